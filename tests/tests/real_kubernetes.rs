@@ -9,15 +9,21 @@ use muster_tests::Kubernetes;
 /// The machines of all have the same names and addresses.
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
 
-fn forms_a_cluster(version: &str) -> Result<()> {
+/// Runs a script on that version, and wants `yes` to everything that it looks at. `None`: there is no real Kubernetes here.
+fn all_holds(version: &str, script: &str) -> Result<Option<String>> {
     let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
-    let Some(kubernetes) = Kubernetes::version(version)? else { return Ok(()) };
-    let said = kubernetes.run("run.sh")?;
+    let Some(kubernetes) = Kubernetes::version(version)? else { return Ok(None) };
+    let said = kubernetes.run(script)?;
     let of_interest =
         |line: &&str| line.starts_with("all Ready after") || line.ends_with(": yes") || line.contains(": NO");
     let answers: Vec<&str> = said.lines().filter(of_interest).collect();
     muster_tests::report(&format!("Kubernetes {version}: {}", answers.join("; ")));
     ensure!(answers.len() > 2 && !answers.iter().any(|answer| answer.contains(": NO")), "{said}");
+    Ok(Some(said))
+}
+
+fn forms_a_cluster(version: &str) -> Result<()> {
+    let Some(said) = all_holds(version, "run.sh")? else { return Ok(()) };
     ensure!(said.contains(" secrets, 0 hits"), "{said}");
     Ok(())
 }
@@ -32,4 +38,10 @@ fn kubernetes_1_34_forms_although_an_agent_and_the_server_are_killed() -> Result
 #[test]
 fn kubernetes_1_33_forms_although_an_agent_and_the_server_are_killed() -> Result<()> {
     forms_a_cluster("1.33.4")
+}
+
+/// Copies of static Pods, certificates of an earlier cluster, and half of one after a power cut.
+#[test]
+fn what_a_machine_had_before_never_wins_over_its_join() -> Result<()> {
+    all_holds("1.34.3", "leftovers.sh").map(drop)
 }

@@ -10,11 +10,12 @@ FROM_RELEASE=(etcd-server etcd-client containerd containernetworking-plugins)
 FROM_OWN=(runc iptables conntrack socat ethtool)
 
 own_mirror() { # where this computer gets its own packages
-  cat /etc/apt/sources.list.d/debian.sources /etc/apt/sources.list /etc/apt/sources.list.d/*.sources 2>/dev/null |
+  # No Debian has all of these files.
+  { cat /etc/apt/sources.list.d/debian.sources /etc/apt/sources.list /etc/apt/sources.list.d/*.sources 2>/dev/null || true; } |
     awk '$1 == "URIs:" { print $2; exit } $1 == "deb" { for (i = 2; i <= NF; i++) if ($i ~ /^[a-z]+:\//) { print $i; exit } }'
 }
 
-  apt_aside() { # apt-get that leaves the computer's own lists and packages alone
+apt_aside() { # apt-get that leaves the computer's own lists and packages alone
   apt-get --quiet --yes -o Dir::Etc::sourcelist="$APT/sources.list" -o Dir::Etc::sourceparts=- -o Dir::Etc::preferencesparts=- \
     -o Dir::State::lists="$APT/lists" -o Dir::Cache="$APT/cache" -o APT::Sandbox::User=root -o Debug::NoLocking=1 \
     -o Acquire::Languages=none -o Acquire::IndexTargets::deb::DEP-11::DefaultEnabled=false "$@"
@@ -27,10 +28,10 @@ download() {
   printf 'deb [signed-by=%s] %s %s main\n' "$KEYRING" "$mirror" "$own" >"$APT/sources.list"
   [ "$own" = "$RELEASE" ] || printf 'deb [signed-by=%s] %s %s main\n' "$KEYRING" "$mirror" "$RELEASE" >>"$APT/sources.list"
   apt_aside update
-(cd "$APT/packages" && apt_aside download "${FROM_RELEASE[@]/%//$RELEASE}" "${FROM_OWN[@]/%//$own}")
+  (cd "$APT/packages" && apt_aside download "${FROM_RELEASE[@]/%//$RELEASE}" "${FROM_OWN[@]/%//$own}")
   # Libraries that they need and this computer has not.
   apt_aside --no-install-recommends --download-only --target-release "$own" install "${FROM_OWN[@]}"
-find "$APT/cache/archives" -name '*.deb' -exec mv -t "$APT/packages" {} +
+  find "$APT/cache/archives" -name '*.deb' -exec mv -t "$APT/packages" {} +
 }
 
 unpack() { # FOLDER: all packages into one tree, as Debian lays it out since its programs live below /usr alone
