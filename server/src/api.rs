@@ -10,5 +10,6 @@ pub mod join;
 pub mod listener;
 pub mod middleware;
 pub mod peers;
+mod refused_calls;
 pub mod status;
 pub mod wire;

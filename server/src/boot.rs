@@ -10,6 +10,7 @@ use std::sync::{Arc, OnceLock};
 
 use axum::Router;
 use axum::extract::{Extension, Path, Query, Request, State};
+use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use http::{StatusCode, header};
@@ -53,6 +54,7 @@ impl BootPages {
             .route("/boot/", get(list))
             .route("/boot/ipxe", get(ipxe))
             .route("/boot/{release}/{file}", get(file))
+            .route_layer(from_fn_with_state(self.clone(), voters_only))
             .with_state(self)
     }
 }
@@ -60,6 +62,14 @@ impl BootPages {
 /// An answer to a machine or to whoever looks why it does not boot: one line.
 fn refused(status: StatusCode, why: &str) -> Response {
     (status, [(header::CACHE_CONTROL, "no-store")], format!("{why}\n")).into_response()
+}
+
+/// A relay hands out nothing, so that no DHCP server or balancer comes to depend on one: whoever took it over would be root on those machines.
+async fn voters_only(State(pages): State<BootPages>, request: Request, next: Next) -> Response {
+    if pages.0.get().is_some_and(|server| !server.identity.peer().votes) {
+        return refused(StatusCode::SERVICE_UNAVAILABLE, "this server is a relay: machines boot from voters only");
+    }
+    next.run(request).await
 }
 
 async fn list(State(pages): State<BootPages>) -> Response {

@@ -99,8 +99,8 @@ pub struct Ports {
 pub struct Boot {
     /// The folder of this release's files, as its package brings them. It may be missing.
     pub files: PathBuf,
-    /// `HOST:PORT` of every server's HTTP listener, as written into boot scripts; empty: the hosts where machines enrol, with this
-    /// server's port.
+    /// `HOST:PORT` of every voter's HTTP listener, as written into boot scripts; empty: the hosts where machines enrol, with this
+    /// server's port; in a fleet with relays the voters' own hosts.
     pub urls: Vec<String>,
 }
 

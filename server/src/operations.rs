@@ -44,6 +44,7 @@ pub mod keyring;
 pub mod kubelet_request;
 pub mod link_identity;
 pub mod mint_token;
+pub mod own_access;
 pub mod payload;
 mod proof;
 pub mod remove_server;
@@ -101,9 +102,9 @@ impl Unsealed {
         self.ledger.read(|state| self.places.urls(state, self.id))
     }
 
-    /// Where machines that boot over the network find their files, `http://HOST:PORT` of each server.
+    /// Where machines that boot over the network find their files, `http://HOST:PORT` of each voter.
     pub fn boot_urls(&self) -> Vec<String> {
-        self.places.boot.urls(&self.urls().enrolment)
+        self.ledger.read(|state| self.places.boot_urls(state, self.id))
     }
 
     /// Takes over the authorities that the state names.

@@ -68,3 +68,40 @@ fn forget_all_but(config: impl AsRef<Path>, learned: &str) -> Result<()> {
     let line = |line: &str| if line.starts_with("learned") { learned.to_owned() } else { line.to_owned() };
     Ok(fs::write(&config, text.lines().map(|one| line(one) + "\n").collect::<String>())?)
 }
+
+#[test]
+fn the_folder_of_a_second_fleet_is_taken_in_and_no_command_goes_to_the_first_unasked() -> Result<()> {
+    let (test, prod) = (Server::founded()?, Server::founded()?);
+    let home = test.home().join(".config/muster").display().to_string();
+    // Where `cp -r` puts the second one.
+    let (config, second) = (format!("{home}/config.toml"), format!("{home}/ann"));
+    test.done(&["operator", "add", "ann", "--role", "look", "--to", &home])?;
+    prod.done(&["operator", "add", "ann", "--role", "look", "--to", &second])?;
+    fs::write(&config, format!("# mine\n{}", fs::read_to_string(&config)?))?;
+    let ann = |command: &[&str]| test.muster(&[command, &["--config", &config]].concat());
+    let reaches = |server: &Server, options: &[&str]| -> Result<bool> {
+        Ok(ann(&[&["status"], options].concat())?.stdout.contains(&server.endpoint()?.pin))
+    };
+    let unclear = ann(&["status"])?;
+    assert!(unclear.code == 3 && unclear.stderr.contains("muster context add"), "{unclear:?}");
+    assert_eq!(ann(&["context", "add", "fleet", &second])?.code, 4, "that is the first one's name");
+    for _ in 0..2 {
+        let added = ann(&["context", "add", "prod", &second])?;
+        assert_eq!(added.code, 0, "{added:?}");
+    }
+    fs::remove_dir_all(&second)?;
+    let unclear = ann(&["status"])?;
+    assert!(unclear.code == 3 && unclear.stderr.contains("muster context use"), "{unclear:?}");
+    assert_eq!((ann(&["context", "use", "nope"])?.code, ann(&["context", "use", "prod"])?.code), (4, 0));
+    assert!(reaches(&prod, &[])? && reaches(&test, &["--context", "fleet"])?);
+
+    prod.done(&["operator", "revoke", "ann", "--yes"])?;
+    prod.done(&["operator", "add", "ann", "--role", "look", "--to", &second])?;
+    assert_eq!(ann(&["context", "add", "prod", &second, "--replace"])?.code, 0);
+    assert!(reaches(&prod, &[])? && fs::read_to_string(&config)?.contains("# mine\n"));
+
+    let new = format!("--config={}/new/config.toml", test.home().display());
+    test.done(&["context", "add", "only", &second, &new])?;
+    test.done(&["status", &new])?;
+    Ok(())
+}

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::{Browser, EnrolmentEndpoint, MOMENT, Server, WHILE, eventually, eventually_async};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpListener;
 
 const MACHINES: &str = "200";
 /// What machines say of themselves is text.
@@ -104,4 +106,44 @@ async fn an_operator_sees_machines_come_while_the_leader_is_killed_and_lets_one_
     ensure!(locked.code == 0, "{locked:?}");
     sees(&browser, MOMENT, &["a new disk comes"]).await?;
     browser.close().await
+}
+
+/// Another user's page, which shows the request that it got.
+async fn echo(listener: TcpListener) {
+    while let Ok((mut stream, _)) = listener.accept().await {
+        tokio::spawn(async move {
+            let mut answer = b"HTTP/1.0 200 OK\r\ncontent-type: text/plain\r\n\r\n".to_vec();
+            answer.push(stream.read_u8().await?);
+            while !answer.ends_with(b"\r\n\r\n") {
+                answer.push(stream.read_u8().await?);
+            }
+            stream.write_all(&answer).await
+        });
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_page_on_another_port_of_this_machine_gets_no_cookie() -> Result<()> {
+    let server = Server::founded()?;
+    let Some(browser) = Browser::start(server.home()).await? else { return Ok(()) };
+    let log = server.home().join("dashboard.log");
+    let _dashboard = server.begin(&["dashboard", "--web"], &log)?;
+    let link = eventually("a link", WHILE, || {
+        let text = std::fs::read_to_string(&log).unwrap_or_default();
+        text.split_once('\n').map(|(link, _)| link.to_owned()).ok_or(text)
+    })?;
+    browser.open(&link).await?;
+    browser.press("button").await?;
+    sees(&browser, WHILE, &["Fleet"]).await?;
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let port = listener.local_addr()?.port();
+    tokio::spawn(echo(listener));
+    let mut requests = String::new();
+    for host in ["127.0.0.1", "localhost", "other.localhost"] {
+        browser.open(&format!("http://{host}:{port}/")).await?;
+        requests += &sees(&browser, MOMENT, &["GET /"]).await?;
+    }
+    browser.close().await?;
+    ensure!(!requests.to_lowercase().contains("cookie:"), "{requests}");
+    Ok(())
 }

@@ -42,7 +42,7 @@ fn every_documented_exit_code_comes_when_the_table_says() -> Result<()> {
     ends(&server, 3, &["cluster", "create", "prod", "--endpoint", "nowhere", "--kubernetes", "v1.36.2"], "endpoint")?;
     ends(&server, 4, &["describe", "node", "nobody"], "no node")?;
     ends(&server, 7, &["wait", "node/n1", "--for", "phase=Ready", "--timeout", "1s"], "timed out")?;
-    ends(&server, 8, &["status", "--config", &stranger], "refused the operator certificate")?;
+    ends(&server, 8, &["status", "--config", &stranger], "the operator certificate is of fleet")?;
 
     server.kill()?;
     ends(&server, 5, &["status"], "--server https://HOST:9445")?;

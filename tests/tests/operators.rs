@@ -5,7 +5,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use muster_tests::{ClusterFile, MOMENT, Server, eventually};
+use muster_tests::{ClusterFile, Fleet, MOMENT, Server, eventually};
 
 /// How soon a revocation must bite.
 const BITES_WITHIN: Duration = Duration::from_secs(5);
@@ -84,5 +84,70 @@ fn who_did_what_is_exported_and_an_edited_copy_is_found_without_a_server() -> Re
     ensure!(whole.contains("whole") && whole.contains("signed by server 1"), "{whole}");
     let refused = server.muster(&["audit", "verify", &edited.display().to_string()])?;
     ensure!(refused.code != 0 && refused.stderr.contains("does not follow from the one before it"), "{refused:?}");
+    Ok(())
+}
+
+#[test]
+fn what_a_revoked_operator_made_is_listed_and_can_be_ended() -> Result<()> {
+    let server = Server::founded()?;
+    ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
+    let at = |name: &str| server.home().join(name).display().to_string();
+    let (ann, bot) = (add(&server, "ann", "administer")?, at("bot/config.toml"));
+    let by = |config: &str, command: &[&str]| server.done(&[command, &["--config", config]].concat());
+    by(&ann, &["operator", "add", "bot", "--role", "administer", "--to", &at("bot")])?;
+    by(&ann, &["server", "token", "create"])?;
+    by(&ann, &["join-command", "--cluster", "prod", "--node-name", "w9"])?;
+    by(&ann, &["backup", &at("backup"), "--key-file", &at("backup.key")])?;
+    let token = by(&bot, &["token", "create", "--pool", "worker", "--quiet"])?;
+    server.done(&["token", "create", "--pool", "worker"])?;
+
+    let listed = server.done(&["operator", "revoke", "ann", "--yes"])?;
+    for what in ["operator/bot", "\ntoken/", "server-token/", "join-line/", "backups: 1"] {
+        ensure!(listed.matches(what).count() == 1, "{what}: {listed}");
+    }
+    by(&bot, &["status"])?;
+    let asked = server.muster(&["operator", "revoke", "ann", "--with-all"])?;
+    ensure!(asked.code == 2 && asked.stderr.contains("operator/bot"), "the question names what goes: {asked:?}");
+    let ended = server.done(&["operator", "revoke", "ann", "--with-all", "--yes"])?;
+    ensure!(
+        ended.matches(" revoked").count() == 5 && ended.contains("backups: 1") && !ended.contains("revoke "),
+        "{ended}"
+    );
+    ensure!(by(&bot, &["status"]).is_err());
+    let mut machine = server.machine("late")?;
+    machine.run(&server.endpoint()?, Some(token.trim()), &[])?;
+    machine.wait_log(MOMENT, &["was revoked"])?;
+    Ok(())
+}
+
+#[test]
+fn nobody_ends_their_own_access_without_force() -> Result<()> {
+    let fleet = Fleet::of(2)?;
+    let bob = add(&fleet.servers[0], "bob", "administer")?;
+    for command in [["server", "remove", "1", "--yes"], ["operator", "revoke", "server-1", "--yes"]] {
+        let refused = fleet.muster(&command)?;
+        let words = ["you are operator server-1", "muster operator add", "--force"];
+        ensure!(refused.code == 4 && words.iter().all(|word| refused.stderr.contains(word)), "{refused:?}");
+    }
+    fleet.done(&["operator", "revoke", "server-1", "--yes", "--force"])?;
+    let out = fleet.muster(&["status"])?;
+    ensure!(out.code == 8 && out.stderr.contains("root on a voter's host"), "{out:?}");
+    fleet.done(&["server", "remove", "1", "--yes", "--config", &bob])?;
+    Ok(())
+}
+
+#[test]
+fn the_log_names_who_was_refused_which_call_and_does_not_repeat_itself() -> Result<()> {
+    let server = Server::founded()?;
+    let ann = add(&server, "ann", "look")?;
+    for _ in 0..3 {
+        ensure!(server.muster(&["seal", "rotate", "--config", &ann])?.code == 8);
+    }
+    server.done(&["operator", "revoke", "ann", "--yes"])?;
+    ensure!(server.muster(&["status", "--config", &ann])?.code == 8);
+    let log = server.log();
+    let lines: Vec<&str> =
+        log.lines().filter(|line| line.contains("refused") && line.contains("/operator/ann")).collect();
+    ensure!(lines.len() == 2 && lines[0].contains("RotateDataKey") && lines[1].contains("GetStatus"), "{lines:?}");
     Ok(())
 }

@@ -40,7 +40,7 @@ impl Identity {
     /// # Errors
     /// If the stored text is damaged.
     pub fn server_verifier(&self) -> Result<ServerVerifier, KeyError> {
-        let verifier = ServerVerifier::new(Anchor::Root(self.root()?)).expecting_fleet(&self.fleet);
-        Ok(verifier.refusing(self.removed_servers.iter().map(ToString::to_string)))
+        let removed = self.removed_servers.iter().map(ToString::to_string);
+        Ok(ServerVerifier::of_fleet(Anchor::Root(self.root()?), &self.fleet, removed))
     }
 }

@@ -336,16 +336,13 @@ async fn attach(
     let peer = Peer::of_certificates(&shown).map_err(|error| own(&error))?;
     let next_root = successor(identity.pin().map_err(|error| own(&error))?, &shown);
     let Identity { fleet, node_id, .. } = identity;
-    if !peer.votes {
+    let verifier = identity.server_verifier().map_err(|error| own(&error))?;
+    let is_voter = verifier.check_voter(&peer).is_ok();
+    if !is_voter {
         let statement = attachment(fleet, node_id, peer.spiffe.id(), hello.instance, hello.streams);
         hello.signature = sign_for(Purpose::Attachment, key.pkcs8(), &statement).map_err(|error| own(&error))?;
     }
-    let voter_check = VoterCheck {
-        is_voter: peer.votes,
-        verifier: identity.server_verifier().map_err(|error| own(&error))?,
-        fleet: fleet.clone(),
-        node: node_id.clone(),
-    };
+    let voter_check = VoterCheck { is_voter, verifier, fleet: fleet.clone(), node: node_id.clone() };
     let (say, said) = mpsc::channel(SAY_WAITING);
     say.try_send(proto::AgentMessage { message: Some(Said::Hello(hello)) }).map_err(|_| LinkError::Closed)?;
     let mut client = JoinServiceClient::new(channel.clone());

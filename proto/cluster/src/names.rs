@@ -1,6 +1,9 @@
 //! Names and networks that Kubernetes will have to accept.
 
-use std::{fmt, net::IpAddr};
+use std::{
+    fmt,
+    net::{IpAddr, Ipv6Addr},
+};
 
 use serde::{Deserialize, Serialize};
 
@@ -84,6 +87,17 @@ pub fn check_subdomain(name: &str) -> Result<(), String> {
     let fault = if is_long { Some("it is too long".to_owned()) } else { name.split('.').find_map(fault_of) };
     let form = format!("lower-case letters, digits, '-' and '.', at most {SUBDOMAIN_MAX}");
     fault.map_or(Ok(()), |why| Err(format!("{name:?} is no DNS-1123 subdomain: {why} ({form})")))
+}
+
+/// Whether it is `HOST:PORT`: a DNS-1123 subdomain, an IPv4 address or an IPv6 address in brackets, and a port that can be dialled.
+#[must_use]
+pub fn is_host_and_port(text: &str) -> bool {
+    let Some((host, port)) = text.rsplit_once(':') else { return false };
+    let is_host = match host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
+        Some(address) => address.parse::<Ipv6Addr>().is_ok(),
+        None => check_subdomain(host).is_ok(),
+    };
+    is_host && !port.starts_with(['+', '0']) && port.parse::<u16>().is_ok()
 }
 
 /// What is wrong with one label.

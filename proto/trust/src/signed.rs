@@ -78,7 +78,7 @@ impl ServerVerifier {
         signed: &ServerSignature,
         now: UnixTime,
     ) -> Result<Peer, VerifyError> {
-        self.check_voter(&bound(fleet, node, instruction), signed, now)
+        self.check_signed(&bound(fleet, node, instruction), signed, now)
     }
 
     /// The voter that has signed that an audit log ends there, at the time `then`.
@@ -86,17 +86,15 @@ impl ServerVerifier {
     /// # Errors
     /// [`VerifyError`].
     pub fn check_audit_head(&self, head: &[u8], signed: &ServerSignature, then: UnixTime) -> Result<Peer, VerifyError> {
-        self.check_voter(&[AUDIT_HEAD, head].concat(), signed, then)
+        self.check_signed(&[AUDIT_HEAD, head].concat(), signed, then)
     }
 
-    fn check_voter(&self, message: &[u8], signed: &ServerSignature, now: UnixTime) -> Result<Peer, VerifyError> {
+    fn check_signed(&self, message: &[u8], signed: &ServerSignature, now: UnixTime) -> Result<Peer, VerifyError> {
         let chain: Vec<CertificateDer<'_>> =
             signed.chain.iter().map(|der| CertificateDer::from(der.as_slice())).collect();
         let (leaf, rest) = chain.split_first().ok_or(VerifyError::NoCertificate)?;
         let peer = self.check(leaf, rest, now)?;
-        if !peer.votes {
-            return Err(VerifyError::NotAVoter);
-        }
+        self.check_voter(&peer)?;
         let key = EndEntityCert::try_from(leaf).map_err(|_| VerifyError::Signature)?;
         let good = key.verify_signature(webpki::aws_lc_rs::ECDSA_P256_SHA256, message, &signed.signature);
         good.map(|()| peer).map_err(|_| VerifyError::Signature)

@@ -3,6 +3,7 @@
 mod audit;
 mod backup;
 mod cluster;
+mod context;
 mod doctor;
 mod local;
 mod node;
@@ -25,6 +26,7 @@ pub use cluster::{
     ApplyArgs, ClusterCommand, CreateArgs, CredentialsArgs, DeleteClusterArgs, EtcdArgs, EtcdCommand, ImportArgs,
     JoinCommandArgs, RemoveEtcdMemberArgs,
 };
+pub use context::ContextCommand;
 pub use doctor::{DoctorArgs, SupportArgs};
 pub use local::{
     CompletionArgs, DashboardArgs, Fault, HelpArgs, LeadAloneArgs, ManualArgs, PinArgs, RehearseArgs, ServeArgs,
@@ -80,6 +82,9 @@ pub struct Globals {
     /// File with the contexts [env: MUSTER_CONFIG] [default: ~/.config/muster/config.toml]
     #[arg(long, global = true, value_name = "FILE", help_heading = "Global options")]
     pub config: Option<PathBuf>,
+    /// Read from a relay too; what it says is marked, and may be old or false
+    #[arg(long, global = true, help_heading = "Global options")]
+    pub stale: bool,
     /// How the answer looks
     #[arg(
         short,
@@ -154,6 +159,9 @@ pub enum Command {
     /// Who commands the fleet: list, add and revoke operators; renew the own certificate
     #[command(subcommand)]
     Operator(OperatorCommand),
+    /// The fleets that this machine commands: take an operator's folder in, list them, choose one
+    #[command(subcommand)]
+    Context(ContextCommand),
     /// Add servers to the fleet; list, approve, promote and remove them
     #[command(subcommand)]
     Server(ServerCommand),
@@ -195,4 +203,24 @@ pub enum Command {
     Version(VersionArgs),
     /// Help on a command, or on `exit-codes`
     Help(HelpArgs),
+}
+
+impl Command {
+    /// Whether `--stale` may go with it: it sends no secret, changes nothing in the fleet, and prints nothing that is meant for machines.
+    pub(crate) fn may_ask_a_relay(&self) -> bool {
+        matches!(
+            self,
+            Self::Get(_)
+                | Self::Describe(_)
+                | Self::Status
+                | Self::Events(_)
+                | Self::Logs(_)
+                | Self::Version(_)
+                | Self::Cluster(ClusterCommand::List | ClusterCommand::Describe { .. })
+                | Self::Etcd(EtcdCommand::List(_))
+                | Self::Operator(OperatorCommand::List)
+                | Self::Server(ServerCommand::List(_) | ServerCommand::Snapshot)
+                | Self::Token(TokenCommand::List)
+        )
+    }
 }

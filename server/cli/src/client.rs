@@ -1,4 +1,4 @@
-//! How a command reaches a server: mutual TLS with the fleet's pin as the only anchor, the servers of the context in order.
+//! How a command reaches a server: mutual TLS with the fleet's pin as the only anchor, the voters of the context in order.
 
 pub(super) mod address;
 mod connect;
@@ -15,5 +15,7 @@ pub(super) mod testing;
 #[cfg(test)]
 mod tests;
 
+pub(super) use connect::Accept;
 pub(super) use follow::Patience;
 pub use session::{Client, Session, request_id};
+pub(super) use told::Told;

@@ -5,6 +5,7 @@ mod authority;
 pub(super) mod backup;
 mod cluster;
 mod compare;
+mod contexts;
 mod dashboard_link;
 mod describe;
 mod enrolment;
@@ -34,7 +35,7 @@ mod tests;
 use muster_trust::Pin;
 
 use crate::args::{AuditCommand, BackupArgs, BackupCommand, ClusterCommand, Command, Globals, ImportArgs};
-use crate::client::{Session, renewal};
+use crate::client::{Accept, Session, renewal};
 use crate::console::Console;
 use crate::context;
 use crate::dashboard;
@@ -60,6 +61,7 @@ pub(super) async fn run(
             cluster::import::print_cluster_file(&file, name, console)
         }
         Command::Audit(AuditCommand::Verify(args)) => audit::verify(&args, globals, environment, console),
+        Command::Context(command) => contexts::run(&command, &context::file(globals, environment)?, console),
         Command::Completion(args) => help::completion(&args, console),
         Command::Help(args) => help::run(&args, console),
         // Before there is a fleet, there is one version to tell.
@@ -71,23 +73,27 @@ pub(super) async fn run(
             refuse_early(&command)?;
             let context = context::choose(globals, environment)?;
             renewal::refuse_run_out(&context, console.now())?;
-            let session = Session::of_context(&context, globals.timeout)?;
+            let accept = if globals.stale { Accept::RelaysToo } else { Accept::Voters };
+            let session = Session::accepting(accept, &context, globals.timeout)?;
             session.speak_by(console.words());
             console.detail(&format!("calling {}", session.server()));
-            if let Command::Operator(command) = command {
-                return operator::run(command, &context, &session, console).await;
-            }
-            let exit = call(command, &session, globals, console).await?;
-            // After the command, which then waits for nobody because of it.
-            if let Some(pin) = session.next_pin() {
-                follow_root(globals, environment, &context, (&session, pin), console).await;
-            } else {
-                renewal::when_due(&context, &session, console).await;
-            }
-            if let Err(error) = context::learn(globals, environment, &session.told_servers(), &session.url()) {
+            // No certificate is taken from a relay, and none is asked for by who may just have been revoked.
+            let may_renew = accept == Accept::Voters && !matches!(command, Command::Operator(_));
+            let outcome = match command {
+                Command::Operator(command) => operator::run(command, &context, &session, console).await,
+                command => call(command, &session, globals, console).await,
+            };
+            if let Err(error) = context::learn(globals, environment, &session.told(), &session.url()) {
                 console.detail(&format!("the fleet's servers were not written down: {error}"));
             }
-            Ok(exit)
+            // After the command, which then waits for nobody because of it.
+            if may_renew && outcome.is_ok() {
+                match session.next_pin() {
+                    Some(pin) => follow_root(globals, environment, &context, (&session, pin), console).await,
+                    None => renewal::when_due(&context, &session, console).await,
+                }
+            }
+            outcome
         }
     }
 }
@@ -151,6 +157,7 @@ async fn call(command: Command, session: &Session, globals: &Globals, console: &
         | Command::Rehearse(_)
         | Command::Storage(_)
         | Command::Operator(_)
+        | Command::Context(_)
         | Command::Restore(_)
         | Command::Doctor(_)
         | Command::Support(_)

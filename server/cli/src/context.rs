@@ -3,8 +3,9 @@
 mod edit;
 mod first;
 mod learn;
+mod several;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -16,6 +17,7 @@ use crate::exit::{Exit, Failure};
 pub use edit::EditError;
 pub use first::{FirstContext, write_first_context};
 pub(super) use learn::{follow_root, learn};
+pub(super) use several::{add, all, make_current};
 
 /// Where contexts are, below the home directory.
 const DEFAULT_PATH: &str = ".config/muster/config.toml";
@@ -36,9 +38,12 @@ pub struct Context {
     /// URLs of operator listeners that somebody wrote by hand, e.g. `https://192.0.2.1:9445`; tried first, in this order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub servers: Vec<String>,
-    /// Those of all servers as the fleet told them last; tried after these. Muster keeps this list, and no other.
+    /// Those of all voters as the fleet told them last; tried after these. Muster keeps this list.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub learned: Vec<String>,
+    /// `FLEET/NUMBER` of servers that were removed, whose certificates may not have run out yet. Muster keeps this list too.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub removed: BTreeSet<String>,
     /// Pin of the fleet root: `sha256:…`.
     pub ca_hash: String,
     /// PEM file with the operator's certificate; relative to the configuration file.
@@ -52,6 +57,18 @@ impl Context {
     pub fn all_servers(&self) -> Vec<String> {
         let learned = self.learned.iter().filter(|url| !self.servers.contains(url));
         self.servers.iter().chain(learned).cloned().collect()
+    }
+
+    /// Numbers of the servers that were removed from that fleet. One that was restored has the same root, and gives some numbers again.
+    pub(crate) fn removed_from(&self, fleet: &str) -> Vec<String> {
+        let numbers = self.removed.iter().filter_map(|removed| removed.strip_prefix(fleet)?.strip_prefix('/'));
+        numbers.map(str::to_owned).collect()
+    }
+
+    /// With paths that count from the folder of the file `path`.
+    fn in_file(self, path: &Path) -> Self {
+        let folder = path.parent().unwrap_or(Path::new("."));
+        Self { certificate: folder.join(&self.certificate), key: folder.join(&self.key), ..self }
     }
 }
 
@@ -85,9 +102,11 @@ pub(super) fn is_wanted(globals: &Globals, environment: &Environment) -> bool {
 /// # Errors
 /// If there is no such context, or the file cannot be read.
 pub(super) fn choose(globals: &Globals, environment: &Environment) -> Result<Context, Failure> {
-    let path = path_of(globals.config.as_deref(), environment)
-        .ok_or_else(|| invalid("HOME is not set, so there is no configuration file; give one with --config"))?;
+    let path = file(globals, environment)?;
     let config = read(&path)?;
+    if globals.context.is_none() && environment.home.as_ref().is_some_and(|home| home.join(DEFAULT_PATH) == path) {
+        several::refuse_folder_inside(&path, &config)?;
+    }
     let name = name_of(globals, &config, &path)?;
     let Some(mut context) = config.contexts.get(&name).cloned() else {
         let known: Vec<&str> = config.contexts.keys().map(String::as_str).collect();
@@ -103,10 +122,16 @@ pub(super) fn choose(globals: &Globals, environment: &Environment) -> Result<Con
     if context.all_servers().is_empty() {
         return Err(invalid(&format!("context {name:?} in {} names no server", path.display())));
     }
-    let folder = path.parent().unwrap_or(Path::new("."));
-    context.certificate = folder.join(&context.certificate);
-    context.key = folder.join(&context.key);
-    Ok(context)
+    Ok(context.in_file(&path))
+}
+
+/// Where the configuration file of this command is.
+///
+/// # Errors
+/// If nothing says.
+pub(super) fn file(globals: &Globals, environment: &Environment) -> Result<PathBuf, Failure> {
+    path_of(globals.config.as_deref(), environment)
+        .ok_or_else(|| invalid("HOME is not set, so there is no configuration file; give one with --config"))
 }
 
 /// The current context of the file `path`, its paths made absolute.
@@ -122,8 +147,8 @@ fn read(path: &Path) -> Result<Config, Failure> {
         let failure = invalid(&format!("cannot read the contexts: {}: {error}", path.display()));
         match error.kind() {
             std::io::ErrorKind::NotFound => failure.with_next(
-                "type this on a server's host, where `muster serve` has written such a file; or copy the file from there, with the \
-                 operator's certificate and key beside it",
+                "type this on a server's host, where `muster serve` has written such a file; or take in a folder that \
+                 `muster operator add` has made: muster context add NAME FOLDER",
             ),
             _ => failure,
         }
@@ -152,7 +177,9 @@ fn only_name(config: &Config, path: &Path) -> Result<String, Failure> {
         (Some(only), None) => Ok(only.clone()),
         (None, _) => Err(invalid(&format!("{} has no context", path.display()))),
         (Some(_), Some(_)) => Err(invalid(&format!("{} has several contexts and no current_context", path.display()))
-            .with_next("say which with --context, or set current_context")),
+            .with_next(
+                "muster context list; then say which with --context NAME, or for good: muster context use NAME",
+            )),
     }
 }
 
@@ -195,6 +222,12 @@ mod tests {
         assert_eq!(context.all_servers(), hosts, "those written by hand come first, and none comes twice");
         assert!(context.certificate.is_absolute() && context.certificate.ends_with("lab.crt"));
         assert_eq!(context.key, Path::new("/etc/lab.key"));
+    }
+
+    #[test]
+    fn servers_that_another_fleet_removed_are_not_refused() {
+        let text = TWO.replace("[contexts.lab]", "[contexts.lab]\nremoved = [\"f1/2\", \"f12/3\", \"old/1\"]");
+        assert_eq!(choose_from(&text, |_| ()).unwrap().removed_from("f1"), ["2"]);
     }
 
     #[test]

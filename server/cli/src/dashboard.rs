@@ -18,7 +18,8 @@ mod sign_in;
 mod terminal;
 mod timeline;
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::io;
+use std::net::{Ipv4Addr, Ipv6Addr};
 use std::rc::Rc;
 
 use tokio::net::TcpListener;
@@ -61,7 +62,7 @@ impl Fleet {
         };
         let learn = move |session: &Session| {
             // The file may belong to somebody else; the pages go on with the servers that it has.
-            drop(context::learn(&own, &theirs, &session.told_servers(), &session.url()));
+            drop(context::learn(&own, &theirs, &session.told(), &session.url()));
         };
         Self { open: Box::new(open), learn: Box::new(learn) }
     }
@@ -90,21 +91,35 @@ pub(super) async fn run(
     if args.web { serve(args.port, fleet, console).await } else { terminal::run(fleet, console.has_colour()).await }
 }
 
+/// The port on both loopback addresses: a browser tries either for the link's name, and another user who had one of them would get the link.
+async fn listen(port: u16) -> io::Result<(TcpListener, Option<TcpListener>)> {
+    let first = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await?;
+    match TcpListener::bind((Ipv6Addr::LOCALHOST, first.local_addr()?.port())).await {
+        Err(error) if error.kind() == io::ErrorKind::AddrInUse => Err(error),
+        // A machine without IPv6.
+        second => Ok((first, second.ok())),
+    }
+}
+
 async fn serve(port: u16, fleet: Rc<Fleet>, console: &mut Console) -> Result<Exit, Failure> {
-    let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-    let failed = |error: std::io::Error| Failure::new(Exit::Failed, format!("{address} can't be listened on: {error}"));
-    let listener = TcpListener::bind(address).await.map_err(failed)?;
-    let address = listener.local_addr().map_err(failed)?;
+    let failed =
+        |error: io::Error| Failure::new(Exit::Failed, format!("localhost:{port} can't be listened on: {error}"));
+    let (listener, second) = listen(port).await.map_err(failed)?;
+    let port = listener.local_addr().map_err(failed)?.port();
     let board = Board::default();
     let (actions, asked) = actions::queue();
-    let sign_in = SignIn::new(address, board.clone(), actions)?;
+    let sign_in = SignIn::new(port, board.clone(), actions)?;
     console.data(sign_in.link())?;
     console.say("Open this link in a browser on this machine: it works once. Ctrl-C ends the pages and changes nothing in the fleet.");
     // A session belongs to one thread, and pages to any.
     let all = LocalSet::new();
     all.spawn_local(board::follow(Rc::clone(&fleet), board));
     all.spawn_local(actions::run(fleet, asked));
-    all.run_until(async { axum::serve(listener, pages::router(sign_in)).await }).await.map_err(failed)?;
+    let pages = pages::router(sign_in);
+    if let Some(second) = second {
+        all.spawn_local(axum::serve(second, pages.clone()).into_future());
+    }
+    all.run_until(async { axum::serve(listener, pages).await }).await.map_err(failed)?;
     Ok(Exit::Done)
 }
 

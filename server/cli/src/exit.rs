@@ -128,6 +128,18 @@ impl Failure {
     pub(super) fn of_tls(error: &(dyn StdError + 'static)) -> Option<Self> {
         if let Some(cause) = VerifyError::find(error) {
             let next = match cause {
+                // Like one that is down: the next server is asked.
+                VerifyError::NotAVoter => {
+                    return Some(Self::new(Exit::Unreachable, format!("{cause}; --stale reads from it")));
+                }
+                VerifyError::Removed { .. } => {
+                    return Some(Self::new(Exit::Unreachable, format!("{cause}, as `removed` of the context says")));
+                }
+                VerifyError::WrongFleet { wanted, seen } => {
+                    let why = format!("the operator certificate is of fleet {wanted}, the server of fleet {seen}");
+                    let next = "check certificate and servers of the context; a fleet that was restored has another id, and its operators are added anew";
+                    return Some(Self::new(Exit::NotAllowed, why).with_next(next));
+                }
                 VerifyError::Expired { .. } | VerifyError::NotYetValid { .. } => {
                     "compare the clock of this machine with that of the server"
                 }

@@ -67,6 +67,10 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
     let environment = Environment::of_process();
     let mut console = Console::of_process(&cli.globals, &environment);
     let outcome = match cli.command {
+        command if cli.globals.stale && !command.may_ask_a_relay() => {
+            let why = "--stale goes with lists, describe, status, events and logs; this command asks no relay";
+            Err(Failure::new(Exit::Usage, why))
+        }
         Command::Serve(args) => {
             // For the log and the other servers; the server starts more for the rest.
             done(block_on(Builder::new_multi_thread().worker_threads(1), (runners.serve)(args)))

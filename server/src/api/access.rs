@@ -104,6 +104,11 @@ pub fn role_for(path: &str) -> OperatorRole {
     row.map_or(OperatorRole::Administer, |(role, _)| *role)
 }
 
+/// The name of the RPC at this path, if there is one: never a caller's own text.
+pub fn call_at(path: &str) -> Option<&'static str> {
+    TABLE.iter().find(|(row, _)| *row == path).and_then(|(row, _)| row.rsplit('/').next())
+}
+
 /// May this path be called on this listener?
 pub fn allows(listener: Listener, path: &str) -> bool {
     TABLE.iter().any(|(row, on)| *row == path && *on == listener)

@@ -18,12 +18,15 @@ use tonic::{Status, service::Routes};
 use super::{
     access::{Listener, allows, role_for},
     listener::{Call, Connection},
+    refused_calls::{Attempt, RefusedCalls},
     status::no_leader_yet,
 };
 use crate::operations::Unsealed;
 
-/// URLs of the operators' listeners of all servers, separated by commas. So a command line learns of servers that joined.
+/// URLs of the operators' listeners of all voters, separated by commas. So a command line learns of servers that joined.
 pub const SERVERS: &str = "muster-servers";
+/// The fleet's id, a slash, and the numbers of removed servers, separated by commas. So a command line refuses those, as agents do.
+pub const REMOVED: &str = "muster-removed-servers";
 /// For how long no majority has confirmed what this server has, milliseconds. Only there if that is longer than a fail-over takes: then an
 /// answer may show the past.
 pub const UNCONFIRMED: &str = "muster-unconfirmed-ms";
@@ -37,13 +40,18 @@ const SERVES_WITHIN: Duration = Duration::from_secs(4);
 
 /// The services of a listener, which answer only what the table allows there, and whose calls keep their connection open.
 pub fn guard(routes: Routes, listener: Listener) -> Routes {
-    let pass = move |request: Request, next: Next| async move {
-        let call = begin_call(&request);
-        let answer = match check_access(listener, &request) {
-            None => next.run(request).await,
-            Some(refused) => refused.into_http(),
-        };
-        hold_connection(answer, call)
+    let refusals = RefusedCalls::default();
+    let pass = move |request: Request, next: Next| {
+        let refusals = refusals.clone();
+        async move {
+            let (call, attempt) = (begin_call(&request), Attempt::of(&request));
+            let answer = match check_access(listener, &request) {
+                None => next.run(request).await,
+                Some(refused) => refused.into_http(),
+            };
+            refusals.note(&attempt, answer.headers());
+            hold_connection(answer, call)
+        }
     };
     routes.into_axum_router().layer(from_fn(pass)).into()
 }
@@ -51,12 +59,12 @@ pub fn guard(routes: Routes, listener: Listener) -> Routes {
 /// The same for operators: each call is checked for the caller's role, and answers have headers about the fleet. Until `serves` is cancelled
 /// most calls wait.
 pub fn guard_operators(routes: Routes, server: Unsealed, serves: CancellationToken) -> Routes {
-    let server = Arc::new(server);
+    let (server, refusals) = (Arc::new(server), RefusedCalls::default());
     // One layer for all: each layer has a copy of those behind it made for each call.
     let pass = move |request: Request, next: Next| {
-        let (server, serves) = (server.clone(), serves.clone());
+        let (server, serves, refusals) = (server.clone(), serves.clone(), refusals.clone());
         async move {
-            let call = begin_call(&request);
+            let (call, attempt) = (begin_call(&request), Attempt::of(&request));
             let mut refused = check_access(Listener::Operators, &request);
             if refused.is_none() {
                 refused = wait_to_serve(&serves, request.uri().path()).await;
@@ -65,6 +73,7 @@ pub fn guard_operators(routes: Routes, server: Unsealed, serves: CancellationTok
                 None => next.run(request).await,
                 Some(refused) => refused.into_http(),
             };
+            refusals.note(&attempt, answer.headers());
             describe_fleet(&server, answer.headers_mut());
             hold_connection(answer, call)
         }
@@ -97,8 +106,8 @@ fn check_operator(server: &Arc<Unsealed>, request: &Request) -> Option<Status> {
         }
         None => {
             let why = format!(
-                "operator {name} with key {key} may not command this fleet: it was revoked, or never added. An administrator adds operators: \
-                 `muster operator add`"
+                "operator {name} with key {key} may not command this fleet: it was revoked, or never added. An administrator adds operators, \
+                 and root on a voter's host is one: `muster operator add`"
             );
             Some(Status::permission_denied(why))
         }
@@ -149,6 +158,12 @@ fn describe_fleet(server: &Unsealed, headers: &mut HeaderMap) {
         && servers.len() <= SERVERS_BYTES_MAX
     {
         headers.insert(SERVERS, servers);
+    }
+    let removed: Vec<String> = server.ledger.read(|state| state.removed_servers().map(|id| id.to_string()).collect());
+    if !removed.is_empty()
+        && let Ok(removed) = HeaderValue::try_from(format!("{}/{}", server.fleet, removed.join(",")))
+    {
+        headers.insert(REMOVED, removed);
     }
     if let Some(silence) = server.ledger.unconfirmed_for() {
         let silence_ms = u64::try_from(silence.as_millis()).unwrap_or(u64::MAX);

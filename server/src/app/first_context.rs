@@ -1,6 +1,7 @@
 //! The first operator's credentials, for the host the server runs on.
 
 use std::{
+    collections::BTreeSet,
     fs,
     path::Path,
     sync::{Mutex, PoisonError},
@@ -55,6 +56,7 @@ impl<'a> FirstContext<'a> {
         let context = Context {
             servers: Vec::new(),
             learned,
+            removed: BTreeSet::new(),
             ca_hash: server.anchors.get().pin()?.to_string(),
             certificate: certificate.as_str().into(),
             key: key.as_str().into(),
@@ -185,7 +187,7 @@ mod tests {
         let ann =
             AddOperator { name: "ann".into(), key: Digest([1; 32]), role: OperatorRole::Administer, server: None };
         server.ledger.propose(ann).await.unwrap();
-        server.ledger.propose(RevokeOperator { name: "server-1".into() }).await.unwrap();
+        server.ledger.propose(RevokeOperator { name: "server-1".into(), with_all_but: None }).await.unwrap();
         fs::remove_file(&key).unwrap();
         context.write(&config, "local").unwrap();
         context.add_operator().await;

@@ -22,7 +22,7 @@ pub(super) struct Asked {
 pub(super) struct Script {
     /// `https://HOST:PORT` of all servers.
     pub(super) enrolment: Vec<String>,
-    /// `http://HOST:PORT` of all servers.
+    /// `http://HOST:PORT` of all voters.
     pub(super) boot: Vec<String>,
     /// Of the fleet root.
     pub(super) pin: String,

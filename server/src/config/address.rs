@@ -33,14 +33,7 @@ pub(super) fn check_host(host: &str) -> Result<(), &'static str> {
 /// `HOST:PORT`, IPv6 in brackets.
 pub(super) fn check_authority(text: &str) -> Result<(), &'static str> {
     const WRONG: &str = "must be HOST:PORT (IPv6 in brackets), without a scheme";
-    if text.parse::<SocketAddr>().is_ok() {
-        return Ok(());
-    }
-    let (host, port) = text.rsplit_once(':').ok_or(WRONG)?;
-    match port.parse::<u16>() {
-        Ok(port) if port != 0 && !host.contains(':') => check_host(host).map_err(|_| WRONG),
-        _ => Err(WRONG),
-    }
+    if muster_cluster::names::is_host_and_port(text) { Ok(()) } else { Err(WRONG) }
 }
 
 pub(super) fn loopback(listen: IpAddr) -> IpAddr {

@@ -11,7 +11,8 @@ use muster_proto::enrolment::v1::{
 };
 use muster_state::{Bytes, Digest, version};
 use muster_trust::{
-    Anchor, IdentityCell, Pin, Role, VerifyError, client_config, sealing::SealingPublicKey, statement::Purpose,
+    Anchor, IdentityCell, Pin, Role, ServerVerifier, VerifyError, client_config_with, sealing::SealingPublicKey,
+    statement::Purpose,
 };
 use prost::Message as _;
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
@@ -221,8 +222,13 @@ impl Applicant<'_> {
     }
 
     async fn connect(&self, url: &Uri) -> Result<Channel, JoinError> {
-        let tls = client_config(Anchor::Pin(self.pin), None, None).map_err(|err| JoinError::Own(err.into()))?;
+        // A relay can't sign, and would choose which servers this one knows and what its operator reads.
+        let verifier = ServerVerifier::new(Anchor::Pin(self.pin)).voters_only();
+        let tls = client_config_with(verifier, None).map_err(|err| JoinError::Own(err.into()))?;
         let failed = |error: &(dyn StdError + 'static)| match VerifyError::find(error) {
+            Some(why @ VerifyError::NotAVoter) => {
+                JoinError::Unreachable { server: url.to_string(), why: why.to_string() }
+            }
             Some(why) => JoinError::Untrusted { server: url.to_string(), why: why.to_string() },
             None => JoinError::Unreachable { server: url.to_string(), why: in_one_line(error) },
         };

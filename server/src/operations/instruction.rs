@@ -104,7 +104,7 @@ pub fn of(state: &State, id: &NodeId) -> Option<Instruction> {
         hold: node.locked.is_some(),
         complete: !node.steps.is_empty() && node.steps.iter().all(|step| step.state == StepState::Done),
         steps,
-        removed_servers: state.servers.values().filter(|it| it.standing.is_removed()).map(|it| it.id).collect(),
+        removed_servers: state.removed_servers().collect(),
     })
 }
 

@@ -2,9 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use muster_state::{Request, State, command::RemoveServer, record::ServerStanding};
+use muster_state::{
+    Request, State,
+    command::RemoveServer,
+    record::{ServerStanding, operator_of_host},
+};
 
-use super::{OperationError, Unsealed};
+use super::{OperationError, Unsealed, own_access};
 use crate::ledger::Status;
 
 /// A voter that has not answered for this long is not counted on: ten times a slow heartbeat.
@@ -14,10 +18,17 @@ pub const ANSWERS_WITHIN_MS: u64 = 3_000;
 /// answers.
 ///
 /// # Errors
-/// [`OperationError::NotNow`] if too few would remain, unless it is done by force.
-pub async fn run(server: &Unsealed, seen: &Status, request: Request, verb: RemoveServer) -> Result<(), OperationError> {
+/// [`OperationError::NotNow`] if too few would remain, or `operator`, who asks, would go with it, unless it is done by force.
+pub async fn run(
+    server: &Unsealed,
+    seen: &Status,
+    (operator, request): (&str, Request),
+    verb: RemoveServer,
+) -> Result<(), OperationError> {
     if !verb.force {
         server.ledger.read(|state| check_remaining(state, seen, verb.server))?;
+        // Second: who is told of `--force` here has passed the other check, which that skips too.
+        server.ledger.read(|state| own_access::check(state, operator, &operator_of_host(verb.server)))?;
     }
     server.ledger.propose_for(request, verb).await?;
     Ok(())

@@ -1,9 +1,15 @@
 //! Where machines, agents and operators reach the fleet: what the settings write out, or what its servers say of themselves.
 
-use muster_state::{State, record::ServerUrls};
+use muster_state::{
+    State,
+    record::{ServerRecord, ServerStanding, ServerUrls},
+};
 
 /// What stands before a cluster's name in the URL of its discovery file.
 pub const DISCOVERY_PATH: &str = "/discovery/v1/clusters/";
+
+/// URLs of one relay that machines are told: one for each address family. They go into kernel command lines, which hold 2 KiB.
+const RELAY_URLS_MAX: usize = 2;
 
 /// Where machines and operators reach this fleet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -12,7 +18,7 @@ pub struct Urls {
     pub enrolment: Vec<String>,
     /// Node listeners (9444).
     pub nodes: Vec<String>,
-    /// Operator listeners (9445).
+    /// Operator listeners (9445), of voters.
     pub operators: Vec<String>,
 }
 
@@ -29,7 +35,7 @@ pub struct Places {
     pub boot: BootPlace,
 }
 
-/// Where machines that boot find their files: the servers' HTTP listeners.
+/// Where machines that boot find their files: the voters' HTTP listeners.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BootPlace {
     /// `http://HOST:PORT` of each; empty: the hosts where machines enrol, with this server's port.
@@ -70,13 +76,17 @@ impl Places {
     /// The lists in force: those written out, else those of all members by number, else this server's. Of this one, `id`, its settings
     /// are the truth: what it said at its last start may be another address.
     pub fn urls(&self, state: &State, id: u64) -> Urls {
-        let list = |written: &Vec<String>, own: &Vec<String>, of: fn(&ServerUrls) -> &Vec<String>| {
+        let list = |written: &Vec<String>, own: &Vec<String>, of: fn(&ServerUrls) -> &Vec<String>, per_relay| {
             if !written.is_empty() {
                 return written.clone();
             }
             let mut all: Vec<String> = Vec::new();
             let members = state.servers.values().filter(|server| server.standing.is_member());
-            for url in members.flat_map(|server| if server.id == id { own } else { of(&server.urls) }) {
+            let urls = members.flat_map(|server| {
+                let urls = if server.id == id { own } else { of(&server.urls) };
+                urls.iter().take(if is_voter(state, server) { usize::MAX } else { per_relay })
+            });
+            for url in urls {
                 if !all.contains(url) {
                     all.push(url.clone());
                 }
@@ -85,11 +95,27 @@ impl Places {
         };
         let Self { written, own, discovery: _, boot: _ } = self;
         Urls {
-            enrolment: list(&written.enrolment, &own.enrolment, |urls| &urls.enrolment),
-            nodes: list(&written.nodes, &own.nodes, |urls| &urls.nodes),
-            operators: list(&written.operators, &own.operators, |urls| &urls.operators),
+            enrolment: list(&written.enrolment, &own.enrolment, |urls| &urls.enrolment, RELAY_URLS_MAX),
+            nodes: list(&written.nodes, &own.nodes, |urls| &urls.nodes, RELAY_URLS_MAX),
+            operators: list(&written.operators, &own.operators, |urls| &urls.operators, 0),
         }
     }
+
+    /// `http://HOST:PORT` where machines that boot fetch their agent. They run it as root and can't check it, so no relay is among them.
+    pub fn boot_urls(&self, state: &State, id: u64) -> Vec<String> {
+        let members = state.servers.values().filter(|server| server.standing.is_member());
+        let (voters, relays): (Vec<_>, Vec<_>) = members.partition(|server| is_voter(state, server));
+        if relays.is_empty() {
+            return self.boot.urls(&self.urls(state, id).enrolment);
+        }
+        // Any address where machines enrol may lead to a relay, also one that the settings write out.
+        self.boot.urls(&voters.iter().map(|voter| format!("https://{}", voter.address)).collect::<Vec<_>>())
+    }
+}
+
+/// One that is to vote is a relay until it was given keys.
+fn is_voter(state: &State, server: &ServerRecord) -> bool {
+    server.standing == ServerStanding::Voter && state.holds_any_data_key(server.id)
 }
 
 #[cfg(test)]
@@ -166,5 +192,22 @@ mod tests {
         let written = Urls { nodes: vec!["https://balancer:9444".into()], ..Urls::default() };
         let urls = Places { own: mk_urls("a"), written, ..Places::default() }.urls(&state, 1);
         assert_eq!((urls.nodes, urls.operators), (vec!["https://balancer:9444".to_owned()], mk_urls("a").operators));
+    }
+
+    #[test]
+    fn a_relay_is_named_to_agents_and_never_to_operators_or_machines_that_boot() {
+        let mut state = mk_state();
+        record(&mut state, 1, "a");
+        record(&mut state, 2, "relay");
+        let relay = state.servers.get_mut(&2).unwrap();
+        relay.standing = ServerStanding::Learner;
+        relay.urls.enrolment = (1..9).map(|port| format!("https://relay:{port}")).collect();
+        let boot = BootPlace { written: Vec::new(), port: 9080 };
+        let mut places = Places { own: mk_urls("a"), boot, ..Places::default() };
+        let urls = places.urls(&state, 1);
+        assert_eq!((urls.enrolment.len(), urls.operators), (1 + RELAY_URLS_MAX, mk_urls("a").operators));
+        assert_eq!(places.boot_urls(&state, 1), ["http://a:9080"]);
+        places.written.enrolment = vec!["https://balancer:9443".into()];
+        assert_eq!(places.boot_urls(&state, 1), ["http://a:9080"]);
     }
 }

@@ -73,7 +73,7 @@ impl Action {
                 by = it.server.map_or(by, |server| format!("server {server}"));
                 format!("operator {} ({:?}) with key {}", it.name, it.role, it.key)
             }
-            Verb::RevokeOperator(it) => format!("operator {}", it.name),
+            Verb::RevokeOperator(it) => it.words(state),
             Verb::RenewOperator(it) => format!("operator {}", it.name),
             Verb::CreateServerToken(it) => format!("server token {}", it.id),
             Verb::ApproveServer(it) => format!("server {} with key {}", it.server, it.fingerprint),

@@ -26,6 +26,7 @@ pub mod id;
 mod index;
 mod join_window;
 pub mod limits;
+pub mod made;
 mod node_phase;
 mod node_tokens;
 pub mod phase;

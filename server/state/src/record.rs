@@ -36,7 +36,7 @@ pub use node::{
     Placement, Standing, Suggestion,
 };
 pub use observation::{ApiNode, Observation, Witnessed};
-pub use operator::{OF_HOSTS, Operator, OperatorRole, operator_of_host};
+pub use operator::{Made, OF_HOSTS, Operator, OperatorRole, operator_of_host};
 pub use removed_node::RemovedNode;
 pub use server::{ServerRecord, ServerStanding, ServerToken, ServerUrls};
 pub use step::{Step, StepKind, StepState};

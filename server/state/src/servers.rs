@@ -23,6 +23,11 @@ impl State {
         self.servers.values().filter(move |server| server.standing == standing)
     }
 
+    /// Numbers of the servers to which agents and command lines are to speak no more.
+    pub fn removed_servers(&self) -> impl Iterator<Item = u64> {
+        self.servers.values().filter(|server| server.standing.is_removed()).map(|server| server.id)
+    }
+
     /// The server has its copy of the data key of every epoch.
     pub fn holds_data_keys(&self, server: u64) -> bool {
         self.fleet.as_ref().is_some_and(|fleet| fleet.epochs.values().all(|copies| copies.contains_key(&server)))

@@ -76,8 +76,12 @@ impl State {
         self.check_version(&verb)?;
         self.check_room(&verb, context)?;
         let (bytes, action) = (bytes_of(&verb), Action::of(self, request, &verb));
+        let made = crate::made::of(request, &verb);
         let reply = verb.apply(self, context)?;
         if !self.changes.is_empty() {
+            if let Some((operator, made)) = made {
+                self.note_made(&operator, made);
+            }
             if let Some(action) = action {
                 self.audit(action, &reply);
             }

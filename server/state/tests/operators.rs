@@ -1,12 +1,13 @@
 //! Who commands the fleet, and who does not any more.
 
 use muster_state::{
-    Refusal,
-    command::{AddOperator, RemoveServer, RenewOperator, RevokeOperator},
+    Command, Refusal, Request, Verb,
+    command::{AddOperator, RemoveServer, RenewOperator, RevokeOperator, Sweep},
+    made::Grant,
     record::OperatorRole::{self, Administer, Approve, Look},
 };
 
-use crate::world::{World, digest, record_server};
+use crate::world::{World, digest, record_server, server_token};
 
 fn add(name: &str, key: u8, role: OperatorRole) -> AddOperator {
     AddOperator { name: name.into(), key: digest(key), role, server: None }
@@ -17,7 +18,7 @@ fn of_host(server: u64, key: u8) -> AddOperator {
 }
 
 fn revoke(name: &str) -> RevokeOperator {
-    RevokeOperator { name: name.into() }
+    RevokeOperator { name: name.into(), with_all_but: None }
 }
 
 fn role(world: &World, name: &str, key: u8) -> Option<OperatorRole> {
@@ -95,4 +96,52 @@ fn whoever_is_root_on_a_removed_servers_host_commands_nothing_any_more() {
     world.done(remove(1));
     assert_eq!(role(&world, "server-1", 1), Some(Administer));
     assert!(world.state.events.iter().any(|event| event.reason == "OperatorKept"));
+}
+
+fn by(world: &mut World, operator: &str, verb: impl Into<Verb>) {
+    let (caller, id) = (format!("spiffe://f/operator/{operator}"), world.state.last_event.to_string());
+    world
+        .command(Command { request: Some(Request { caller, id, digest: digest(0) }), verb: verb.into() })
+        .reply
+        .unwrap();
+}
+
+fn grants(world: &World, name: &str) -> Vec<Grant> {
+    world.state.grants_of(name, "bob", world.now_ms).into_iter().map(|(grant, _)| grant).collect()
+}
+
+fn with_all(name: &str, asker: &str) -> RevokeOperator {
+    RevokeOperator { with_all_but: Some(asker.into()), ..revoke(name) }
+}
+
+#[test]
+fn operators_who_revoke_and_add_each_other_still_go_with_who_added_the_first_and_whoever_asks_stays() {
+    let mut world = World::new();
+    world.done(add("ann", 1, Administer));
+    by(&mut world, "ann", add("bob", 2, Administer));
+    by(&mut world, "bob", add("bobs", 3, Look));
+    by(&mut world, "ann", add("x", 4, Administer));
+    by(&mut world, "x", add("y", 5, Administer));
+    by(&mut world, "y", revoke("x"));
+    by(&mut world, "y", add("x", 6, Administer));
+    by(&mut world, "x", server_token("s1"));
+    by(&mut world, "y", revoke("x"));
+    assert_eq!(grants(&world, "ann"), [Grant::Operator("y".into()), Grant::ServerToken("s1".into())]);
+    assert!(world.apply(with_all("ann", "ann")).is_err(), "no administrator would be left");
+
+    world.done(with_all("ann", "bob"));
+    assert_eq!(grants(&world, "ann"), []);
+    assert_eq!(world.state.audit.latest.back().unwrap().what, "operator ann, operator y, token s1");
+    assert_eq!((role(&world, "bob", 2), role(&world, "bobs", 3)), (Some(Administer), Some(Look)));
+}
+
+#[test]
+fn a_token_that_has_run_out_is_not_listed_and_its_maker_is_forgotten_with_it() {
+    let mut world = World::new();
+    world.done(add("ann", 1, Administer));
+    by(&mut world, "ann", server_token("s1"));
+    world.now_ms += 400 * 24 * 3600 * 1000;
+    assert_eq!((grants(&world, "ann").len(), world.state.operators["ann"].made.tokens.len()), (0, 1));
+    world.done(Sweep {});
+    assert!(world.state.operators["ann"].made.tokens.is_empty());
 }

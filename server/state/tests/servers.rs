@@ -228,9 +228,15 @@ fn what_others_are_told_of_a_server_is_checked() {
     world.done(server_token("s2"));
     let good = || request_server(2, Some("s2"));
     let mut many = good();
-    many.urls.nodes = vec!["https://x".into(); limits::SERVER_URLS_MAX + 1];
+    many.urls.nodes = vec!["https://x:1".into(); limits::SERVER_URLS_MAX + 1];
     let mut control = good();
     control.urls.operators = vec!["https://x\n".into()];
+    for place in ["a;b:9443", "${x}:9443", "a,b:9443", "a:0", "a:+1", "a", "a:1/b", "[a]:1", "[fe80::1%2]:1", "u@a:1"] {
+        let mut start = record_server(1);
+        start.urls.enrolment = vec![format!("https://{place}")];
+        assert_eq!(world.apply(start).unwrap_err().word(), "Invalid", "{place}");
+        assert!(world.apply(RequestServer { address: place.into(), ..good() }).is_err(), "{place}");
+    }
     for bad in [
         RequestServer { address: "10.0.1.2".into(), ..good() },
         RequestServer { address: ":9446".into(), ..good() },

@@ -138,8 +138,8 @@ pub enum VerifyError {
         /// The id that answered.
         seen: String,
     },
-    /// A server that only relays has signed what only a voter may say.
-    #[error("a server that does not vote signed this: it may only pass on what voters say")]
+    /// A server that only relays has signed or answered where only a voter may.
+    #[error("the server is a relay: it does not vote, and its word does not count")]
     NotAVoter,
     /// The signature is not by the key of the certificate that came with it.
     #[error("the signature is not the one of the server that is named")]

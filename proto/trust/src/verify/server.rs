@@ -1,4 +1,5 @@
-//! How a caller decides that it talks to a server of its fleet.
+//! How a caller decides that it talks to a server of its fleet, and whether that server's word counts. Agents, command lines and hosts that
+//! join all ask here.
 
 use std::fmt;
 use std::sync::Arc;
@@ -23,6 +24,7 @@ pub struct ServerVerifier {
     fleet: Option<String>,
     server: Option<String>,
     removed: Vec<String>,
+    voters_only: bool,
     at_any_time: bool,
     provider: Arc<CryptoProvider>,
 }
@@ -30,8 +32,29 @@ pub struct ServerVerifier {
 impl ServerVerifier {
     /// Any server of the fleet that `anchor` names.
     pub fn new(anchor: Anchor) -> Self {
-        let (fleet, server, removed, at_any_time) = Default::default();
-        Self { anchors: vec![anchor], fleet, server, removed, at_any_time, provider: provider() }
+        let (fleet, server, removed, voters_only, at_any_time) = Default::default();
+        Self { anchors: vec![anchor], fleet, server, removed, voters_only, at_any_time, provider: provider() }
+    }
+
+    /// The servers to which a machine or an operator with a certificate of `fleet` speaks: those of that fleet, and none that was removed.
+    pub fn of_fleet(anchor: Anchor, fleet: &str, removed: impl IntoIterator<Item = String>) -> Self {
+        Self::new(anchor).expecting_fleet(fleet).refusing(removed)
+    }
+
+    /// Only servers whose word counts. The handshake with a relay fails, so nothing is sent to it, not even the caller's certificate.
+    #[must_use]
+    pub fn voters_only(mut self) -> Self {
+        self.voters_only = true;
+        self
+    }
+
+    /// Whether the word of a server counts whose certificate was verified: it votes in this fleet, and was not removed.
+    ///
+    /// # Errors
+    /// Why it does not.
+    pub fn check_voter(&self, peer: &Peer) -> Result<(), VerifyError> {
+        self.check_identity(peer)?;
+        if peer.votes { Ok(()) } else { Err(VerifyError::NotAVoter) }
     }
 
     /// The same fleet by another anchor, too: while its authorities are exchanged, some servers may be known by the old root only.
@@ -130,8 +153,8 @@ impl ServerVerifier {
         let target = Target { anchors: &[anchor], name: "fleet root", usage: Usage::Server, intermediates: 1 };
         chain::check_path(leaf, rest, &target, &self.provider.signature_verification_algorithms, now)?;
         let peer = Peer::of_certificate(leaf)?;
-        self.check_identity(&peer)?;
-        Ok(peer)
+        let checked = if self.voters_only { self.check_voter(&peer) } else { self.check_identity(&peer) };
+        checked.map(|()| peer)
     }
 
     fn check_identity(&self, peer: &Peer) -> Result<(), VerifyError> {

@@ -92,7 +92,8 @@ pub enum ServerTokenCommand {
 /// A list of servers.
 #[derive(Debug, Clone, Default, Args)]
 pub struct ListServersArgs {
-    /// What the called server has, without asking a majority: works without a leader, and may lie in the past
+    /// What the called server has, a relay too, without asking a majority: works without a leader, and may lie in the past
+    // The same id as the global `--stale`, which it sets too.
     #[arg(long)]
     pub stale: bool,
     /// Also those that were removed
@@ -139,7 +140,7 @@ pub struct RemoveServerArgs {
     /// Why; kept with the event
     #[arg(long)]
     pub reason: Option<String>,
-    /// Even if the voters that remain may not be enough to go on
+    /// Even if the voters that remain may not be enough to go on, or if you are the operator of its host
     #[arg(long)]
     pub force: bool,
     /// Do not ask
@@ -179,7 +180,7 @@ pub enum OperatorCommand {
     List,
     /// Let somebody command the fleet; makes a folder for that person, with a key
     Add(AddOperatorArgs),
-    /// Take that back for good, on all servers within seconds
+    /// Take that back for good, on all servers within seconds; lists what that operator made and still counts
     Revoke(RevokeOperatorArgs),
     /// Another certificate for the key that is there; commands do so by themselves when two thirds of its life are over
     Renew,
@@ -203,6 +204,12 @@ pub struct AddOperatorArgs {
 pub struct RevokeOperatorArgs {
     /// Name of the operator
     pub name: String,
+    /// Also end the tokens and join lines of this operator, the operators it added, and theirs; you yourself stay
+    #[arg(long)]
+    pub with_all: bool,
+    /// Even if it is you
+    #[arg(long)]
+    pub force: bool,
     /// Don't ask
     #[arg(short, long)]
     pub yes: bool,

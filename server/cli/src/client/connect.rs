@@ -3,13 +3,14 @@
 use std::error::Error as StdError;
 use std::io::ErrorKind;
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use http::Uri;
 use hyper_util::rt::TokioIo;
 use muster_common::errors::{causes, in_one_line};
-use muster_trust::{Anchor, Pin, TlsIdentity, successor};
+use muster_trust::{Anchor, IdentityCell, Peer, Pin, ServerVerifier, TlsIdentity, client_config_with, successor};
 use rustls::ClientConfig;
 use rustls_pki_types::pem::{self, PemObject as _};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
@@ -34,10 +35,21 @@ const KEEP_ALIVE: Duration = Duration::from_secs(20);
 /// How long the answer to a probe may take.
 const KEEP_ALIVE_MAX: Duration = Duration::from_secs(10);
 
+/// Which servers of the fleet are spoken to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Accept {
+    /// Those whose word counts.
+    Voters,
+    /// Relays too: for commands that send no secret and act on no answer.
+    RelaysToo,
+}
+
 /// How a context's servers are called.
 #[derive(Debug)]
 pub(super) struct Tls {
     config: Arc<ClientConfig>,
+    verifier: ServerVerifier,
+    has_met_relay: AtomicBool,
     pin: Pin,
     /// Pin of the root that follows the one of the context, once a server has shown it.
     successor: OnceLock<Pin>,
@@ -48,13 +60,33 @@ impl Tls {
     pub(super) fn successor(&self) -> Option<Pin> {
         self.successor.get().copied()
     }
+
+    /// The context's pin, or that of the root which the context's root has named as its successor.
+    pub(super) fn pin(&self) -> Pin {
+        self.successor().unwrap_or(self.pin)
+    }
+
+    /// Whether any connection was with a relay.
+    pub(super) fn has_met_relay(&self) -> bool {
+        self.has_met_relay.load(Ordering::Relaxed)
+    }
+
+    /// Notes what the certificates of a verified connection say.
+    fn note(&self, shown: &[CertificateDer<'_>]) {
+        if Peer::of_certificates(shown).and_then(|peer| self.verifier.check_voter(&peer)).is_err() {
+            self.has_met_relay.store(true, Ordering::Relaxed);
+        }
+        if let Some(next) = successor(self.pin, shown).and_then(|root| Pin::of_certificate(&root).ok()) {
+            self.successor.get_or_init(|| next);
+        }
+    }
 }
 
 /// The TLS settings of a context.
 ///
 /// # Errors
 /// If pin, certificate or key are missing or do not fit.
-pub(super) fn tls_of(context: &Context) -> Result<Arc<Tls>, Failure> {
+pub(super) fn tls_of(context: &Context, accept: Accept) -> Result<Arc<Tls>, Failure> {
     let invalid = |message: String| Failure::new(Exit::Invalid, message);
     let pin: Pin = context.ca_hash.parse().map_err(|error| invalid(format!("ca_hash of the context: {error}")))?;
     let unreadable = |what: &str, path: &Path, error: pem::Error| {
@@ -74,9 +106,16 @@ pub(super) fn tls_of(context: &Context) -> Result<Arc<Tls>, Failure> {
         .and_then(Iterator::collect::<Result<Vec<_>, _>>)
         .map_err(|error| unreadable("certificate", &context.certificate, error))?;
     let key = PrivateKeyDer::from_pem_file(&context.key).map_err(|error| unreadable("key", &context.key, error))?;
-    let config = muster_trust::client_config(Anchor::Pin(pin), None, Some(TlsIdentity { chain, key }))
-        .map_err(|error| invalid(format!("{}: {error}", context.certificate.display())))?;
-    Ok(Arc::new(Tls { config: Arc::new(config), pin, successor: OnceLock::new() }))
+    let unusable = |error| invalid(format!("{}: {error}", context.certificate.display()));
+    let own = IdentityCell::new(TlsIdentity { chain, key }).map_err(unusable)?;
+    let fleet = own.peer().spiffe.fleet().to_owned();
+    let verifier = ServerVerifier::of_fleet(Anchor::Pin(pin), &fleet, context.removed_from(&fleet));
+    let verifier = match accept {
+        Accept::Voters => verifier.voters_only(),
+        Accept::RelaysToo => verifier,
+    };
+    let config = Arc::new(client_config_with(verifier.clone(), Some(Arc::new(own))).map_err(unusable)?);
+    Ok(Arc::new(Tls { config, verifier, has_met_relay: AtomicBool::new(false), pin, successor: OnceLock::new() }))
 }
 
 /// Connects, handshake included, within `limit` and a bound of our own.
@@ -93,10 +132,7 @@ pub(super) async fn connect(server: &Uri, tls: Arc<Tls>, limit: Duration) -> Res
         let tls = Arc::clone(&tls);
         async move {
             let stream = dial(&uri, tls.config.clone()).await?;
-            let next = successor(tls.pin, stream.get_ref().1.peer_certificates().unwrap_or_default());
-            if let Some(next) = next.and_then(|root| Pin::of_certificate(&root).ok()) {
-                tls.successor.get_or_init(|| next);
-            }
+            tls.note(stream.get_ref().1.peer_certificates().unwrap_or_default());
             Ok::<_, std::io::Error>(TokioIo::new(stream))
         }
     });

@@ -28,7 +28,6 @@ pub(crate) fn refuse_run_out(context: &Context, now: Timestamp) -> Result<(), Fa
     if now <= end {
         return Ok(());
     }
-    let folder = context.certificate.parent().unwrap_or(Path::new(".")).display();
     let name = peer.spiffe.id();
     let why = format!("this operator's certificate has run out on {end} (this machine's clock says {now:.0})");
     if name.starts_with("server-") {
@@ -37,13 +36,21 @@ pub(crate) fn refuse_run_out(context: &Context, now: Timestamp) -> Result<(), Fa
     }
     Err(Failure::new(Exit::NotAllowed, why).with_next(format!(
         "an administrator, or somebody on a server's own host, adds you anew: muster operator revoke {name}, then muster operator add {name} --role \
-         ROLE --to FOLDER; what is in FOLDER takes the place of {folder}"
+         ROLE --to FOLDER; then, here: muster context add NAME FOLDER --replace"
     )))
 }
 
 /// When the operator's certificate ends; `None` if it can't be read.
 pub(crate) fn end(context: &Context) -> Option<Timestamp> {
     read(context).ok().map(|(_, peer)| end_of(&peer))
+}
+
+/// Who the operator is, and in which fleet, by the certificate.
+///
+/// # Errors
+/// If it can't be read.
+pub(crate) fn operator(context: &Context) -> Result<Peer, Failure> {
+    read(context).map(|(_, peer)| peer)
 }
 
 fn end_of(peer: &Peer) -> Timestamp {
@@ -130,6 +137,7 @@ mod tests {
         let of = |certificate: &Path| Context {
             servers: Vec::new(),
             learned: Vec::new(),
+            removed: [].into(),
             ca_hash: String::new(),
             certificate: certificate.to_owned(),
             key: certificate.with_extension("key"),

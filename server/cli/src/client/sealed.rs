@@ -15,7 +15,7 @@ const REASON_MAX: usize = 300;
 
 /// Why a server that speaks no TLS is sealed, by its own word, for which nothing vouches. Nothing of the operator's is sent.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("the server is sealed: {0}")]
+#[error("the server is sealed: {0} (said without TLS: anybody at that address could say it)")]
 pub(super) struct Sealed(pub(super) String);
 
 /// Asks for the reason; `None` if what answers is no sealed server.

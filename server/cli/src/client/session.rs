@@ -12,7 +12,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
 use super::told::Told;
-use super::{address, connect};
+use super::{Accept, address, connect};
 #[cfg(test)]
 use crate::args::Globals;
 use crate::console::Words;
@@ -29,6 +29,9 @@ const MESSAGE_MAX: usize = 64 << 20;
 /// What a server gets at least of that time: a fail-over takes about a second, an answer on a bad line a few.
 const SHARE_MIN: Duration = Duration::from_secs(5);
 
+/// Stands before all that a relay says, its refusals too.
+const FROM_RELAY: &str = "stale: a relay answers, and no voter vouches for it. It may be old or false: take no command, pin or fingerprint from it";
+
 /// A client of the admin API.
 pub type Client = AdminServiceClient<Channel>;
 
@@ -40,8 +43,11 @@ pub struct Session {
     tls: Option<Arc<connect::Tls>>,
     timeout: Duration,
     told: RefCell<Told>,
-    /// Who hears that an answer may lie in the past, once; nobody if it is none.
+    /// Who hears that an answer may lie in the past, or is a relay's; nobody if it is none.
     words: RefCell<Option<Words>>,
+    /// Each is said once.
+    has_said_past: Cell<bool>,
+    has_said_relay: Cell<bool>,
 }
 
 struct Server {
@@ -72,14 +78,26 @@ impl Session {
         Self::of_context(&context::choose(globals, environment)?, globals.timeout)
     }
 
-    /// For one context, whose paths are absolute.
+    /// To the voters of one context, whose paths are absolute.
     ///
     /// # Errors
     /// If its servers, certificate or key can't be used.
     pub fn of_context(context: &context::Context, timeout: Option<Duration>) -> Result<Self, Failure> {
+        Self::accepting(Accept::Voters, context, timeout)
+    }
+
+    /// The same with a choice of servers.
+    ///
+    /// # Errors
+    /// As [`Session::of_context`].
+    pub(crate) fn accepting(
+        accept: Accept,
+        context: &context::Context,
+        timeout: Option<Duration>,
+    ) -> Result<Self, Failure> {
         let servers = context.all_servers();
         let servers = servers.iter().map(|server| address::parse(server)).collect::<Result<Vec<_>, _>>()?;
-        Ok(Self::new(servers, Some(connect::tls_of(context)?), timeout))
+        Ok(Self::new(servers, Some(connect::tls_of(context, accept)?), timeout))
     }
 
     pub(super) fn new(servers: Vec<Uri>, tls: Option<Arc<connect::Tls>>, timeout: Option<Duration>) -> Self {
@@ -91,6 +109,8 @@ impl Session {
             timeout: timeout.unwrap_or(ANSWER_MAX),
             told: RefCell::default(),
             words: RefCell::default(),
+            has_said_past: Cell::new(false),
+            has_said_relay: Cell::new(false),
         }
     }
 
@@ -105,9 +125,19 @@ impl Session {
         self.words.replace(Some(words));
     }
 
-    /// The fleet's servers, as the last answer named them; none if it did not, or if what it says may be old.
-    pub(crate) fn told_servers(&self) -> Vec<String> {
-        self.told.borrow().servers.clone()
+    /// What the last answer said of the fleet's servers; nothing once a relay has had a word.
+    pub(crate) fn told(&self) -> Told {
+        if self.has_met_relay() { Told::default() } else { self.told.borrow().clone() }
+    }
+
+    /// Whether an answer may have been a relay's.
+    pub(crate) fn has_met_relay(&self) -> bool {
+        self.tls.as_ref().is_some_and(|tls| tls.has_met_relay())
+    }
+
+    /// The fleet's pin by the context, whatever answers say. Only inside of a server, where there is no context, it is `answered`.
+    pub(crate) fn pin_or(&self, answered: &str) -> String {
+        self.tls.as_ref().map_or_else(|| answered.to_owned(), |tls| tls.pin().to_string())
     }
 
     /// Pin of the root that the fleet has now, if that is another one than the context's.
@@ -116,12 +146,16 @@ impl Session {
     }
 
     fn hear(&self, told: Told) {
-        if let Some(warning) = told.warning()
-            && let Some(words) = self.words.take()
-        {
-            words.warn(&warning);
+        if let Some(warning) = told.warning() {
+            self.warn_once(&self.has_said_past, &warning);
         }
         self.told.replace(told);
+    }
+
+    fn warn_once(&self, has_said: &Cell<bool>, warning: &str) {
+        if let Some(words) = self.words.borrow().as_ref().filter(|_| !has_said.replace(true)) {
+            words.warn(warning);
+        }
     }
 
     /// The server that answered last, or would be asked first.
@@ -154,6 +188,8 @@ impl Session {
                 }
                 Err(Missed::Failed(failure)) => failures.push(failure),
             }
+            // Who has just failed is not to be written down as the one that answers.
+            self.told.borrow_mut().servers.clear();
             self.current.set((self.current.get() + 1) % self.servers.len());
         }
         Err(silent.unwrap_or_else(|| unreachable(failures)))
@@ -181,7 +217,11 @@ impl Session {
         let within = self.share();
         let channel = self.channel(within).await.map_err(Missed::Failed)?;
         let client = AdminServiceClient::new(channel).max_decoding_message_size(MESSAGE_MAX);
-        match tokio::time::timeout(within, call(client)).await {
+        let answer = tokio::time::timeout(within, call(client)).await;
+        if self.has_met_relay() {
+            self.warn_once(&self.has_said_relay, FROM_RELAY);
+        }
+        match answer {
             Ok(Ok(response)) => {
                 self.hear(Told::of(response.metadata()));
                 Ok(response.into_inner())
@@ -248,7 +288,7 @@ async fn plaintext(server: &Uri) -> Result<Channel, Failure> {
 /// One failure out of those of all servers.
 fn unreachable(mut failures: Vec<Failure>) -> Failure {
     let next = "check that `muster serve` runs there, that a majority of servers is up, and that no firewall is between. Another \
-                server of the fleet is called with --server https://HOST:9445, or by `muster` on its own host";
+                voter of the fleet is called with --server https://HOST:9445, or by `muster` on its own host";
     let failure = if failures.len() == 1 {
         failures.remove(0)
     } else {

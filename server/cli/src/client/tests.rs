@@ -32,7 +32,7 @@ fn mk_fleet(name: &str) -> FleetPki {
 
 /// An operator listener of `fleet`; returns its URL.
 async fn serve(fleet: &FleetPki, fake: Fake) -> String {
-    let identity = fleet.issue(&LeafTerms::server("1", vec!["127.0.0.1".into()]), now_ms()).unwrap();
+    let identity = fleet.issue(&LeafTerms::voter("1", vec!["127.0.0.1".into()]), now_ms()).unwrap();
     let verifier = fleet.anchors().unwrap().role_verifier(Role::Operator).unwrap();
     let acceptor =
         TlsAcceptor::from(Arc::new(muster_trust::server_config(identity.to_tls(), Some(verifier.into())).unwrap()));
@@ -70,6 +70,7 @@ fn mk_session(folder: &Path, servers: &[&str], fleet: &FleetPki, role: Role) -> 
     let context = crate::context::Context {
         servers: servers.iter().map(|url| (*url).to_owned()).collect(),
         learned: Vec::new(),
+        removed: [].into(),
         ca_hash: fleet.anchors().unwrap().pin().unwrap().to_string(),
         certificate: "alice.crt".into(),
         key: "alice.key".into(),
@@ -132,7 +133,7 @@ async fn a_refused_certificate_is_heard_of_although_the_connection_ended_without
         let folder = tempfile::tempdir().unwrap();
         drop(mk_session(folder.path(), &[&url], &fleet, role).unwrap());
         let context = crate::context::current(&folder.path().join("config.toml")).unwrap();
-        let tls = super::connect::tls_of(&context).unwrap();
+        let tls = super::connect::tls_of(&context, super::Accept::Voters).unwrap();
         let heard = super::connect::refusal(&super::address::parse(&url).unwrap(), tls).await;
         assert_eq!(heard.map(|failure| failure.exit), refused, "{role:?}");
     }

@@ -1,12 +1,14 @@
-//! What a server says beside its answers: where the others are, and that no majority has confirmed what it shows.
+//! What a server says beside its answers: where the voters are, who was removed, and that no majority has confirmed what it shows.
 
 use tonic::metadata::MetadataMap;
 
 use super::address;
 use crate::console::span;
 
-/// URLs of all servers, separated by commas.
+/// URLs of all voters, separated by commas.
 const SERVERS_KEY: &str = "muster-servers";
+/// Servers that were removed: the fleet's id, a slash, and their numbers, separated by commas.
+const REMOVED_KEY: &str = "muster-removed-servers";
 /// For how long no majority has been heard of, milliseconds.
 const UNCONFIRMED_KEY: &str = "muster-unconfirmed-ms";
 /// Most servers that are remembered.
@@ -17,7 +19,9 @@ const SERVERS_MAX: usize = 64;
 pub(crate) struct Told {
     /// The fleet's servers; none if it did not say, or if what it says may be old.
     pub(crate) servers: Vec<String>,
-    unconfirmed_ms: Option<u64>,
+    /// `FLEET/NUMBER` of each server that was removed. That is for good, so an old answer may say it too.
+    pub(crate) removed: Vec<String>,
+    pub(crate) unconfirmed_ms: Option<u64>,
 }
 
 impl Told {
@@ -27,7 +31,10 @@ impl Told {
         let urls = text(SERVERS_KEY).filter(|_| unconfirmed_ms.is_none()).unwrap_or_default();
         let urls: Vec<String> = urls.split(',').filter(|url| !url.is_empty()).map(str::to_owned).collect();
         let are_servers = urls.len() <= SERVERS_MAX && urls.iter().all(|url| address::parse(url).is_ok());
-        Self { servers: if are_servers { urls } else { Vec::new() }, unconfirmed_ms }
+        let (fleet, numbers) = text(REMOVED_KEY).and_then(|removed| removed.split_once('/')).unwrap_or_default();
+        let numbers = numbers.split(',').filter_map(|number| number.parse::<u64>().ok());
+        let removed = numbers.map(|number| format!("{fleet}/{number}")).collect();
+        Self { servers: if are_servers { urls } else { Vec::new() }, removed, unconfirmed_ms }
     }
 
     /// What somebody must know who reads the answer; `None` if a majority stands behind it.

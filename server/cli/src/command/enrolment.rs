@@ -33,7 +33,7 @@ pub(super) struct BootFiles {
 }
 
 impl EnrolmentEndpoint {
-    /// As the server tells it.
+    /// The addresses as a voter tells them, the pin as the context has it.
     ///
     /// # Errors
     /// If the server tells none, or something that must not be pasted into a shell.
@@ -42,7 +42,7 @@ impl EnrolmentEndpoint {
         let release = status.boot.unwrap_or_default();
         let digests = release.files.into_iter().map(|file| (file.name, file.sha256)).collect();
         let boot = BootFiles { urls: status.boot_urls, release: release.name, digests };
-        Ok(Self { boot: boot.checked()?, ..Self::new(status.enrolment_urls, &status.root_pin)? })
+        Ok(Self { boot: boot.checked()?, ..Self::new(status.enrolment_urls, &session.pin_or(&status.root_pin))? })
     }
 
     fn new(urls: Vec<String>, pin: &str) -> Result<Self, Failure> {

@@ -5,7 +5,7 @@ use std::fs;
 use muster_common::files;
 use muster_proto::Timestamp;
 use muster_proto::admin::v1::{
-    AddOperatorRequest, ListOperatorsRequest, Operator, OperatorCertificate, OperatorRole as WireRole,
+    AddOperatorRequest, Grant, ListOperatorsRequest, Operator, OperatorCertificate, OperatorRole as WireRole,
     RevokeOperatorRequest,
 };
 use muster_secrets::pki::certificates_to_pem;
@@ -53,12 +53,13 @@ pub(super) async fn run(
 }
 
 async fn list(session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let operators = session.call(async |mut client| client.list_operators(ListOperatorsRequest {}).await).await?;
+    let operators =
+        session.call(async |mut client| client.list_operators(ListOperatorsRequest::default()).await).await?;
     if !console.for_people() {
         return console.document(&Document::new("OperatorList", &operators));
     }
     let mut table = Table::new(["NAME", "ROLE", "ADDED", "REVOKED", "KEY"]);
-    for Operator { name, role, key_fingerprint, added, revoked } in &operators.items {
+    for Operator { name, role, key_fingerprint, added, revoked, grants: _ } in &operators.items {
         let role = match WireRole::try_from(*role) {
             Ok(WireRole::Look) => "look",
             Ok(WireRole::Approve) => "approve",
@@ -120,22 +121,50 @@ async fn add(
     let chain: Vec<CertificateDer<'_>> = chain_der.into_iter().map(CertificateDer::from).collect();
     files::replace(&folder.join(&certificate), 0o644, certificates_to_pem(&chain).as_bytes())
         .map_err(|error| failed(&error))?;
-    let given = Context { certificate: certificate.into(), key: key.into(), ..context.clone() };
+    let mut given = Context { certificate: certificate.into(), key: key.into(), ..context.clone() };
+    given.removed.extend(session.told().removed);
     write_first_context(&folder.join("config.toml"), CONTEXT, &given, None).map_err(|error| failed(&error))?;
     let (certificate, not_after) = (folder.display().to_string(), stamp(not_after.as_ref()));
     let words =
         format!("operator/{} added; {certificate} holds the key, and a certificate that ends {not_after}", args.name);
     console.answer("OperatorCertificate", &Certified { certificate, not_after }, &words, &words)?;
-    console.next("give the folder to its owner alone, who keeps it as ~/.config/muster; then remove it here");
+    console.next("give the folder to its owner alone, who takes it in with `muster context add NAME FOLDER`; then remove it here");
     Ok(())
 }
 
 async fn revoke(args: &RevokeOperatorArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
-    console.confirm(&format!("Revoke operator {}? The key will never count again.", plain(&args.name)), args.yes)?;
-    let request = RevokeOperatorRequest { request_id: request_id(), name: args.name.clone() };
+    let (name, with_all) = (plain(&args.name), args.with_all);
+    let request = ListOperatorsRequest { grants_of: args.name.clone() };
+    let listed = session.call(async |mut client| client.list_operators(request.clone()).await).await?;
+    let before = listed.items.into_iter().flat_map(|operator| operator.grants);
+    let ending: Vec<Grant> = before.filter(|grant| with_all && grant.revocable).collect();
+    let named = |grant: &Grant| plain(&format!("{}/{}", grant.kind, grant.id));
+    let all: Vec<String> = [format!("operator {name}")].into_iter().chain(ending.iter().map(named)).collect();
+    console.confirm(&format!("Revoke {}? The key will never count again.", all.join(", ")), args.yes)?;
+    let request =
+        RevokeOperatorRequest { request_id: request_id(), name: args.name.clone(), with_all, force: args.force };
     let revoked = session.call(async |mut client| client.revoke_operator(request.clone()).await).await?;
     if !console.for_people() {
         return console.document(&Document::new("Operator", &revoked));
     }
-    console.data(&format!("operator/{} revoked", plain(&revoked.name)))
+    console.data(&format!("operator/{name} revoked"))?;
+    ending.iter().try_for_each(|grant| console.data(&format!("{} revoked", named(grant))))?;
+    show_grants(&name, &revoked.grants, console)
+}
+
+fn show_grants(name: &str, grants: &[Grant], console: &mut Console) -> Result<(), Failure> {
+    if grants.is_empty() {
+        return Ok(());
+    }
+    let mut table = Table::new(["STILL COUNTS", "MADE BY", "WHAT HELPS"]);
+    for Grant { kind, id, made_by, next, revocable: _ } in grants {
+        let what = if kind == "backups" { format!("backups: {id}") } else { format!("{kind}/{id}") };
+        table.row([plain(&what), plain(made_by), plain(next)]);
+    }
+    console.table(&table)?;
+    if grants.iter().any(|grant| grant.revocable) {
+        console
+            .next(&format!("to end these operators, tokens and join lines: muster operator revoke {name} --with-all"));
+    }
+    Ok(())
 }

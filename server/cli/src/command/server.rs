@@ -5,6 +5,7 @@ use muster_proto::admin::v1::{
     RemoveServerRequest, Server, ServerRequest, TakeSnapshotRequest, TransferLeaderRequest,
 };
 use muster_secrets::pki::certificates_to_pem;
+use muster_trust::Pin;
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use serde::Serialize;
 
@@ -148,8 +149,12 @@ async fn remove(args: &RemoveServerArgs, session: &Session, console: &mut Consol
     let after = session.call(async |mut client| client.remove_server(request.clone()).await).await?;
     changed(&after, "removed", console)?;
     if server.role == "voter" {
+        console.say(&format!(
+            "Its host's operator was revoked, unless it is the last administrator. What that operator made: muster operator revoke server-{}",
+            server.id
+        ));
         console.say(
-            "Its host's operator was revoked. It knew the keys of the fleet's own authorities and of all clusters' authorities. If somebody else may have them: muster authority rotate; \
+            "It knew the keys of the fleet's own authorities and of all clusters' authorities. If somebody else may have them: muster authority rotate; \
              muster cluster credentials for clusters that were brought in; and the authorities of clusters are exchanged by Kubernetes' own way",
         );
     }
@@ -172,7 +177,11 @@ async fn ca(session: &Session, console: &mut Console) -> Result<(), Failure> {
             "the server does not say what its root certificate is; is it older than this program?",
         )
     })?;
-    let shown = RootCertificate { pin: status.root_pin, pem: certificates_to_pem(&[root]) };
+    let pin = session.pin_or(&status.root_pin);
+    if pin != status.root_pin || Pin::of_certificate(&root).is_ok_and(|shown| shown.to_string() != pin) {
+        return Err(Failure::new(Exit::Failed, format!("the server names another root than this context's, {pin}")));
+    }
+    let shown = RootCertificate { pin, pem: certificates_to_pem(&[root]) };
     console.answer("RootCertificate", &shown, &shown.pem, &shown.pem)
 }
 

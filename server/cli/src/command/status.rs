@@ -14,10 +14,17 @@ pub(super) async fn run(session: &Session, console: &mut Console) -> Result<Exit
         session.call(async |mut client| client.get_status(request.clone()).await).await
     };
     // First of whoever has a majority: a server that was cut off from the others is not the fleet.
-    let status = match ask(true).await {
+    let mut status = match ask(true).await {
         Err(failure) if failure.exit == Exit::Unreachable => ask(false).await.map_err(|_| failure)?,
         asked => asked?,
     };
+    if session.has_met_relay() {
+        // People and scripts copy these to machines.
+        status.root_pin = session.pin_or("");
+        status.root_certificate.clear();
+        status.boot_urls.clear();
+        status.boot = None;
+    }
     let screen = show::status_fields(&status, console.now()).render();
     console.answer("Status", &status, &format!("server/{}", status.server_id), &screen)?;
     Ok(show::status_exit(&status))

@@ -12,7 +12,7 @@ use super::Config;
 
 /// Stands above the list that Muster keeps.
 const LEARNED: &str =
-    "# Kept by muster: all servers of the fleet. Addresses of your own go into `servers`, which are tried first.\n";
+    "# Kept by muster: all voters of the fleet. Addresses of your own go into `servers`, which are tried first.\n";
 
 /// Why the file could not be changed; it is as it was.
 #[derive(Debug, thiserror::Error)]
@@ -35,7 +35,7 @@ pub enum EditError {
     },
 }
 
-/// Changes what the file at `path` says of the context `name`: adds it, or brings its learned servers and its pin up to date. The file is made
+/// Changes what the file at `path` says of the context `name`: adds it or changes it, and which one is current. The file is made
 /// with mode 0600 (and its folders with 0700) if it is not there. The result is read back before it replaces the file, as a whole.
 ///
 /// # Errors
@@ -54,7 +54,7 @@ pub(super) fn edit<T>(path: &Path, name: &str, change: impl FnOnce(&mut Config) 
     if after == config {
         return Ok(outcome);
     }
-    let text = edited(&before, name, &after).ok_or_else(|| unusable("its layout is unusual".to_owned()))?;
+    let text = edited(&before, name, (&config, &after)).ok_or_else(|| unusable("its layout is unusual".to_owned()))?;
     match toml::from_str::<Config>(&text) {
         Ok(read_back) if read_back == after => {}
         Ok(_) => return Err(unusable("its layout is unusual".to_owned())),
@@ -65,23 +65,22 @@ pub(super) fn edit<T>(path: &Path, name: &str, change: impl FnOnce(&mut Config) 
 }
 
 /// The text with what `after` has of the context `name`, and the current context.
-fn edited(before: &str, name: &str, after: &Config) -> Option<String> {
+fn edited(before: &str, name: &str, (config, after): (&Config, &Config)) -> Option<String> {
     let mut document: DocumentMut = before.parse().ok()?;
     let whole: DocumentMut = toml::to_string(after).ok()?.parse().ok()?;
-    if let (None, Some(current)) = (document.get("current_context"), whole.get("current_context")) {
-        document.insert("current_context", current.clone());
-    }
+    let old: DocumentMut = toml::to_string(config).ok()?.parse().ok()?;
+    // What stands above a line that goes is the head of the file.
+    let gone = document.key("current_context").filter(|_| after.current_context.is_none());
+    let head = gone.and_then(|key| key.leaf_decor().prefix()?.as_str()).unwrap_or_default().to_owned();
+    update(document.as_table_mut(), "current_context", old.as_item(), whole.as_item());
     let mut wanted = whole.get("contexts")?.get(name)?.clone();
     // What stands at the end of the file stays where it is, before what is added.
     let end = document.trailing().as_str().unwrap_or_default().to_owned();
     let contexts = document.entry("contexts").or_insert_with(unseen_table).as_table_like_mut()?;
     match contexts.get_mut(name) {
         Some(there) => {
-            set_learned(there.as_table_like_mut()?, wanted.get("learned"));
-            let ca_hash = wanted.get("ca_hash")?.as_str()?;
-            // Where it is the same, a comment behind it stays.
-            if there.get("ca_hash").and_then(Item::as_str) != Some(ca_hash) {
-                there.as_table_like_mut()?.insert("ca_hash", toml_edit::value(ca_hash));
+            for key in ["servers", "learned", "removed", "ca_hash", "certificate", "key"] {
+                update(there.as_table_like_mut()?, key, old.get("contexts")?.get(name)?, &wanted);
             }
             explain_learned(there);
         }
@@ -95,7 +94,7 @@ fn edited(before: &str, name: &str, after: &Config) -> Option<String> {
             document.set_trailing("");
         }
     }
-    Some(document.to_string())
+    Some(format!("{head}{document}"))
 }
 
 /// A table that only its sub-tables show.
@@ -105,10 +104,15 @@ fn unseen_table() -> Item {
     Item::Table(table)
 }
 
-fn set_learned(context: &mut dyn TableLike, wanted: Option<&Item>) {
-    match wanted {
-        Some(urls) => drop(context.insert("learned", urls.clone())),
-        None => drop(context.remove("learned")),
+/// Gives `table` what `new` has under `key`. Where `old` has the same, the line stays as it is written, with its comment.
+fn update(table: &mut dyn TableLike, key: &str, old: &Item, new: &Item) {
+    if old.get(key).map(Item::to_string) == new.get(key).map(Item::to_string) {
+        return;
+    }
+    match (new.get(key), table.get_mut(key).filter(|there| !there.is_none())) {
+        (Some(value), Some(there)) => *there = value.clone(),
+        (Some(value), None) => drop(table.insert(key, value.clone())),
+        (None, _) => drop(table.remove(key)),
     }
 }
 

@@ -70,6 +70,7 @@ mod tests {
         Context {
             servers: Vec::new(),
             learned: vec![server.to_owned()],
+            removed: [].into(),
             ca_hash: "sha256:00".into(),
             certificate: "operator.crt".into(),
             key: "operator.key".into(),

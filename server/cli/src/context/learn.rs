@@ -3,9 +3,10 @@
 use super::edit::{EditError, edit};
 use super::{name_of, path_of};
 use crate::args::Globals;
+use crate::client::Told;
 use crate::environment::Environment;
 
-/// Writes down the servers that the fleet named, in the context of this command. `answered` is the one that did: if others had to be
+/// Writes down the voters that the fleet named, and who was removed, in the context of this command. `answered` is the one that did: if others had to be
 /// tried before it, it comes first from now on. Gives whether that was news.
 ///
 /// # Errors
@@ -13,11 +14,11 @@ use crate::environment::Environment;
 pub(crate) fn learn(
     globals: &Globals,
     environment: &Environment,
-    told: &[String],
+    told: &Told,
     answered: &str,
 ) -> Result<bool, EditError> {
     let Some(path) = path_of(globals.config.as_deref(), environment) else { return Ok(false) };
-    if told.is_empty() {
+    if told.servers.is_empty() && told.removed.is_empty() {
         return Ok(false);
     }
     let unknown = |reason: String| EditError::Unusable { path: path.display().to_string(), reason };
@@ -25,8 +26,12 @@ pub(crate) fn learn(
     let name = name.map_err(|failure| unknown(failure.message))?;
     edit(&path, &name, |config| {
         let Some(context) = config.contexts.get_mut(&name) else { return false };
-        let learned = learned(&context.learned, told, answered);
-        std::mem::replace(&mut context.learned, learned.clone()) != learned
+        let before = context.clone();
+        if !told.servers.is_empty() {
+            context.learned = learned(&context.learned, &told.servers, answered);
+        }
+        context.removed.extend(told.removed.iter().cloned());
+        *context != before
     })
 }
 
@@ -85,11 +90,15 @@ mod tests {
         let text = format!("current_context = \"b\"\n[contexts.a]\n{context}[contexts.b]\n{context}");
         std::fs::write(&path, text).unwrap();
         let globals = Globals { config: Some(path.clone()), ..Globals::default() };
-        let (environment, told) = (Environment::default(), urls("https://a https://b"));
+        let (environment, told) =
+            (Environment::default(), Told { servers: urls("https://a https://b"), ..Told::default() });
         assert!(learn(&globals, &environment, &told, "https://a").unwrap());
         assert!(!learn(&globals, &environment, &told, "https://a").unwrap(), "it was no news");
-        assert!(!learn(&globals, &environment, &[], "https://a").unwrap(), "an answer without servers teaches nothing");
+        assert!(
+            !learn(&globals, &environment, &Told::default(), "https://a").unwrap(),
+            "an answer without servers teaches nothing"
+        );
         let config = super::super::read(&path).unwrap();
-        assert_eq!((config.contexts["a"].learned.len(), &config.contexts["b"].learned), (0, &told));
+        assert_eq!((config.contexts["a"].learned.len(), &config.contexts["b"].learned), (0, &told.servers));
     }
 }

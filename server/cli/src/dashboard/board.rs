@@ -15,6 +15,7 @@ use tokio::time::{sleep, timeout};
 
 use super::Fleet;
 use super::actions::in_one_line;
+use crate::client::Told;
 use crate::exit::{Exit, Failure};
 use crate::show;
 
@@ -230,7 +231,7 @@ impl Records {
 
 async fn look(fleet: &Fleet, board: &Board) -> Result<(), Failure> {
     let session = fleet.open()?;
-    let mut told = Vec::new();
+    let mut told = Told::default();
     loop {
         let status = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
         let clusters = ListClustersRequest::default();
@@ -242,9 +243,9 @@ async fn look(fleet: &Fleet, board: &Board) -> Result<(), Failure> {
             (records.permits, records.tokens) = (permits.items, tokens.items);
             (records.status, records.silent, records.answered) = (status, None, Some(now()));
         });
-        if told != session.told_servers() {
+        if told != session.told() {
             fleet.learn(&session);
-            told = session.told_servers();
+            told = session.told();
         }
         sleep(LOOK).await;
     }

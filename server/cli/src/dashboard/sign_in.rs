@@ -1,7 +1,6 @@
 //! The gate of `muster dashboard --web`: whoever has the link that the command printed. Other users of this machine reach the port as well, and so
 //! does every page that the operator's browser shows.
 
-use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use http::Extensions;
@@ -14,6 +13,8 @@ use crate::exit::{Exit, Failure};
 
 /// Bytes of a code and of a cookie: nobody guesses them.
 const SECRET_BYTES: usize = 32;
+/// Hexadecimal digits of the host name: nobody guesses them either, and a DNS label holds 63.
+const NAME_DIGITS: usize = 32;
 
 /// The code of the link, which works once, and the cookie that takes its place. Cheap to clone.
 #[derive(Clone)]
@@ -27,27 +28,28 @@ pub(super) struct SignIn {
 }
 
 impl SignIn {
-    /// Makes the link to pages on that address.
+    /// Makes the link to pages on that port of this machine.
     ///
     /// # Errors
     /// If the system gives no randomness.
-    pub(super) fn new(address: SocketAddr, board: Board, actions: Actions) -> Result<Self, Failure> {
+    pub(super) fn new(port: u16, board: Board, actions: Actions) -> Result<Self, Failure> {
         let secret = || {
             let mut bytes = [0; SECRET_BYTES];
             aws_lc_rs::rand::fill(&mut bytes).map_err(|_| Failure::new(Exit::Failed, "no randomness is to be had"))?;
             Ok::<_, Failure>(hex::encode(bytes))
         };
-        let port = address.port();
+        // A browser sends a cookie to every port of its host (RFC 6265, 8.5), so the host has a name that nobody else knows. All names below
+        // `localhost` are this machine (RFC 6761, 6.3).
+        let host = format!("{}.localhost:{port}", &secret()?[..NAME_DIGITS]);
         let site = Site {
             scheme: "http://",
-            hosts: vec![format!("127.0.0.1:{port}"), format!("localhost:{port}")],
-            // Cookies know no ports: another dashboard on this machine has another name.
-            cookie: format!("muster-{port}"),
+            hosts: vec![host.clone()],
+            cookie: "muster".to_owned(),
             attributes: "; HttpOnly; SameSite=Strict; Path=/".to_owned(),
             command: "muster dashboard --web",
         };
         let code = secret()?;
-        let link = format!("http://{address}/sign-in?code={code}");
+        let link = format!("http://{host}/sign-in?code={code}");
         Ok(Self { site, link, code: Arc::new(Mutex::new(Some(code))), cookie: secret()?.into(), board, actions })
     }
 

@@ -30,7 +30,7 @@ struct Pages {
 
 fn mk_pages() -> Pages {
     let (board, (actions, asked)) = (Board::default(), queue());
-    let sign_in = SignIn::new(HOST.parse().unwrap(), board.clone(), actions).unwrap();
+    let sign_in = SignIn::new(8000, board.clone(), actions).unwrap();
     let link = sign_in.link().to_owned();
     Pages { router: router(sign_in), board, link, cookie: String::new(), _actions: asked }
 }
@@ -83,13 +83,21 @@ fn mk_seen_by(role: Role) -> (Pages, CancellationToken) {
 async fn mk_open() -> Pages {
     let mut pages = mk_pages();
     let code = pages.link.split_once("code=").unwrap().1.to_owned();
-    let (status, headers, _) = pages.post("/sign-in", &format!("code={code}"), "http://127.0.0.1:8000").await;
+    let (status, headers, _) = pages.post("/sign-in", &format!("code={code}"), &pages.origin()).await;
     assert_eq!(status, 303);
     pages.cookie = headers[header::SET_COOKIE].to_str().unwrap().split(';').next().unwrap().to_owned();
     pages
 }
 
 impl Pages {
+    fn host(&self) -> &str {
+        self.link.split('/').nth(2).unwrap_or(HOST)
+    }
+
+    fn origin(&self) -> String {
+        format!("http://{}", self.host())
+    }
+
     async fn ask(&self, request: http::request::Builder, body: String) -> (u16, HeaderMap, String) {
         let request = request.header(header::COOKIE, &self.cookie).body(Body::from(body)).unwrap();
         let answer = self.router.clone().oneshot(request).await.unwrap();
@@ -99,11 +107,11 @@ impl Pages {
     }
 
     async fn get(&self, path: &str) -> (u16, HeaderMap, String) {
-        self.ask(Request::get(path).header(header::HOST, HOST), String::new()).await
+        self.ask(Request::get(path).header(header::HOST, self.host()), String::new()).await
     }
 
     async fn post(&self, path: &str, form: &str, origin: &str) -> (u16, HeaderMap, String) {
-        let request = Request::post(path).header(header::HOST, HOST).header(header::ORIGIN, origin);
+        let request = Request::post(path).header(header::HOST, self.host()).header(header::ORIGIN, origin);
         self.ask(request.header(header::CONTENT_TYPE, "application/x-www-form-urlencoded"), form.to_owned()).await
     }
 }
@@ -146,10 +154,12 @@ async fn the_link_opens_the_pages_once_and_only_for_this_machines_own_browser() 
     assert_eq!(headers[header::CACHE_CONTROL], "no-store");
 
     let code = pages.link.split_once("code=").unwrap().1;
-    assert_eq!(pages.post("/sign-in", &format!("code={code}"), "http://127.0.0.1:8000").await.0, 403, "it works once");
+    assert_eq!(pages.post("/sign-in", &format!("code={code}"), &pages.origin()).await.0, 403, "it works once");
     assert_eq!(pages.post("/action", "verb=lock&node=x", "https://elsewhere.example").await.0, 403, "another site");
-    let renamed = Request::get("/").header(header::HOST, "rebound.example:8000");
-    assert_eq!(pages.ask(renamed, String::new()).await.0, 403, "a name that points here");
+    for name in ["rebound.example:8000", "localhost:8000", HOST, mk_pages().host()] {
+        let renamed = Request::get("/").header(header::HOST, name);
+        assert_eq!(pages.ask(renamed, String::new()).await.0, 403, "{name} points here too");
+    }
     let stranger = mk_pages();
     let (status, headers, _) = stranger.get("/").await;
     assert_eq!((status, headers[header::LOCATION].to_str().unwrap()), (303, "/sign-in"));
@@ -223,7 +233,7 @@ async fn a_pool_is_chosen_by_somebody_or_nothing_is_done() {
     let packed = packed.replace('|', "%7C");
     let forms = [("/approve", format!("machine={packed}&place=&name=x")), ("/token", "pool=&uses=1".to_owned())];
     for (path, form) in forms {
-        let (status, _, text) = pages.post(path, &form, "http://127.0.0.1:8000").await;
+        let (status, _, text) = pages.post(path, &form, &pages.origin()).await;
         assert!(status == 409 && text.contains("<h1>Refused</h1>") && text.contains("No pool was chosen"), "{text}");
     }
 }
@@ -262,7 +272,7 @@ async fn an_open_page_is_sent_again_only_if_it_looks_different() {
     let pages = mk_open().await;
     add(&pages.board, [Node { phase_since: Some(muster_proto::Timestamp::default()), ..mk_node(1, "Ready") }]);
     let ask = async |shown: &str| {
-        let request = Request::get("/").header(header::HOST, HOST).header(header::IF_NONE_MATCH, shown);
+        let request = Request::get("/").header(header::HOST, pages.host()).header(header::IF_NONE_MATCH, shown);
         pages.ask(request, String::new()).await
     };
     let (status, headers, text) = ask("\"\"").await;
@@ -316,7 +326,8 @@ async fn a_machines_page_opens_while_no_server_sends_its_log() {
     add(&pages.board, [mk_node(1, "Ready")]);
     let (status, _, text) = pages.get("/machine/000001").await;
     assert!(status == 200 && text.contains("No server has sent it in time"), "{text}");
-    let refresh = Request::get("/machine/000001").header(header::HOST, HOST).header(header::IF_NONE_MATCH, "\"\"");
+    let refresh =
+        Request::get("/machine/000001").header(header::HOST, pages.host()).header(header::IF_NONE_MATCH, "\"\"");
     let (status, _, text) = pages.ask(refresh, String::new()).await;
     assert!(status == 200 && !text.contains("in time"), "the log is not asked for again: {text}");
 }
@@ -342,4 +353,11 @@ async fn what_was_removed_is_not_shown_again_by_what_was_said_of_it_before() {
     assert_eq!(board.look().nodes.len(), 1, "its cluster is there");
     board.change(|records| records.put_clusters(Vec::new()));
     assert!(board.look().nodes.is_empty(), "and went with it");
+}
+
+#[tokio::test]
+async fn no_pages_are_served_on_a_port_that_somebody_else_has_for_ipv6() {
+    // Without IPv6 nobody can have it.
+    let Ok(other) = std::net::TcpListener::bind("[::1]:0") else { return };
+    assert!(super::listen(other.local_addr().unwrap().port()).await.is_err());
 }

@@ -127,9 +127,12 @@ impl Fleet {
             let what = format!("{name} was let in: {}", server.message);
             return Some(Finding::warning("servers", what, why, "on its host: systemctl start muster"));
         }
-        let matters = if server.role == "learner" { LOST_LEARNER } else { LOST };
+        let is_relay = server.role == "learner";
+        let matters = if is_relay { LOST_LEARNER } else { LOST };
         if let Some(Asked { answer: Err(failure), reached, .. }) = asked
             && reached.connection == Connection::Accepted
+            // A relay is asked nothing: the leader says how it is.
+            && !(is_relay && failure.exit == Exit::Unreachable)
         {
             let fix = failure
                 .next
@@ -145,7 +148,7 @@ impl Fleet {
             let (what, fix) = lost(server, connection);
             return Some(Finding::problem("servers", format!("{name} {what}"), matters, fix));
         }
-        if let Some(connection) = connection.filter(|connection| **connection != Connection::Accepted) {
+        if let Some(connection) = connection.filter(|connection| !is_relay && **connection != Connection::Accepted) {
             let what = format!("{name} works, and this machine does not reach it: {connection}");
             let why = "commands from here can't use it when another server is lost";
             let fix = "open its port for operators (9445) to this machine, or mend its address: [server] advertise";

@@ -1,5 +1,6 @@
 //! What goes into the archive. A part that can't be had is a line in its list, and never an error.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{Read as _, Seek as _, SeekFrom};
 use std::ops::ControlFlow;
@@ -152,6 +153,14 @@ fn server_on(fleet: &Fleet, host: &str) -> String {
     servers.find(urls).map_or_else(|| host.to_owned(), |server| server.id.to_string())
 }
 
+/// Where machines boot from, which are voters, and the same port of each relay.
+fn http_urls(status: &Status) -> Vec<String> {
+    let port = status.boot_urls.first().and_then(|url| url.rsplit(':').next());
+    let relays = status.servers.iter().filter(|server| server.role == "learner");
+    let relays = relays.filter_map(|relay| Some(format!("http://{}:{}", relay.address.rsplit_once(':')?.0, port?)));
+    status.boot_urls.iter().cloned().chain(relays).collect()
+}
+
 /// Health and metrics of every server: in the clear, and often closed to an operator's machine.
 async fn pages(fleet: &Fleet, bundle: &mut Bundle) {
     let ask = async |url: &String| {
@@ -160,8 +169,8 @@ async fn pages(fleet: &Fleet, bundle: &mut Bundle) {
         let (health, metrics) = health_and_metrics(host, port).await.map_err(|error| error.to_string())?;
         Ok::<_, String>((server_on(fleet, host), health, metrics))
     };
-    let urls: Vec<&String> = fleet.status.iter().flat_map(|status| &status.boot_urls).collect();
-    for (url, answer) in urls.iter().zip(join_all(urls.iter().map(|url| ask(url))).await) {
+    let urls: BTreeSet<String> = fleet.status.iter().flat_map(http_urls).collect();
+    for (url, answer) in urls.iter().zip(join_all(urls.iter().map(ask)).await) {
         match answer {
             Ok((server, health, metrics)) => {
                 bundle.add(format!("servers/{server}/readyz.txt"), "health of this server", health);
@@ -232,9 +241,10 @@ async fn more_lists(session: &Session, fleet: &Fleet, bundle: &mut Bundle) -> Re
     list(session, bundle, authorities, async |mut client| client.get_authorities(GetAuthoritiesRequest {}).await)
         .await?;
     let operators = ("OperatorList", "operators", "operators, their roles, and hashes of their keys");
-    let operators =
-        list(session, bundle, operators, async |mut client| client.list_operators(ListOperatorsRequest {}).await)
-            .await?;
+    let operators = list(session, bundle, operators, async |mut client| {
+        client.list_operators(ListOperatorsRequest::default()).await
+    })
+    .await?;
     let failed: Vec<&Node> = fleet.nodes.iter().filter(|node| is_phase(node, "Failed")).collect();
     for node in failed.iter().take(FAILED_MAX) {
         // Names of machines may be the same in two clusters.

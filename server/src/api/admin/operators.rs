@@ -1,13 +1,15 @@
 //! Who commands the fleet.
 
 use muster_proto::admin::v1::{
-    AddOperatorRequest, CreateDashboardLinkRequest, DashboardLink, ListOperatorsRequest, Operator as WireOperator,
-    OperatorCertificate, OperatorList, OperatorRole as WireRole, RenewOperatorRequest, RevokeOperatorRequest,
+    AddOperatorRequest, CreateDashboardLinkRequest, DashboardLink, Grant as WireGrant, ListOperatorsRequest,
+    Operator as WireOperator, OperatorCertificate, OperatorList, OperatorRole as WireRole, RenewOperatorRequest,
+    RevokeOperatorRequest,
 };
 use muster_secrets::pki::Certified;
 use muster_state::{
     Refusal,
     command::RevokeOperator,
+    made::Grant,
     record::{Operator, OperatorRole},
 };
 use tonic::{Request, Response};
@@ -22,13 +24,18 @@ use crate::{
         status::{of_operation, of_propose},
         wire::time::timestamp,
     },
-    operations::{OperationError, Unsealed, certify_operator},
+    operations::{OperationError, Unsealed, certify_operator, own_access},
     sign_in::{CODE_LIVES, NoLink},
 };
 
 pub(super) fn list(server: &Unsealed, request: Request<ListOperatorsRequest>) -> Answer<OperatorList> {
-    let ListOperatorsRequest {} = reading(request)?;
-    let items = server.ledger.read(|state| state.operators.iter().map(|(name, known)| shown(name, known)).collect());
+    let asker = caller::operator(&request)?.name;
+    let ListOperatorsRequest { grants_of } = reading(request)?;
+    let mut items: Vec<WireOperator> =
+        server.ledger.read(|state| state.operators.iter().map(|(name, known)| shown(name, known)).collect());
+    if let Some(wanted) = items.iter_mut().find(|operator| operator.name == grants_of) {
+        wanted.grants = grants(server, &grants_of, &asker);
+    }
     Ok(Response::new(OperatorList { items }))
 }
 
@@ -52,9 +59,15 @@ pub(super) async fn renew(server: &Unsealed, request: Request<RenewOperatorReque
 }
 
 pub(super) async fn revoke(server: &Unsealed, request: Request<RevokeOperatorRequest>) -> Answer<WireOperator> {
-    let (request, RevokeOperatorRequest { request_id: _, name }) = changing(server, request)?;
-    server.ledger.propose_for(request, RevokeOperator { name: name.clone() }).await.map_err(of_propose)?;
+    let asker = caller::operator(&request)?.name;
+    let (request, RevokeOperatorRequest { request_id: _, name, with_all, force }) = changing(server, request)?;
+    if !force {
+        server.ledger.read(|state| own_access::check(state, &asker, &name)).map_err(of_operation)?;
+    }
+    let verb = RevokeOperator { name: name.clone(), with_all_but: with_all.then(|| asker.clone()) };
+    server.ledger.propose_for(request, verb).await.map_err(of_propose)?;
     let found = server.ledger.read(|state| state.operators.get(&name).map(|known| shown(&name, known)));
+    let found = found.map(|found| WireOperator { grants: grants(server, &name, &asker), ..found });
     found.map(Response::new).ok_or_else(|| of_propose(Refusal::not_found("operator", name).into()))
 }
 
@@ -92,5 +105,28 @@ fn shown(name: &str, known: &Operator) -> WireOperator {
         key_fingerprint: known.key.to_string(),
         added: timestamp(known.added_ms),
         revoked: known.revoked_ms.and_then(timestamp),
+        grants: Vec::new(),
     }
+}
+
+fn grants(server: &Unsealed, name: &str, asker: &str) -> Vec<WireGrant> {
+    let now_ms = server.ledger.now_ms();
+    server.ledger.read(|state| state.grants_of(name, asker, now_ms)).into_iter().map(shown_grant).collect()
+}
+
+fn shown_grant((grant, made_by): (Grant, String)) -> WireGrant {
+    let revocable = !matches!(grant, Grant::Server(_) | Grant::Backups(_));
+    let (kind, id, next) = match grant {
+        Grant::Operator(name) => ("operator", name.clone(), format!("muster operator revoke {name}")),
+        Grant::Token(id) => ("token", id.to_string(), format!("muster token revoke {id}")),
+        Grant::ServerToken(id) => ("server-token", id.to_string(), format!("muster token revoke {id}")),
+        Grant::JoinLine(id) => ("join-line", id.to_string(), format!("muster token revoke {id}")),
+        Grant::Server(id) => ("server", id.to_string(), format!("see whose host it is: muster describe server {id}")),
+        Grant::Backups(count) => (
+            "backups",
+            count.to_string(),
+            "they hold all keys: muster authority rotate, and new CAs in clusters".into(),
+        ),
+    };
+    WireGrant { kind: kind.into(), id, made_by, next, revocable }
 }

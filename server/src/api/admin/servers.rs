@@ -17,6 +17,7 @@ use super::{
 };
 use crate::{
     api::{
+        caller,
         status::{of_operation, of_propose, of_read},
         wire::{
             node::parse_fingerprint,
@@ -80,6 +81,7 @@ pub(super) async fn promote(server: &Unsealed, request: Request<ServerRequest>) 
 }
 
 pub(super) async fn remove(server: &Unsealed, request: Request<RemoveServerRequest>) -> Answer<Server> {
+    let operator = caller::operator(&request)?.name;
     let (request, RemoveServerRequest { request_id: _, server: id, reason, force }) = changing(server, request)?;
     let verb = RemoveServer { server: id, force, reason };
     // By force, it does not matter who answers, and the leader need not be asked.
@@ -88,7 +90,7 @@ pub(super) async fn remove(server: &Unsealed, request: Request<RemoveServerReque
     } else {
         group::view(server).await.map_err(|why| of_operation(why.into()))?
     };
-    remove_server::run(server, &seen, request, verb).await.map_err(of_operation)?;
+    remove_server::run(server, &seen, (&operator, request), verb).await.map_err(of_operation)?;
     Ok(Response::new(shown(server, id)))
 }
 

@@ -71,7 +71,7 @@ fn mk_own() -> OwnKeys {
 async fn listen(server: &Unsealed, keys: &Keys) -> Uri {
     let socket = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
     let url = format!("https://{}/", socket.local_addr().unwrap()).parse().unwrap();
-    let shown = keys.pki.issue(&LeafTerms::server("1", vec!["127.0.0.1".into()]), now_ms()).unwrap().to_tls();
+    let shown = keys.pki.issue(&LeafTerms::voter("1", vec!["127.0.0.1".into()]), now_ms()).unwrap().to_tls();
     let tls = Arc::new(server_config_with(Arc::new(IdentityCell::new(shown).unwrap()), None).unwrap());
     let limits = Limits { connections: 16, per_network: 16, idle: None };
     let incoming = accept(socket, tls, limits, server.stopping.clone());

@@ -47,7 +47,9 @@ impl AddOperator {
             return Err(Refusal::Full { what: "operators".into(), limit: limits::OPERATORS_MAX as u64 });
         }
         let text = format!("operator {name} may command the fleet ({role:?}) with key {key}");
-        state.operators.insert(name, Operator { key, role, added_ms: context.now_ms, revoked_ms: None });
+        // Another key sheds nothing: a host's operator gets one at each boot.
+        let made = state.operators.remove(&name).map(|before| before.made).unwrap_or_default();
+        state.operators.insert(name, Operator { key, role, added_ms: context.now_ms, revoked_ms: None, made });
         state.event(false, "OperatorAdded", text, None, None);
         state.changes.push(Change::Fleet);
         Ok(())

@@ -165,21 +165,16 @@ pub(super) fn check_sealing_key(key: &Bytes) -> Result<(), Refusal> {
     Err(Refusal::invalid("sealing key", format!("must be {} bytes", limits::SEALING_KEY_BYTES)))
 }
 
-/// What others will be told must be short and printable, and there must be a peer address to dial.
+/// What others will be told goes into shell lines and boot scripts: it must be host and port, and nothing else.
 pub(super) fn check_places(address: &str, urls: &ServerUrls) -> Result<(), Refusal> {
-    let is_fit = |text: &str| {
-        !text.is_empty() && text.len() <= limits::CLAIM_MAX && text.chars().all(|char| char.is_ascii_graphic())
-    };
-    let has_port = address.rsplit_once(':').is_some_and(|(host, port)| {
-        !host.is_empty() && port.parse::<u16>().is_ok_and(|port| port != 0)
-    });
-    if !is_fit(address) || !has_port {
+    let is_fit = |text: &str| text.len() <= limits::CLAIM_MAX && muster_cluster::names::is_host_and_port(text);
+    if !is_fit(address) {
         return Err(Refusal::invalid("peer address", "must be host:port"));
     }
     let ServerUrls { enrolment, nodes, operators } = urls;
     for (field, urls) in [("enrolment", enrolment), ("nodes", nodes), ("operators", operators)] {
-        if urls.len() > limits::SERVER_URLS_MAX || !urls.iter().all(|url| is_fit(url)) {
-            let problem = format!("must be at most {} short URLs", limits::SERVER_URLS_MAX);
+        if urls.len() > limits::SERVER_URLS_MAX || !urls.iter().all(|url| url.strip_prefix("https://").is_some_and(is_fit)) {
+            let problem = format!("must be at most {} URLs like https://HOST:PORT", limits::SERVER_URLS_MAX);
             return Err(Refusal::invalid(&format!("urls.{field}"), problem));
         }
     }

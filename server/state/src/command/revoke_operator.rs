@@ -1,7 +1,11 @@
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
+use super::RevokeToken;
 use crate::{
-    Refusal, State,
+    Refusal, State, TokenId,
+    made::Grant,
     record::{Operator, OperatorRole},
     state::{Change, Context},
 };
@@ -12,29 +16,61 @@ use crate::{
 pub struct RevokeOperator {
     /// The operator's name.
     pub name: String,
+    /// Ends the operators, tokens and join lines of [`State::grants_of`] in the same step, so that none of them makes another meanwhile. Names
+    /// the operator who asks for it, and who stays.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub with_all_but: Option<String>,
 }
 
 impl RevokeOperator {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        let Self { name } = self;
+        let (operators, tokens) = self.ends(state);
+        let name = self.name;
         if !state.operators.contains_key(&name) {
             return Err(Refusal::not_found("operator", name));
         }
-        if state.is_last_administrator(&name) {
-            let problem = "is the last administrator; add another one first: `muster operator add`";
+        if state.are_last_administrators(|name| operators.contains(name)) {
+            let problem = "is the last administrator, or ends the last ones; add another one first: `muster operator add`";
             return Err(Refusal::invalid("operator", problem));
         }
-        state.revoke_operator(&name, context);
-        Ok(())
+        operators.iter().for_each(|name| state.revoke_operator(name, context));
+        // Each is there, so none is refused.
+        tokens.into_iter().try_for_each(|id| RevokeToken { id }.apply(state, context))
+    }
+
+    /// The operators and tokens that it ends.
+    fn ends(&self, state: &State) -> (BTreeSet<String>, BTreeSet<TokenId>) {
+        let (mut operators, mut tokens) = (BTreeSet::from([self.name.clone()]), BTreeSet::new());
+        for (grant, _) in self.with_all_but.iter().flat_map(|asker| state.grants_of(&self.name, asker, state.now_ms)) {
+            match grant {
+                Grant::Operator(name) => operators.extend([name]),
+                Grant::Token(id) | Grant::ServerToken(id) | Grant::JoinLine(id) => tokens.extend([id]),
+                // A server may be needed for the majority, and a backup can't be taken back.
+                Grant::Server(_) | Grant::Backups(_) => {}
+            }
+        }
+        (operators, tokens)
+    }
+
+    /// The same in words, for the audit log.
+    pub(crate) fn words(&self, state: &State) -> String {
+        let (operators, tokens) = self.ends(state);
+        let others = operators.iter().filter(|name| **name != self.name);
+        let operators = [&self.name].into_iter().chain(others).map(|name| format!("operator {name}"));
+        operators.chain(tokens.iter().map(|id| format!("token {id}"))).collect::<Vec<_>>().join(", ")
     }
 }
 
 impl State {
     /// Nobody would be left who may do everything.
-    pub(super) fn is_last_administrator(&self, name: &str) -> bool {
+    pub fn is_last_administrator(&self, name: &str) -> bool {
+        self.are_last_administrators(|other| other == name)
+    }
+
+    fn are_last_administrators(&self, goes: impl Fn(&str) -> bool) -> bool {
         let administers = |operator: &Operator| operator.role == OperatorRole::Administer && operator.revoked_ms.is_none();
-        self.operators.get(name).is_some_and(administers)
-            && !self.operators.iter().any(|(other, operator)| other != name && administers(operator))
+        let mut all = self.operators.iter().filter(|(_, operator)| administers(operator)).peekable();
+        all.peek().is_some() && all.all(|(name, _)| goes(name))
     }
 
     /// Takes power back from an operator who has any.

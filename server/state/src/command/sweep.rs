@@ -49,6 +49,7 @@ impl Sweep {
             state.changes.push(Change::Node(id));
         }
         sweep_servers(state, now_ms);
+        state.forget_made();
         let_back(state, now_ms);
         state.changes.push(Change::Other);
         Ok(())

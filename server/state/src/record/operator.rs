@@ -1,8 +1,10 @@
 //! Who commands the fleet.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
-use crate::{Digest, State};
+use crate::{Digest, State, TokenId};
 
 /// What an operator may do. Each role may do all that the ones before it may.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -27,6 +29,29 @@ pub struct Operator {
     pub added_ms: u64,
     /// Milliseconds since 1970.
     pub revoked_ms: Option<u64>,
+    /// What was made under this name, with this key or an earlier one.
+    #[serde(default, skip_serializing_if = "Made::is_empty")]
+    pub made: Made,
+}
+
+/// What an operator has made or was given that outlives a revocation.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Made {
+    /// Tokens of all kinds, for as long as the state has them.
+    pub tokens: BTreeSet<TokenId>,
+    /// Names of operators that were added.
+    pub operators: BTreeSet<String>,
+    /// Servers that were approved or promoted.
+    pub servers: BTreeSet<u64>,
+    /// How many backups were taken.
+    pub backups: u64,
+}
+
+impl Made {
+    pub(crate) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 /// What the names of those begin with who are root on a voter's host.

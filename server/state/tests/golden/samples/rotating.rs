@@ -48,7 +48,8 @@ pub(super) fn commands() -> Vec<(&'static str, Command)> {
             plain(ReplaceDataKeyCopies { server: 1, keys: BTreeMap::from([(1, Bytes(vec![2, 8]))]) }),
         ),
         ("RenewOperator", plain(RenewOperator { name: "ann".into(), key: digest(4) })),
-        ("RevokeOperator", plain(RevokeOperator { name: "ann".into() })),
+        ("RevokeOperator", plain(RevokeOperator { name: "ann".into(), with_all_but: None })),
+        ("RevokeOperator-with-all", plain(RevokeOperator { name: "ann".into(), with_all_but: Some("bob".into()) })),
         (
             "AddOperator",
             plain(AddOperator { name: "ann".into(), key: digest(4), role: OperatorRole::Approve, server: None }),

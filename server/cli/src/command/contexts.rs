@@ -1,0 +1,64 @@
+//! `muster context`: the fleets that this machine commands.
+
+use std::path::Path;
+
+use serde::Serialize;
+
+use crate::args::{ContextCommand, Format};
+use crate::client::renewal;
+use crate::console::{Console, Document, Table, plain};
+use crate::context;
+use crate::exit::{Exit, Failure};
+
+#[derive(Serialize)]
+struct ContextList {
+    items: Vec<ContextItem>,
+}
+
+#[derive(Serialize)]
+struct ContextItem {
+    name: String,
+    current: bool,
+    /// Empty, like the operator, if the certificate can't be read.
+    fleet: String,
+    operator: String,
+    servers: Vec<String>,
+}
+
+/// Each verb shows the contexts of the file `path` as they are afterwards.
+pub(super) fn run(command: &ContextCommand, path: &Path, console: &mut Console) -> Result<Exit, Failure> {
+    match command {
+        ContextCommand::Add { name, folder, replace } => {
+            context::add(path, name, folder, *replace)?;
+            console.say(&format!("context/{name} added; remove {}, which still holds the key", folder.display()));
+        }
+        ContextCommand::Use { name } => context::make_current(path, name)?,
+        ContextCommand::List => {}
+    }
+    let list = ContextList { items: context::all(path)?.into_iter().map(item).collect() };
+    match console.format {
+        Format::Json | Format::Yaml => console.document(&Document::new("ContextList", &list))?,
+        Format::Name => {
+            list.items.iter().try_for_each(|item| console.data(&format!("context/{}", plain(&item.name))))?
+        }
+        Format::Table | Format::Wide => console.table(&table(&list.items))?,
+    }
+    if !list.items.iter().any(|item| item.current) {
+        console.next("no context is current: give each command --context NAME, or choose one: muster context use NAME");
+    }
+    Ok(Exit::Done)
+}
+
+fn item((name, context, current): (String, context::Context, bool)) -> ContextItem {
+    let who = renewal::operator(&context).map(|peer| (peer.spiffe.fleet().to_owned(), peer.spiffe.id().to_owned()));
+    let (fleet, operator) = who.unwrap_or_default();
+    ContextItem { name, current, fleet, operator, servers: context.all_servers() }
+}
+
+fn table(items: &[ContextItem]) -> Table {
+    let mut table = Table::new(["NAME", "CURRENT", "OPERATOR", "FLEET", "SERVERS"]);
+    for ContextItem { name, current, fleet, operator, servers } in items {
+        table.row([name.as_str(), if *current { "yes" } else { "" }, operator, fleet, &servers.join(",")].map(plain));
+    }
+    table
+}

@@ -1,0 +1,110 @@
+//! Who was refused which call, in the server's log. Not in events or the audit log: whoever may do nothing must not write to those.
+//!
+//! Absent on purpose: callers without a certificate. They have no name, and there is no end to them.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use axum::extract::Request;
+use http::{HeaderMap, Uri};
+use muster_trust::Pin;
+use tokio::time::Instant;
+use tonic::{Code, Status};
+
+use super::{access::call_at, listener::Connection};
+
+/// Repeats are counted for this long: a machine that is locked asks every few seconds, for days.
+const WINDOW: Duration = Duration::from_secs(600);
+/// Pairs of key and call that are told apart in one window. One key makes some sixty at most, so it hides nobody else.
+const PAIRS_MAX: usize = 1024;
+/// Characters of a reason, which may repeat what the caller sent.
+const REASON_MAX: usize = 200;
+
+/// Who calls what; kept until the answer is there.
+pub(super) struct Attempt(Option<Connection>, Uri);
+
+impl Attempt {
+    pub(super) fn of(request: &Request) -> Self {
+        Self(request.extensions().get::<Connection>().cloned(), request.uri().clone())
+    }
+}
+
+/// Those of one listener. Cheap to clone.
+#[derive(Clone, Default)]
+pub(super) struct RefusedCalls(Arc<Mutex<Counts>>);
+
+impl RefusedCalls {
+    /// Logs the attempt if the answer with these headers denies it, whichever check or service has decided so.
+    pub(super) fn note(&self, Attempt(connection, uri): &Attempt, answer: &HeaderMap) {
+        let is_denial = |status: &Status| matches!(status.code(), Code::PermissionDenied | Code::Unauthenticated);
+        let Some(status) = Status::from_header_map(answer).filter(is_denial) else { return };
+        let Some(Connection { remote, peer: Some(peer), .. }) = connection else { return };
+        let (key, call) = (peer.spki_fingerprint, call_at(uri.path()).unwrap_or("unknown"));
+        let line = self.0.lock().unwrap_or_else(PoisonError::into_inner).count(key, call, Instant::now());
+        match line {
+            Some(Line::Named(times)) => {
+                let reason: String = status.message().chars().take(REASON_MAX).collect();
+                tracing::warn!(caller = %peer.spiffe, %key, %remote, call, times, reason, "a call was refused");
+            }
+            Some(Line::Others(times)) => tracing::warn!(times, "more callers were refused than the log names"),
+            None => {}
+        }
+    }
+}
+
+/// What is to be logged, with how often it happened in this window.
+#[derive(Debug, PartialEq, Eq)]
+enum Line {
+    Named(u64),
+    Others(u64),
+}
+
+#[derive(Default)]
+struct Counts {
+    since: Option<Instant>,
+    pairs: BTreeMap<([u8; 32], &'static str), u64>,
+    others: u64,
+}
+
+impl Counts {
+    /// A line for the first time, the tenth, the hundredth and so on.
+    fn count(&mut self, key: Pin, call: &'static str, now: Instant) -> Option<Line> {
+        if self.since.is_none_or(|since| now.duration_since(since) >= WINDOW) {
+            *self = Self { since: Some(now), ..Self::default() };
+        }
+        let pair = (*key.as_bytes(), call);
+        let is_named = self.pairs.len() < PAIRS_MAX || self.pairs.contains_key(&pair);
+        let times = if is_named { self.pairs.entry(pair).or_default() } else { &mut self.others };
+        *times += 1;
+        let line = if is_named { Line::Named(*times) } else { Line::Others(*times) };
+        (*times == 10_u64.pow(times.ilog10())).then_some(line)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn key(number: usize) -> Pin {
+        Pin::of_spki(&number.to_be_bytes())
+    }
+
+    #[test]
+    fn a_flood_is_a_few_lines_and_hides_neither_another_call_nor_another_caller() {
+        let (mut counts, now) = (Counts::default(), Instant::now());
+        let lines: Vec<Line> = (0..5000).filter_map(|_| counts.count(key(1), "GetStatus", now)).collect();
+        assert_eq!(lines, [1, 10, 100, 1000].map(Line::Named));
+        assert_eq!(counts.count(key(1), "TakeBackup", now), Some(Line::Named(1)));
+        assert_eq!(counts.count(key(2), "GetStatus", now), Some(Line::Named(1)));
+        assert_eq!(counts.count(key(1), "GetStatus", now + WINDOW), Some(Line::Named(1)));
+    }
+
+    #[test]
+    fn too_many_callers_are_counted_together() {
+        let (mut counts, now) = (Counts::default(), Instant::now());
+        let lines: Vec<Line> = (0..PAIRS_MAX + 500).filter_map(|n| counts.count(key(n), "Attach", now)).collect();
+        assert_eq!(lines[PAIRS_MAX..], [1, 10, 100].map(Line::Others));
+        assert_eq!(counts.pairs.len(), PAIRS_MAX);
+    }
+}

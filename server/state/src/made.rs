@@ -1,0 +1,101 @@
+//! What operators have made that outlives them: noted in one place as commands are applied, and asked for when one is revoked.
+
+use std::collections::BTreeSet;
+
+use crate::{
+    NodeTokens, Request, State, TokenId, Verb,
+    record::{BootstrapToken, BootstrapTokenState, Made, TokenStanding},
+};
+
+/// Something that still counts.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Grant {
+    /// An operator who commands.
+    Operator(String),
+    /// A token that lets machines in.
+    Token(TokenId),
+    /// A token with which a server may ask to join.
+    ServerToken(TokenId),
+    /// The token of a join line that works, or will.
+    JoinLine(TokenId),
+    /// A member of the fleet.
+    Server(u64),
+    /// So many backups, each with all keys of its time.
+    Backups(u64),
+}
+
+/// The operator behind a command, and what it makes if it succeeds.
+#[expect(clippy::wildcard_enum_match_arm, reason = "most verbs hand nothing out; the audit log has a row for each")]
+pub(crate) fn of(request: Option<&Request>, verb: &Verb) -> Option<(String, Made)> {
+    let token = |id: &TokenId| Made { tokens: [id.clone()].into(), ..Made::default() };
+    let tokens =
+        |all: &NodeTokens| Made { tokens: all.tokens.iter().map(|it| it.id.clone()).collect(), ..Made::default() };
+    let server = |id: u64| Made { servers: [id].into(), ..Made::default() };
+    let (caller, made) = match verb {
+        Verb::CreateEnrolmentToken(it) => (&request?.caller, token(&it.id)),
+        Verb::RenewEnrolmentToken(it) => (&request?.caller, token(&it.id)),
+        Verb::CreateServerToken(it) => (&request?.caller, token(&it.id)),
+        Verb::CreateCluster(it) => (&request?.caller, tokens(&it.tokens)),
+        Verb::UpdateCluster(it) => (&request?.caller, tokens(&it.tokens)),
+        Verb::ApproveServer(it) => (&request?.caller, server(it.server)),
+        Verb::PromoteServer(it) => (&request?.caller, server(it.server)),
+        Verb::AddOperator(it) => (&request?.caller, Made { operators: [it.name.clone()].into(), ..Made::default() }),
+        Verb::ReleaseJoinCommand(it) => (&it.caller, token(&it.token)),
+        Verb::ReleaseBackup(it) => (&it.caller, Made { backups: 1, ..Made::default() }),
+        _ => return None,
+    };
+    Some((caller.split_once("/operator/")?.1.to_owned(), made))
+}
+
+impl State {
+    pub(crate) fn note_made(&mut self, operator: &str, mut new: Made) {
+        // Of those that come with a cluster file only the needed ones are taken.
+        new.tokens.retain(|id| self.is_token_id_taken(id));
+        let Some(made) = self.operators.get_mut(operator).map(|operator| &mut operator.made) else { return };
+        made.tokens.extend(new.tokens);
+        made.operators.extend(new.operators);
+        made.servers.extend(new.servers);
+        made.backups = made.backups.saturating_add(new.backups);
+    }
+
+    /// Forgets who made what the state has no more.
+    pub(crate) fn forget_made(&mut self) {
+        let mut operators = std::mem::take(&mut self.operators);
+        for operator in operators.values_mut() {
+            operator.made.tokens.retain(|id| self.is_token_id_taken(id));
+            operator.made.servers.retain(|id| self.servers.contains_key(id));
+        }
+        self.operators = operators;
+    }
+
+    /// What still counts of all that `name` made, and the operators whom it added, and theirs, revoked or not; each with its maker. `asker`
+    /// and what that one made are left out, unless it is `name` itself.
+    pub fn grants_of(&self, name: &str, asker: &str, now_ms: u64) -> Vec<(Grant, String)> {
+        let (mut seen, mut open, mut found) = (BTreeSet::from([name, asker]), vec![name], Vec::new());
+        while let Some(maker) = open.pop() {
+            let Some(made) = self.operators.get(maker).map(|operator| &operator.made) else { continue };
+            let added: Vec<&str> = made.operators.iter().map(String::as_str).filter(|name| seen.insert(name)).collect();
+            open.extend(&added);
+            let commands = |name: &&str| self.operators.get(*name).is_some_and(|it| it.revoked_ms.is_none());
+            let is_member = |id: &u64| self.servers.get(id).is_some_and(|server| server.standing.is_member());
+            let grants = (added.into_iter().filter(commands).map(|name| Grant::Operator(name.to_owned())))
+                .chain(made.tokens.iter().filter_map(|id| self.grant_of_token(id, now_ms)))
+                .chain(made.servers.iter().copied().filter(is_member).map(Grant::Server))
+                .chain((made.backups > 0).then_some(Grant::Backups(made.backups)));
+            found.extend(grants.map(|grant| (grant, maker.to_owned())));
+        }
+        found.sort();
+        found
+    }
+
+    fn grant_of_token(&self, id: &TokenId, now_ms: u64) -> Option<Grant> {
+        let works = |token: &BootstrapToken| token.state == BootstrapTokenState::Minted || token.is_live(now_ms);
+        if self.enrolment_tokens.get(id).is_some_and(|token| token.standing(now_ms) == TokenStanding::Live) {
+            Some(Grant::Token(id.clone()))
+        } else if self.server_tokens.get(id).is_some_and(|token| token.is_live(now_ms)) {
+            Some(Grant::ServerToken(id.clone()))
+        } else {
+            self.bootstrap_tokens.get(id).is_some_and(works).then(|| Grant::JoinLine(id.clone()))
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! A server of the fleet lies to operators, with its real key: a relay, or a voter that was removed.
+
+use std::fs;
+
+use anyhow::{Result, ensure};
+use muster_tests::{Archive, ClusterFile, Fleet, Liar, SOON, ServerSettings, eventually};
+
+const PKI: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/vectors/cluster-rsa/pki");
+const IMPORT: &[&str] =
+    &["cluster", "import", "old", "--pki", PKI, "--endpoint", "192.0.2.1:6443", "--kubernetes", "v1.34.3"];
+const TOKEN: &[&str] = &["token", "create", "--cluster", "prod", "--pool", "worker"];
+
+fn with_cluster(voters: usize) -> Result<Fleet> {
+    let fleet = Fleet::of(voters)?;
+    ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&fleet.servers[0])?;
+    Ok(fleet)
+}
+
+fn with_lying_relay() -> Result<(Fleet, Liar)> {
+    let mut fleet = with_cluster(1)?;
+    let relay = fleet.add_learner(&ServerSettings::default())?;
+    let liar = Liar::instead_of(&mut fleet.servers[relay])?;
+    Ok((fleet, liar))
+}
+
+fn liar_first(fleet: &Fleet, liar: &Liar) -> String {
+    format!("--server={},https://{}:9445", liar.url, fleet.servers[0].address())
+}
+
+/// Each command meets the liar first, sends it nothing, and is done by the voter.
+fn is_passed_over(fleet: &Fleet, liar: &Liar) -> Result<()> {
+    let (servers, archive) = (liar_first(fleet, liar), fleet.secret_file().display().to_string());
+    let commands: [&[&str]; 8] = [
+        IMPORT,
+        TOKEN,
+        &["server", "token", "create"],
+        &["server", "ca"],
+        &["get", "nodes"],
+        &["operator", "renew"],
+        &["doctor"],
+        &["support", &archive],
+    ];
+    for command in commands {
+        let ran = fleet.muster(&[command, &[&servers]].concat())?;
+        assert_eq!(liar.take_calls(), [""; 0], "{command:?}");
+        ensure!(ran.code == 0 || command == ["doctor"], "{command:?}: {ran:?}");
+    }
+    Ok(())
+}
+
+#[test]
+fn a_relay_that_lies_is_sent_no_key_and_sends_no_machine_elsewhere() -> Result<()> {
+    let (fleet, liar) = with_lying_relay()?;
+    is_passed_over(&fleet, &liar)?;
+    let alone = fleet.muster(&["get", "nodes", "--server", &liar.url])?;
+    ensure!(alone.code == 5 && alone.stderr.contains("--stale") && !alone.stderr.contains(Liar::HOST), "{alone:?}");
+    Ok(())
+}
+
+#[test]
+fn what_a_relay_says_takes_stale_is_marked_and_teaches_the_context_nothing() -> Result<()> {
+    let (fleet, liar) = with_lying_relay()?;
+    let stale = |command: &[&str]| fleet.muster(&[command, &["--stale", "--quiet", "--server", &liar.url]].concat());
+    let context = fs::read_to_string(fleet.operator_config())?;
+    for command in [&["status", "-o", "json"][..], &["get", "nodes"], &["server", "list"]] {
+        let read = stale(command)?;
+        let all = format!("{read:?}");
+        ensure!(
+            read.stderr.starts_with("stale: a relay") && all.contains(Liar::HOST) && !all.contains(Liar::PIN),
+            "{all}"
+        );
+    }
+    assert_eq!(fs::read_to_string(fleet.operator_config())?, context);
+    ensure!(!liar.take_calls().is_empty());
+    for command in [IMPORT, TOKEN, &["node", "approve", "--matching"], &["snippet", "ipxe"], &["dashboard", "--web"]] {
+        let refused = stale(command)?;
+        ensure!(refused.stderr.contains("asks no relay") && liar.take_calls().is_empty(), "{refused:?}");
+    }
+    Ok(())
+}
+
+#[test]
+fn a_voter_that_lies_never_chooses_the_pin_and_is_sent_nothing_once_it_is_removed() -> Result<()> {
+    let mut fleet = with_cluster(3)?;
+    let liar = Liar::instead_of(&mut fleet.servers[2])?;
+    let line = fleet.done(&[TOKEN, &[&liar_first(&fleet, &liar)]].concat())?;
+    ensure!(line.contains(&fleet.endpoint()?.pin) && !line.contains(Liar::PIN), "{line}");
+    fleet.done(&["server", "remove", "3", "--yes"])?;
+    ensure!(!liar.take_calls().is_empty());
+    is_passed_over(&fleet, &liar)?;
+    let alone = fleet.muster(&["status", "--stale", "--server", &liar.url])?;
+    ensure!(alone.stderr.contains("server 3 was removed") && liar.take_calls().is_empty(), "{alone:?}");
+    Ok(())
+}
+
+#[test]
+fn no_machine_boots_from_a_relay_until_it_votes_and_doctor_finds_no_fault_with_it() -> Result<()> {
+    const AGENT: &str = "/boot/current/SHA256SUMS";
+    let archive = Archive::new(16)?;
+    let settings = ServerSettings { boot_files: Some(archive.folder().to_owned()), ..ServerSettings::default() };
+    let mut fleet = Fleet::with(1, &settings)?;
+    let relay = fleet.add_learner(&settings)?;
+    let (voter, second) = (&fleet.servers[0], &fleet.servers[relay]);
+    let script = || voter.http("/boot/ipxe?kernel=http://a/k&initrd=http://a/i").map(|(_, script)| script);
+    let [of_voter, of_relay] = [voter, second].map(|server| format!("http://{}:", server.address()));
+    for text in [script()?, fleet.done(&["snippet", "ipxe"])?] {
+        ensure!(text.contains(&of_voter) && !text.contains(&of_relay), "{text}");
+    }
+    assert_eq!(second.http(AGENT)?.0, 503);
+    let doctor = fleet.muster(&["doctor"])?;
+    ensure!(!doctor.stdout.contains("server 2"), "{doctor:?}");
+
+    fleet.promote(relay)?;
+    eventually("machines boot from the new voter", SOON, || match (script(), second.http(AGENT)) {
+        (Ok(script), Ok((200, _))) if script.contains(&of_relay) => Ok(()),
+        other => Err(format!("{other:?}")),
+    })
+}
