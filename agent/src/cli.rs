@@ -3,7 +3,7 @@
 mod commands;
 mod console;
 mod environment;
-mod firmware;
+pub mod firmware;
 mod install;
 mod sources;
 

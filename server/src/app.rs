@@ -13,6 +13,8 @@ mod threads;
 mod unlock;
 mod upkeep;
 
+pub use listeners::memory;
+
 use std::{sync::Arc, time::Duration};
 
 use anyhow::Context as _;

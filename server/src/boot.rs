@@ -23,7 +23,7 @@ use crate::web::connection::Download;
 use script::{Asked, Script};
 
 /// Bytes that are read of a file at once: a machine takes them in a few packets, and a thousand machines at once need 128 MiB at most.
-const CHUNK_BYTES: usize = 128 * 1024;
+pub(crate) const CHUNK_BYTES: usize = 128 * 1024;
 
 /// The pages. They are there before the server knows its fleet, and say so.
 #[derive(Clone, Default)]

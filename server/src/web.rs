@@ -42,12 +42,12 @@ use places::{Place, Places};
 
 /// Connections at a time, those included that have not asked for anything yet: they end within
 /// seconds.
-const OPEN_MAX: usize = 16_384;
+pub(crate) const OPEN_MAX: usize = 16_384;
 /// The same from one network.
 const OPEN_PER_NETWORK_MAX: usize = 4_096;
 /// Connections at a time that have asked for something: a hall of machines that has just got its
 /// power back, each with a download, and the scrapers beside it.
-const CONNECTIONS_MAX: usize = 4_096;
+pub(crate) const CONNECTIONS_MAX: usize = 4_096;
 /// The same from one network, behind which a rack may stand: a host that opens more must not make this server look dead to its balancer.
 const CONNECTIONS_PER_NETWORK_MAX: usize = 256;
 /// How often histograms are folded; without it they would grow until the next scrape.

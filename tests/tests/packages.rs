@@ -49,3 +49,18 @@ fn every_unit_and_every_example_is_in_a_package() {
         }
     }
 }
+
+#[test]
+fn units_that_run_no_kubeadm_have_no_privileges() {
+    for unit in ["muster.service", "muster-agent-console.service"] {
+        let text = std::fs::read_to_string(root().join("deploy/systemd").join(unit)).unwrap();
+        for wanted in [
+            "NoNewPrivileges=yes",
+            "CapabilityBoundingSet=",
+            "ProtectSystem=strict",
+            "SystemCallFilter=@system-service",
+        ] {
+            assert!(text.lines().any(|line| line == wanted), "{unit} has no {wanted}");
+        }
+    }
+}

@@ -13,7 +13,7 @@ const END: u8 = 127;
 
 /// `muster.*` by its short name, from the structures in `table` (`/sys/firmware/dmi/tables/DMI`), which only root can read. None where there
 /// is no such table, or one that breaks off.
-pub(super) fn credentials(table: &Path) -> BTreeMap<String, String> {
+pub fn credentials(table: &Path) -> BTreeMap<String, String> {
     let table = fs::read(table).unwrap_or_default();
     let (mut rest, mut found) = (table.as_slice(), BTreeMap::new());
     while let Some((kind, strings, next)) = structure(rest).filter(|(kind, ..)| *kind != END) {

@@ -114,6 +114,15 @@ impl Surroundings {
         })
     }
 
+    /// Reads all that `run` would take from them if it had no arguments.
+    ///
+    /// # Errors
+    /// [`SettingsError`].
+    pub fn check(&self) -> Result<(), SettingsError> {
+        let told = ToldArgs::default();
+        self.token(&told).and(servers(&told, self)).and(pin(&told, self)).and(wanted(&told, self)).map(drop)
+    }
+
     /// The first source that has it. Names differ: `ca_hash` in the environment and the file, `ca` on the kernel command line,
     /// `muster.ca` as a credential.
     fn pick(&self, flag: Option<String>, environment: &str, short: &str, file: Option<&String>) -> Option<String> {

@@ -85,6 +85,8 @@ spec:
             periodSeconds: 5
           resources:
             requests: {cpu: 250m, memory: 256Mi}
+            # Above the sum of the server's own limits: docs/threat-model.md.
+            limits: {memory: 12Gi}
           volumeMounts:
             - *settings
             - *data

@@ -9,7 +9,7 @@ mod places;
 use std::collections::BTreeMap;
 
 use muster_cluster::{ClusterSpec, check::Faults};
-use muster_kubeadm::{cluster_spec, kubeadm_file::is_kubeadm_file};
+use muster_kubeadm::{cluster_spec, kubeadm_file::is_kubeadm_file, spec_secrets};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -37,7 +37,7 @@ struct Metadata {
 ///
 /// # Errors
 /// If it is no cluster file, or says something that cannot be: all such faults at once.
-pub(super) fn read(text: &str, file: &str) -> Result<ClusterSpec, Failure> {
+pub fn read(text: &str, file: &str) -> Result<ClusterSpec, Failure> {
     if is_kubeadm_file(text) {
         let message =
             format!("{file} is a configuration of kubeadm, not a cluster file (apiVersion: muster/v1, kind: Cluster)");
@@ -60,6 +60,9 @@ pub(super) fn read(text: &str, file: &str) -> Result<ClusterSpec, Failure> {
         return Ok(spec);
     }
     let places = places::of(text);
+    // Any line may be the one with the secret, and pipelines keep what is printed.
+    let has_secret = faults.0.iter().any(|fault| fault.problem == spec_secrets::PROBLEM);
+    let source = if has_secret { fault::Source { text: "", file } } else { source };
     let all: Vec<String> =
         faults.0.iter().map(|fault| source.words(places.find(&fault.field), &fault.problem)).collect();
     Err(Failure::new(Exit::Invalid, all.join("\n")))
@@ -69,7 +72,7 @@ pub(super) fn read(text: &str, file: &str) -> Result<ClusterSpec, Failure> {
 ///
 /// # Errors
 /// If a text in it can't stand in YAML.
-pub(super) fn write(spec: &ClusterSpec) -> Result<String, Failure> {
+pub fn write(spec: &ClusterSpec) -> Result<String, Failure> {
     let mut of_spec = spec.clone();
     let metadata = json!({ "name": std::mem::take(&mut of_spec.name) });
     let file = [

@@ -27,7 +27,7 @@ use tokio::task::LocalSet;
 pub use actions::{Actions, Asked, queue, run as perform};
 pub use board::{Board, follow};
 pub use gate::{Gate, NotIn, Operator, Role, Site, Viewer};
-pub use pages::router;
+pub use pages::{SIGN_IN_BYTES_MAX, router};
 
 use crate::args::{DashboardArgs, Globals};
 use crate::client::{Session, renewal};

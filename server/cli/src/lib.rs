@@ -6,7 +6,7 @@
 
 pub mod args;
 pub mod client;
-mod cluster_file;
+pub mod cluster_file;
 mod command;
 mod console;
 pub mod context;
@@ -14,6 +14,7 @@ pub mod dashboard;
 pub mod doctor;
 mod environment;
 pub mod exit;
+pub mod inventory;
 pub mod muster_token;
 mod new_file;
 mod show;

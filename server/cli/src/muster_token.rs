@@ -33,7 +33,7 @@ impl MusterToken {
     ///
     /// # Errors
     /// If it is no token. The text is not repeated in the error.
-    pub(crate) fn parse(text: &str) -> Result<Self, Failure> {
+    pub fn parse(text: &str) -> Result<Self, Failure> {
         let text = find_token(text);
         if token_id(text).is_none() {
             let why = "this is no enrolment token: one is mst-, 8 and 32 characters of a-z and 0-9";

@@ -8,6 +8,7 @@
 mod archive;
 mod collect;
 mod names;
+mod reasons;
 mod secrets;
 
 use std::path::Path;

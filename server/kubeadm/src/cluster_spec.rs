@@ -8,13 +8,18 @@ use muster_cluster::{
 use crate::{
     config::{Taint, external_etcd_files, validate_extra},
     endpoint::Endpoint,
-    labels, subnets,
+    labels, spec_secrets, subnets,
     version::KubernetesVersion,
 };
 
 /// All that is wrong with a spec, whoever reads it first: those of [`ClusterSpec::faults`], and those that depend on the version.
+/// Of one with secrets only those are told, because other faults quote values.
 #[must_use]
 pub fn faults(spec: &ClusterSpec) -> Vec<Fault> {
+    let secrets = spec_secrets::faults(spec);
+    if !secrets.is_empty() {
+        return secrets;
+    }
     let mut faults = Faults::default();
     faults.check("spec.kubernetes.version", check_version(&spec.kubernetes.version));
     faults.check("spec.kubernetes.endpoint", check_endpoint(&spec.kubernetes.endpoint));

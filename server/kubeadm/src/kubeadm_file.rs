@@ -6,6 +6,7 @@ use serde_json::Value;
 use crate::{
     cluster_configuration::ClusterConfiguration,
     config::{ExtraProblem, external_etcd_files, validate_extra},
+    spec_secrets,
     version::{KubernetesVersion, VersionError},
 };
 
@@ -151,6 +152,7 @@ fn fitting(mut fields: KubeadmFields, version: &KubernetesVersion, left_out: &mu
         remove(tree, rest);
         left_out.push(format!("{path}: {reason}"));
     }
+    left_out.extend(spec_secrets::take_out(&mut fields).iter().map(ToString::to_string));
     let KubeadmFields { init, cluster, join, kubelet, proxy } = &mut fields;
     [init, cluster, join, kubelet, proxy].into_iter().for_each(tidy);
     fields
@@ -281,5 +283,14 @@ kind: Other
     #[test]
     fn documents_may_be_parted_by_dashes_with_a_comment() {
         assert_eq!(documents("a: 1\n--- # the kubelet's\nb: 2\n---\n# nothing\n--- \nc: ---\n").len(), 3);
+    }
+
+    #[test]
+    fn a_flag_with_a_secret_is_left_out_and_named() {
+        let flags = "extraArgs: [{ name: oidc-client-secret, value: hunter2 }, { name: v, value: \"2\" }], certSANs";
+        let FromKubeadm { spec, left_out } = read(&FILE.replace("certSANs", flags)).unwrap();
+        assert_eq!(spec.kubeadm.cluster["apiServer"]["extraArgs"], json!([{ "name": "v", "value": "2" }]));
+        let said = left_out.join("\n");
+        assert!(said.contains("cluster.apiServer.extraArgs[0]: ") && !said.contains("hunter2"), "{said}");
     }
 }

@@ -3,8 +3,8 @@
 //! path and the reason, so that no machine boots into a configuration that cannot work.
 //!
 //! In reading order: the small values (`token`, `group`, `certificate_key`, `pin`, `endpoint`, `version`, `labels`), the objects
-//! made of them (`token_secret`, `certs_secret`, `discovery`, `jws`, `rbac`, `link_rbac`), the configuration files (`config`, `cluster_spec`
-//! and `subnets` for what an operator may write, `cluster_configuration` for what a cluster has of its own), the way back from a file that people have (`kubeadm_file`), and the plain line for machines without an agent (`join_command`).
+//! made of them (`token_secret`, `certs_secret`, `discovery`, `jws`, `rbac`, `link_rbac`), the configuration files (`config`, `cluster_spec`,
+//! `spec_secrets` and `subnets` for what an operator may write, `cluster_configuration` for what a cluster has of its own), the way back from a file that people have (`kubeadm_file`), and the plain line for machines without an agent (`join_command`).
 //!
 //! Deliberately absent: running kubeadm (the agent does that), and talking to an API server.
 
@@ -24,6 +24,7 @@ pub mod link_rbac;
 pub mod pin;
 pub mod rbac;
 pub mod redacted;
+pub mod spec_secrets;
 pub mod subnets;
 pub mod suggestion;
 pub mod token;

@@ -2,8 +2,9 @@
 //! [`server`].
 
 mod server;
+mod strangers;
 
-use std::{ops::RangeInclusive, pin::Pin, time::Duration};
+use std::{ops::RangeInclusive, pin::Pin, sync::Arc, time::Duration};
 
 use muster_proto::enrolment::v1::{
     Challenge, EnrolRequest, EnrolResponse, Hello, Issued, JoinServerResponse, Pending, Proof, Refused,
@@ -20,6 +21,7 @@ use tokio::{
 use tokio_stream::{Stream, wrappers::ReceiverStream};
 use tonic::{Request, Response, Status, Streaming};
 
+use self::strangers::Strangers;
 use super::{caller, wire::statement};
 use crate::{
     ledger::Stopped,
@@ -39,8 +41,16 @@ const PROTOCOLS: RangeInclusive<u32> = 2..=2;
 
 /// The enrolment service.
 pub struct Enrolment {
-    /// What the server holds.
-    pub server: Unsealed,
+    server: Unsealed,
+    strangers: Arc<Strangers>,
+}
+
+impl Enrolment {
+    /// The service of that server.
+    #[must_use]
+    pub fn new(server: Unsealed) -> Self {
+        Self { server, strangers: Arc::default() }
+    }
 }
 
 type Answers = mpsc::Sender<Result<EnrolResponse, Status>>;
@@ -52,9 +62,9 @@ impl EnrolmentService for Enrolment {
     async fn enrol(&self, request: Request<Streaming<EnrolRequest>>) -> Result<Response<Self::EnrolStream>, Status> {
         let from = caller::address(&request).map(|address| address.to_string()).unwrap_or_default();
         let (answers, stream) = mpsc::channel(ANSWERS);
-        let server = self.server.clone();
+        let (server, strangers) = (self.server.clone(), self.strangers.clone());
         tokio::spawn(async move {
-            let issued = conversation(&server, &from, request.into_inner(), &answers).await;
+            let issued = conversation(&server, &strangers, &from, request.into_inner(), &answers).await;
             end(issued.map(Answer::Issued).map(answer), &from, answers, |refused| answer(Answer::Refused(refused)))
                 .await;
         });
@@ -69,9 +79,9 @@ impl EnrolmentService for Enrolment {
     ) -> Result<Response<Self::JoinServerStream>, Status> {
         let from = caller::address(&request).map(|address| address.to_string()).unwrap_or_default();
         let (answers, stream) = mpsc::channel(ANSWERS);
-        let server = self.server.clone();
+        let (server, strangers) = (self.server.clone(), self.strangers.clone());
         tokio::spawn(async move {
-            let admitted = server::conversation(&server, &from, request.into_inner(), &answers).await;
+            let admitted = server::conversation(&server, &strangers, &from, request.into_inner(), &answers).await;
             end(admitted, &from, answers, server::refusal).await;
         });
         Ok(Response::new(Box::pin(ReceiverStream::new(stream))))
@@ -139,17 +149,20 @@ async fn end<A>(
 
 async fn conversation(
     server: &Unsealed,
+    strangers: &Strangers,
     from: &str,
-    mut asked: Streaming<EnrolRequest>,
+    asked: Streaming<EnrolRequest>,
     answers: &Answers,
 ) -> Result<Issued, End> {
     let challenged = |challenge| answer(Answer::Challenge(challenge));
-    let (nonce, proof) = prove(server, &mut asked, answers, challenged).await?;
+    let (nonce, proof) = prove(server, asked, answers, challenged).await?;
     let claims = statement::parse_machine(&proof.statement).map_err(SignError::Statement)?;
+    strangers.count_machine(server, from, &proof, &claims.csr_der)?;
     let enrolled = enrol_machine::run(server, &nonce, claims, statement::proof(proof, from)).await?;
     if let Some(certificate) = enrolled.certificate {
         return Ok(issued(server, &enrolled.node, certificate));
     }
+    let _stream = strangers.machine_waits(server, &enrolled.node)?;
     let mut watch = server.ledger.watch_node(&enrolled.node);
     let closing = Instant::now() + PENDING_TIMEOUT;
     while !is_admitted(server, &enrolled.node)? {
@@ -178,15 +191,15 @@ async fn until_news<A>(
     }
 }
 
-/// Hello, challenge, proof: how every conversation here begins.
+/// Hello, challenge, proof: how every conversation here begins. Whatever is sent after that is thrown away, with `asked`.
 async fn prove<A>(
     server: &Unsealed,
-    asked: &mut Streaming<EnrolRequest>,
+    mut asked: Streaming<EnrolRequest>,
     answers: &mpsc::Sender<Result<A, Status>>,
     challenged: impl FnOnce(Challenge) -> A,
 ) -> Result<([u8; 32], Proof), End> {
     let deadline = Instant::now() + PROOF_TIMEOUT;
-    let Asked::Hello(Hello { protocol, .. }) = next(asked, deadline).await? else {
+    let Asked::Hello(Hello { protocol, .. }) = next(&mut asked, deadline).await? else {
         return Err(End::Broken(Status::invalid_argument("the first message must be Hello")));
     };
     if !PROTOCOLS.contains(&protocol) {
@@ -199,7 +212,7 @@ async fn prove<A>(
     let nonce = enrol_machine::nonce().map_err(|err| End::Broken(Status::internal(err.to_string())))?;
     let challenge = Challenge { nonce: nonce.to_vec(), fleet: server.fleet.to_string() };
     answers.send(Ok(challenged(challenge))).await.map_err(|_| End::Gone)?;
-    match next(asked, deadline).await? {
+    match next(&mut asked, deadline).await? {
         Asked::Proof(proof) => Ok((nonce, proof)),
         Asked::Hello(_) => Err(End::Broken(Status::invalid_argument("the second message must be Proof"))),
     }

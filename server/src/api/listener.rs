@@ -40,8 +40,10 @@ use crate::web::{
     places::{Place, Places},
 };
 
-/// Connections of one listener that arrive: silent ones cost a descriptor each.
-const ARRIVING_MAX: usize = 32_768;
+/// Connections of one listener that arrive: each may leave a message of the handshake unfinished, which is kept meanwhile.
+pub(crate) const ARRIVING_MAX: usize = 6_144;
+/// Those of them that are kept for networks with few: it takes 128 more networks to fill them.
+const ARRIVING_RESERVE: usize = 1_024;
 /// The same from one network. A site of thousands may come back at the same moment from behind one address.
 const ARRIVING_PER_NETWORK_MAX: usize = 4_096;
 /// For a client's first message, which it sends as soon as it is connected, and then for the rest
@@ -49,7 +51,7 @@ const ARRIVING_PER_NETWORK_MAX: usize = 4_096;
 const STEP_WITHIN: Duration = Duration::from_secs(5);
 /// Bytes of a client's first message. Ours and browsers send less than 2 KiB, post-quantum keys
 /// included.
-const FIRST_MESSAGE_MAX: u64 = 8 * 1024;
+pub(crate) const FIRST_MESSAGE_MAX: u64 = 8 * 1024;
 /// Handshakes that this server works on.
 const HANDSHAKES_MAX: usize = 1_024;
 /// The same from one network; its others wait, and nobody else does. A thousand a second get through.
@@ -66,6 +68,8 @@ const SAY_EVERY: Duration = Duration::from_secs(60);
 const LAST_ANSWERS_WITHIN: Duration = Duration::from_secs(1);
 /// What an answer that is ready takes to the socket.
 const SENT_WITHIN: Duration = Duration::from_millis(20);
+/// Connections of one node. It needs two; those that a bad line has left behind end within half a minute.
+pub(crate) const PER_NODE_MAX: usize = 32;
 /// Accepted connections that tonic has not taken yet.
 const ACCEPTED_QUEUE: usize = 64;
 
@@ -139,6 +143,7 @@ pub fn accept(
         tls,
         handshakes: Semaphore::new(HANDSHAKES_MAX),
         places: Places::new(limits.connections, limits.per_network),
+        of_nodes: Places::new(limits.connections, PER_NODE_MAX),
         idle: limits.idle,
         dates: Seldom::default(),
     };
@@ -152,7 +157,7 @@ async fn accept_loop(
     accepted: mpsc::Sender<io::Result<Accepted>>,
     shutdown: CancellationToken,
 ) {
-    let arriving = Places::new(ARRIVING_MAX, ARRIVING_PER_NETWORK_MAX);
+    let arriving = Places::new(ARRIVING_MAX, ARRIVING_PER_NETWORK_MAX).with_reserve(ARRIVING_RESERVE);
     loop {
         let (stream, remote) = tokio::select! {
             () = shutdown.cancelled() => return,
@@ -195,6 +200,7 @@ struct Acceptor {
     tls: Arc<ServerConfig>,
     handshakes: Semaphore,
     places: Places,
+    of_nodes: Places<(), String>,
     idle: Option<Duration>,
     dates: Seldom,
 }
@@ -231,9 +237,13 @@ impl Acceptor {
             tracing::debug!(%remote, "refused a connection: the limit of connections is reached");
             return None;
         };
+        let _of_node = match peer.as_ref().filter(|peer| peer.spiffe.role() == Role::Node) {
+            Some(node) => Some(self.of_nodes.take_for(node.spiffe.id().to_owned())?),
+            None => None,
+        };
         let connection = Connection::new(remote, peer);
         let patience = self.idle.map(|within| Patience::new(connection.calls.clone(), within));
-        Some(Accepted { patience, _place: Some(place), ..Accepted::new(stream, connection) })
+        Some(Accepted { patience, _place: Some(place), _of_node, ..Accepted::new(stream, connection) })
     }
 
     async fn shake_hands<T>(
@@ -307,6 +317,7 @@ pub struct Accepted<S = TlsStream<TcpStream>> {
     over: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
     _gone: DropGuard,
     _place: Option<Place>,
+    _of_node: Option<Place<(), String>>,
 }
 
 impl<S: Unpin> Accepted<S> {
@@ -314,7 +325,7 @@ impl<S: Unpin> Accepted<S> {
         let is_operators = connection.peer.as_ref().is_some_and(|peer| peer.spiffe.role() == Role::Operator);
         let over = is_operators.then(|| Box::pin(connection.over.clone().cancelled_owned()));
         let _gone = connection.over.clone().drop_guard();
-        Self { stream, connection, patience: None, over, _gone, _place: None }
+        Self { stream, connection, patience: None, over, _gone, _place: None, _of_node: None }
     }
 
     /// A connection from inside of this process: who calls was proved before.

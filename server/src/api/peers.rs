@@ -23,7 +23,7 @@ use crate::web::grpc::GrpcMetrics;
 
 /// A handful of servers with two connections each, some of them dialled anew before the old one is known to be gone. Several
 /// may stand behind one address. They keep connections for the next call.
-const PEERS: Limits = Limits { connections: 256, per_network: 128, idle: None };
+pub(crate) const PEERS: Limits = Limits { connections: 256, per_network: 128, idle: None };
 /// Calls of one connection: heartbeats, and relays with thousands of agents.
 const STREAMS_PER_CONNECTION: u32 = 256;
 /// What may be under way to us unasked, per call and per connection: a message of entries without a pause.

@@ -1,5 +1,7 @@
 //! One listener per role, each with its own anchors, limits and services.
 
+pub mod memory;
+
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use muster_proto::{
@@ -48,6 +50,8 @@ const BROWSERS: Limits = Limits { connections: 512, per_network: 128, idle: None
 /// How long a connection may have no call under way. Clients connect when they have something to ask; agents and watches keep a call
 /// under way for as long as they like.
 const IDLE_MAX: Duration = Duration::from_secs(15);
+/// Messages from unknown machines: the largest facts and CSR that the state takes are 24 KiB, signatures and keys less than one.
+const FROM_STRANGERS_MAX: usize = 32 * 1024;
 /// Messages from agents: a CSR, facts and a page of log lines fit many times.
 const FROM_AGENTS_MAX: usize = 256 * 1024;
 /// Messages from operators: an imported PKI and a cluster file with thousands of named nodes.
@@ -64,6 +68,8 @@ const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 const OPERATORS_CALLS: u32 = 32;
 /// The same of a machine: its stream, and a renewal beside it.
 const MACHINES_CALLS: u32 = 2;
+/// The same of an unknown machine: one conversation.
+const STRANGERS_CALLS: u32 = 1;
 /// What a machine may send before it is read, per call and per connection. Ten thousand of them may all be hostile.
 const MACHINES_WINDOW_BYTES: u32 = 64 * 1024;
 /// Bytes of headers: ours are small.
@@ -133,8 +139,8 @@ impl Listen<'_> {
 
     /// Starts the listeners for machines; the future ends when they have drained.
     pub(super) fn to_machines(&self, sockets: Machines) -> anyhow::Result<impl Future<Output = ()> + use<>> {
-        let enrolment = EnrolmentServiceServer::new(Enrolment { server: self.server.clone() })
-            .max_decoding_message_size(FROM_AGENTS_MAX)
+        let enrolment = EnrolmentServiceServer::new(Enrolment::new(self.server.clone()))
+            .max_decoding_message_size(FROM_STRANGERS_MAX)
             .max_encoding_message_size(TO_AGENTS_MAX);
         let join = JoinServiceServer::new(Join { server: self.server.clone() })
             .max_decoding_message_size(FROM_AGENTS_MAX)
@@ -187,10 +193,15 @@ impl Listen<'_> {
         tls.time_provider = Arc::new(FleetClock(self.server.ledger.clone()));
         let incoming = accept(socket, Arc::new(tls), limits, self.shutdown.clone());
         let (stop, is_machines) = (self.shutdown.clone(), listener != Listener::Operators);
+        let calls = match listener {
+            Listener::Enrolment => STRANGERS_CALLS,
+            Listener::Nodes | Listener::Peers => MACHINES_CALLS,
+            Listener::Operators => OPERATORS_CALLS,
+        };
         let window = is_machines.then_some(MACHINES_WINDOW_BYTES);
         Ok(async move {
             let served = Server::builder()
-                .max_concurrent_streams(if is_machines { MACHINES_CALLS } else { OPERATORS_CALLS })
+                .max_concurrent_streams(calls)
                 .initial_stream_window_size(window)
                 .initial_connection_window_size(window)
                 .http2_keepalive_interval(Some(KEEPALIVE_INTERVAL))

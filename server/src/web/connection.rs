@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 /// From the first byte of a request to the end of its header: a probe on a bad line needs less.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Bytes of a request's header: what calls here sends a few hundred.
-const HEADER_BYTES_MAX: usize = 16 * 1024;
+pub(crate) const HEADER_BYTES_MAX: usize = 16 * 1024;
 /// The life of a connection, so that idle ones cannot hold all the places. Scrapers connect again.
 const CONNECTION_LIFE_MAX: Duration = Duration::from_secs(60);
 /// The same of one that carries a download: 3 MiB over a line of 10 KB/s.

@@ -8,60 +8,85 @@ use std::{
 
 use muster_state::limits::network;
 
+/// Places that one machine or one operator needs at a time.
+const FEW: usize = 8;
+
 /// Room for so many connections at a time. Those from one network share a `T`, which is made with the first of them.
+/// With another `K` they are counted by that, and not by their network.
 #[derive(Debug)]
-pub struct Places<T = ()> {
+pub struct Places<T = (), K = IpAddr> {
     all: usize,
     per_network: usize,
+    /// The last so many places go only to networks that hold fewer than [`FEW`].
+    reserve: usize,
     // Held for a map operation, never over an await.
-    taken: Arc<Mutex<Taken<T>>>,
+    taken: Arc<Mutex<Taken<T, K>>>,
 }
 
 #[derive(Debug)]
-struct Taken<T> {
+struct Taken<T, K> {
     all: usize,
-    by_network: BTreeMap<IpAddr, (usize, Arc<T>)>,
+    by_network: BTreeMap<K, (usize, Arc<T>)>,
 }
 
 /// A place that is taken until this is dropped.
 #[derive(Debug)]
-pub struct Place<T = ()> {
-    taken: Arc<Mutex<Taken<T>>>,
-    network: IpAddr,
+pub struct Place<T = (), K: Ord = IpAddr> {
+    taken: Arc<Mutex<Taken<T, K>>>,
+    network: K,
     shared: Arc<T>,
 }
 
 impl<T: Default> Places<T> {
-    /// Room for `all` connections, and for `per_network` of them from one IPv4 address or one /64 of IPv6.
-    #[must_use]
-    pub fn new(all: usize, per_network: usize) -> Self {
-        Self { all, per_network, taken: Arc::new(Mutex::new(Taken { all: 0, by_network: BTreeMap::new() })) }
-    }
-
     /// A place for a connection from that address, if there is one.
     #[must_use]
     pub fn take(&self, from: IpAddr) -> Option<Place<T>> {
-        let network = network(from);
+        self.take_for(network(from))
+    }
+}
+
+impl<T: Default, K: Ord + Clone> Places<T, K> {
+    /// Room for `all` connections, and for `per_network` of them from one IPv4 address or one /64 of IPv6.
+    #[must_use]
+    pub fn new(all: usize, per_network: usize) -> Self {
+        Self {
+            all,
+            per_network,
+            reserve: 0,
+            taken: Arc::new(Mutex::new(Taken { all: 0, by_network: BTreeMap::new() })),
+        }
+    }
+
+    /// Keeps so many of the places for networks that hold few: a handful of addresses can't take all.
+    #[must_use]
+    pub fn with_reserve(self, reserve: usize) -> Self {
+        Self { reserve, ..self }
+    }
+
+    /// A place for that network, or whatever else is counted, if there is one.
+    #[must_use]
+    pub fn take_for(&self, network: K) -> Option<Place<T, K>> {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let same = taken.by_network.get(&network).map_or(0, |(count, _)| *count);
-        if taken.all >= self.all || same >= self.per_network {
+        let reserve = if same < FEW { 0 } else { self.reserve };
+        if taken.all + reserve >= self.all || same >= self.per_network {
             return None;
         }
         taken.all += 1;
-        let (count, shared) = taken.by_network.entry(network).or_default();
+        let (count, shared) = taken.by_network.entry(network.clone()).or_default();
         *count += 1;
         Some(Place { taken: self.taken.clone(), network, shared: shared.clone() })
     }
 }
 
-impl<T> Place<T> {
+impl<T, K: Ord> Place<T, K> {
     /// What all places of this network share.
     pub fn shared(&self) -> &T {
         &self.shared
     }
 }
 
-impl<T> Drop for Place<T> {
+impl<T, K: Ord> Drop for Place<T, K> {
     fn drop(&mut self) {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         taken.all -= 1;
@@ -97,5 +122,12 @@ mod tests {
         let _first = places.take("2001:db8::1".parse().unwrap()).unwrap();
         assert!(places.take("2001:db8::ffff:2".parse().unwrap()).is_none());
         assert!(places.take("2001:db8:0:1::1".parse().unwrap()).is_some());
+    }
+
+    #[test]
+    fn networks_that_take_all_they_can_leave_the_reserve_to_others() {
+        let places = Places::<()>::new(100, 50).with_reserve(40);
+        let all_of = |last| std::iter::from_fn(|| places.take(IpAddr::from([192, 0, 2, last]))).collect::<Vec<_>>();
+        assert_eq!([1, 2, 3, 4].map(all_of).map(|held| held.len()), [50, 10, FEW, FEW]);
     }
 }

@@ -135,6 +135,10 @@ impl Segments {
             // The power went when it was made. Had anything in it been acknowledged, the witness would know.
             return fs::remove_file(&path).map_err(Error::io("remove", &path));
         };
+        // No disk has lived through so many, and counting on would overflow.
+        if first > u64::MAX / 2 {
+            return Err(broken("its first batch has a number that was never given"));
+        }
         if self.segments.is_empty() {
             self.sequence = first;
         }

@@ -3,7 +3,6 @@
 mod approve;
 mod approve_many;
 mod import;
-mod inventory;
 
 pub(crate) use approve_many::{Known, matching, returned};
 

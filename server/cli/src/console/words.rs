@@ -4,6 +4,9 @@ use std::cell::RefCell;
 use std::fmt::Write as _;
 use std::io::{self, Write};
 use std::rc::Rc;
+use std::sync::LazyLock;
+
+use regex::Regex;
 
 /// Writes to people. Cheap to clone.
 #[derive(Clone)]
@@ -31,11 +34,11 @@ impl Write for Words {
     }
 }
 
-/// `text` with every control and direction-changing character written as `\u{…}`, line ends included.
+/// `text` with every control, invisible and direction-changing character written as `\u{…}`, line ends included.
 pub(crate) fn plain(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
-        if c.is_control() || reorders(c) {
+        if c.is_control() || is_invisible(c) {
             // Writing to a String cannot fail.
             let _ = write!(out, "\\u{{{:x}}}", u32::from(c));
         } else {
@@ -45,9 +48,13 @@ pub(crate) fn plain(text: &str) -> String {
     out
 }
 
-/// Characters that change the order or the visibility of their neighbours (Unicode Bidi and zero-width controls).
-fn reorders(c: char) -> bool {
-    matches!(c, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}')
+/// Characters that show nothing, or change the order of their neighbours. U+2800 is Braille without dots.
+fn is_invisible(c: char) -> bool {
+    static INVISIBLE: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"[\p{Format}\p{Default_Ignorable_Code_Point}\p{Zl}\p{Zp}\u{2800}]")
+            .expect("a constant, and a test uses it")
+    });
+    !c.is_ascii() && INVISIBLE.is_match(c.encode_utf8(&mut [0; 4]))
 }
 
 #[cfg(test)]
@@ -63,5 +70,12 @@ mod tests {
     fn controls_are_written_out() {
         assert_eq!(plain("a\u{1b}[2Jb\r\n\tc\u{7f}\u{9b}"), "a\\u{1b}[2Jb\\u{d}\\u{a}\\u{9}c\\u{7f}\\u{9b}");
         assert_eq!(plain("abc\u{202e}fed"), "abc\\u{202e}fed");
+    }
+
+    #[test]
+    fn what_cannot_be_seen_is_written_out() {
+        for c in "\u{ad}\u{34f}\u{61c}\u{200b}\u{2028}\u{2065}\u{2800}\u{3164}\u{fe0f}\u{feff}\u{e0041}".chars() {
+            assert_eq!(plain(&format!("cp{c}-1")), format!("cp{}-1", c.escape_unicode()));
+        }
     }
 }

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::body::to_bytes;
-use axum::extract::{Extension, Path, Query, Request, State};
+use axum::extract::{DefaultBodyLimit, Extension, Path, Query, Request, State};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Redirect, Response};
@@ -42,6 +42,8 @@ use parts::page;
 const PACE: Duration = Duration::from_millis(500);
 /// Bytes of a page, with ten thousand rows and more.
 const PAGE_MAX: usize = 64 * 1024 * 1024;
+/// Bytes of the one form that anybody may send: it holds a code.
+pub const SIGN_IN_BYTES_MAX: usize = 1024;
 /// Life of a token that is made here, seconds.
 const TOKEN_TTL: u64 = 24 * 3600;
 
@@ -88,7 +90,7 @@ pub fn router<G: Gate>(gate: G) -> Router {
         .route("/token", post(make_token))
         .route("/join-line", post(make_join_line))
         .route("/changes", get(changes))
-        .route("/sign-in", get(ask_to_sign_in::<G>).post(let_in::<G>))
+        .route("/sign-in", get(ask_to_sign_in::<G>).post(let_in::<G>).layer(DefaultBodyLimit::max(SIGN_IN_BYTES_MAX)))
         .route("/sign-out", post(let_out::<G>))
         .route("/page.js", get(async || asset("text/javascript", include_str!("assets/page.js"))))
         .route("/page.css", get(async || asset("text/css", include_str!("assets/page.css"))))

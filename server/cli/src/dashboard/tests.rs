@@ -343,3 +343,9 @@ async fn what_was_removed_is_not_shown_again_by_what_was_said_of_it_before() {
     board.change(|records| records.put_clusters(Vec::new()));
     assert!(board.look().nodes.is_empty(), "and went with it");
 }
+
+#[tokio::test]
+async fn whoever_has_not_signed_in_can_send_no_large_form() {
+    let form = format!("code={}", "a".repeat(super::SIGN_IN_BYTES_MAX));
+    assert_eq!(mk_seen_by(Role::Look).0.post("/sign-in", &form, &format!("https://{HOST}")).await.0, 413);
+}

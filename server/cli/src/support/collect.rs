@@ -132,7 +132,7 @@ pub(super) async fn fleet(
     pages(fleet, bundle).await;
     lists(fleet, bundle)?;
     let operators = match &answers.session {
-        Some(session) => more_lists(session, fleet, bundle).await?,
+        Some(session) => more_lists(session, fleet, bundle, names).await?,
         None => None,
     };
     names.learn(fleet, operators.as_deref().unwrap_or_default());
@@ -203,7 +203,12 @@ fn lists(fleet: &Fleet, bundle: &mut Bundle) -> Result<(), Failure> {
 }
 
 /// What the diagnosis has no need of. Gives the operators, if that list came.
-async fn more_lists(session: &Session, fleet: &Fleet, bundle: &mut Bundle) -> Result<Option<Vec<Operator>>, Failure> {
+async fn more_lists(
+    session: &Session,
+    fleet: &Fleet,
+    bundle: &mut Bundle,
+    names: &mut Names,
+) -> Result<Option<Vec<Operator>>, Failure> {
     /// Fetches one list and puts it into a file.
     async fn list<T: Serialize>(
         session: &Session,
@@ -223,7 +228,10 @@ async fn more_lists(session: &Session, fleet: &Fleet, bundle: &mut Bundle) -> Re
         }
     }
     let tokens = ("TokenList", "tokens", "tokens by their public ids");
-    list(session, bundle, tokens, async |mut client| client.list_tokens(ListTokensRequest::default()).await).await?;
+    let tokens =
+        list(session, bundle, tokens, async |mut client| client.list_tokens(ListTokensRequest::default()).await)
+            .await?;
+    names.learn_tokens(&tokens.unwrap_or_default().items);
     let permits = ("PermitList", "permits", "who may join etcd, and who waits");
     list(session, bundle, permits, async |mut client| client.list_permits(ListPermitsRequest::default()).await).await?;
     let seal = ("Seal", "seal", "numbers of the data keys, and who has them");

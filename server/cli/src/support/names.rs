@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write as _;
 use std::net::IpAddr;
 
-use muster_proto::admin::v1::{Operator, Status};
+use muster_cluster::Selector;
+use muster_proto::admin::v1::{Operator, Status, Token};
 use muster_proto::enrolment::v1::Facts;
 
-use super::secrets::{escape, without_pem};
+use super::reasons;
+use super::secrets::{escape, without, without_pem};
 use crate::client::address::{self, host_and_port};
 use crate::console::plain;
 use crate::doctor::Fleet;
@@ -45,9 +47,16 @@ impl Names {
             let spec = show::spec(cluster);
             self.add("cluster", &spec.name);
             self.add_url(&spec.kubernetes.endpoint);
+            let names = spec.kubeadm.cluster["apiServer"]["certSANs"].as_array().into_iter().flatten();
+            names.filter_map(|name| name.as_str()).for_each(|name| self.add_host(name));
             for pool in &spec.pools {
                 self.add("pool", &pool.name);
-                pool.nodes.iter().for_each(|node| self.add("node", &node.name.to_string()));
+                for node in &pool.nodes {
+                    self.add("node", &node.name.to_string());
+                    self.add("provider", &node.provider_id);
+                    self.add_selector(&node.selector);
+                }
+                self.add_selector(&pool.selector);
                 pool.labels.values().for_each(|value| self.add("label", value));
             }
         }
@@ -64,6 +73,28 @@ impl Names {
         fleet.asked.iter().for_each(|asked| self.add_url(&asked.url));
         let people = operators.iter().filter(|operator| !operator.name.starts_with("server-"));
         people.for_each(|operator| self.add("operator", &operator.name));
+        let of_events = fleet.events.iter().filter_map(reasons::of_event);
+        for reason in of_events.chain(fleet.nodes.iter().filter_map(reasons::of_node)) {
+            // As it will stand in texts and in JSON, once secrets are out of both.
+            let json = serde_json::Value::from(reason).to_string();
+            for form in [reason, &plain(reason), &json] {
+                self.add("reason", &without(form));
+            }
+        }
+    }
+
+    /// Learns the machines that tokens are for.
+    pub(super) fn learn_tokens(&mut self, tokens: &[Token]) {
+        for token in tokens {
+            self.add("node", &token.node_name);
+            self.add_selector(&Selector::of_terms(&token.selector).unwrap_or_default());
+        }
+    }
+
+    /// Of a machine that may not have come yet.
+    fn add_selector(&mut self, selector: &Selector) {
+        let Selector { hostname, serial, board_serial, asset, labels, .. } = selector.clone();
+        self.add_facts(&Facts { hostname, serial, board_serial, asset, labels, ..Facts::default() });
     }
 
     /// Learns how this host and its user are called.

@@ -7,7 +7,7 @@ use muster_state::{Change, Refusal, record::ServerStanding};
 use tokio::{sync::mpsc, time::Instant};
 use tonic::{Status, Streaming};
 
-use super::{End, PENDING_TIMEOUT, prove, until_news};
+use super::{End, PENDING_TIMEOUT, Strangers, prove, until_news};
 use crate::{
     api::wire::statement,
     operations::{Unsealed, admit_server},
@@ -19,15 +19,18 @@ type Answers = mpsc::Sender<Result<JoinServerResponse, Status>>;
 /// Holds the whole conversation; gives its last answer.
 pub(super) async fn conversation(
     server: &Unsealed,
+    strangers: &Strangers,
     from: &str,
-    mut asked: Streaming<EnrolRequest>,
+    asked: Streaming<EnrolRequest>,
     answers: &Answers,
 ) -> Result<JoinServerResponse, End> {
     let challenged = |challenge| answer(Answer::Challenge(challenge));
-    let (nonce, proof) = prove(server, &mut asked, answers, challenged).await?;
+    let (nonce, proof) = prove(server, asked, answers, challenged).await?;
     let claims = statement::parse_server(&proof.statement).map_err(SignError::Statement)?;
+    strangers.count(from, &proof)?;
     let requested = admit_server::request(server, &nonce, claims, statement::proof(proof, from)).await?;
     let (id, closing) = (requested.server, Instant::now() + PENDING_TIMEOUT);
+    let _stream = strangers.waits(server.ledger.read(|state| state.server(id).map(|record| record.key))?)?;
     let mut watch = server.ledger.watch(move |change| *change == Change::Server(id));
     while let Some(key_fingerprint) = waits(server, id)? {
         let pending = ServerPending { server_id: id, key_fingerprint };

@@ -75,7 +75,7 @@ async fn listen(server: &Unsealed, keys: &Keys) -> Uri {
     let tls = Arc::new(server_config_with(Arc::new(IdentityCell::new(shown).unwrap()), None).unwrap());
     let limits = Limits { connections: 16, per_network: 16, idle: None };
     let incoming = accept(socket, tls, limits, server.stopping.clone());
-    let service = EnrolmentServiceServer::new(Enrolment { server: server.clone() });
+    let service = EnrolmentServiceServer::new(Enrolment::new(server.clone()));
     let stop = server.stopping.clone().cancelled_owned();
     tokio::spawn(Server::builder().add_service(service).serve_with_incoming_shutdown(incoming, stop));
     url

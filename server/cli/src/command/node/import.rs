@@ -2,13 +2,13 @@
 
 use muster_proto::admin::v1::ApplyClusterRequest;
 
-use super::inventory;
 use crate::args::{Format, ImportNodesArgs};
 use crate::client::{Session, request_id};
 use crate::cluster_file::BYTES_MAX;
 use crate::command::pin::read_file;
 use crate::console::{Console, Document, plain};
 use crate::exit::{Exit, Failure};
+use crate::inventory;
 use crate::show;
 
 pub(super) async fn run(

@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 
 /// One machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Row {
+pub struct Row {
     /// Its place in the file, for people.
     place: String,
     /// Empty: the only pool of workers.
@@ -17,7 +17,7 @@ pub(super) struct Row {
 ///
 /// # Errors
 /// A sentence that names the row.
-pub(super) fn read(text: &str) -> Result<Vec<Row>, String> {
+pub fn read(text: &str) -> Result<Vec<Row>, String> {
     let text = text.trim_start_matches('\u{feff}');
     let rows = if text.trim_start().starts_with('[') { of_json(text) } else { of_csv(text) }?;
     let rows: Vec<Row> = rows.into_iter().map(|(place, cells)| row(place, cells)).collect::<Result<_, _>>()?;
@@ -91,7 +91,7 @@ fn parts(value: &str) -> impl Iterator<Item = &str> {
 ///
 /// # Errors
 /// A sentence that names the row.
-pub(super) fn name_in(spec: &mut ClusterSpec, rows: Vec<Row>) -> Result<(), String> {
+pub fn name_in(spec: &mut ClusterSpec, rows: Vec<Row>) -> Result<(), String> {
     let names = |spec: &ClusterSpec| spec.pools.iter().map(|pool| pool.name.clone()).collect::<Vec<_>>().join(", ");
     for Row { place, pool, node } in rows {
         let named = spec.named_node(&node.name).map(|(pool, _)| pool.name.clone());

@@ -1,0 +1,199 @@
+//! Secrets that somebody wrote into a cluster's spec, which is not sealed and which every operator may read.
+//!
+//! They are known by their form anywhere, and in kubeadm's fields also by what they are called. The rules are narrower than those of
+//! `muster support`: what is hidden there by mistake costs nothing, what is refused here by mistake keeps a cluster from being made.
+
+use std::sync::LazyLock;
+
+use muster_cluster::{ClusterSpec, Fault, KubeadmFields};
+use regex::{Regex, RegexBuilder};
+use serde_json::Value;
+
+/// What is said of each. The value never is.
+pub const PROBLEM: &str = "this looks like a secret, and a cluster file is stored in the clear and shown to every operator: take it out; \
+    put it into a file on the machines and name that (a flag that takes a file, with extraVolumes; or patches.directory)";
+
+/// How the names of secrets end, without case and signs. `token-auth-file` and `tokenTTL` end otherwise.
+const NAMES: [&str; 13] = [
+    "password",
+    "passwd",
+    "passphrase",
+    "secret",
+    "token",
+    "credentials",
+    "authorization",
+    "cookie",
+    "apikey",
+    "accesskey",
+    "secretkey",
+    "privatekey",
+    "encryptionkey",
+];
+
+static FORMS: LazyLock<Regex> = LazyLock::new(|| {
+    any_of(&[
+        "PRIVATE KEY-----",
+        // The same in base64, at each of its three offsets.
+        "UFJJVkFURSBLRVkt|SVZBVEUgS0VZLS0t|UklWQVRFIEtFWS0t",
+        // A URL with a password.
+        r"://[\w.%~+\\-]*:(?:[0-9]+|[0-9]*[[:graph:]--[/0-9,]][!-~]*)@",
+        // A JSON Web Token, one of Muster, one in a header.
+        r"eyJ[\w-]{10,}\.eyJ",
+        "mst-[a-z0-9]{8}-[a-z0-9]{32}",
+        r"(?i:bearer) +[\w.~+/=-]{16}",
+    ])
+});
+
+/// Values that are no secret whatever they are called: nothing, a switch, a file, a variable, the kinds of etcd's `auth-token`.
+static HARMLESS: LazyLock<Regex> = LazyLock::new(|| {
+    any_of(&[
+        "^$",
+        r"^(?i:true|false|yes|no)(?::\w+)?$",
+        r"^/[a-z][a-z0-9._-]*/[\w./-]+$",
+        r"^\$\(\w+\)$",
+        "^simple$",
+        "^jwt,",
+    ])
+});
+
+fn any_of(patterns: &[&str]) -> Regex {
+    RegexBuilder::new(&patterns.join("|")).unicode(false).build().expect("constants, and a test uses them")
+}
+
+/// One fault for each secret.
+pub(crate) fn faults(spec: &ClusterSpec) -> Vec<Fault> {
+    let mut spec = spec.clone();
+    let mut found = take_out(&mut spec.kubeadm);
+    found.iter_mut().for_each(|fault| fault.field.insert_str(0, "spec.kubeadm."));
+    Search { by_name: false, found: &mut found }.keeps("spec", "", &mut spec.to_json());
+    found
+}
+
+/// Takes the secrets away, and says where they stood, from `kubeadm:` on.
+pub(crate) fn take_out(fields: &mut KubeadmFields) -> Vec<Fault> {
+    let KubeadmFields { init, cluster, join, kubelet, proxy } = fields;
+    let mut found = Vec::new();
+    let mut search = Search { by_name: true, found: &mut found };
+    for (path, tree) in [("init", init), ("cluster", cluster), ("join", join), ("kubelet", kubelet), ("proxy", proxy)] {
+        if !search.keeps(path, "", tree) {
+            *tree = Value::Null;
+        }
+    }
+    found
+}
+
+struct Search<'a> {
+    by_name: bool,
+    found: &'a mut Vec<Fault>,
+}
+
+impl Search<'_> {
+    /// Whether a value may stay. If so, what may not is taken out of it.
+    fn keeps(&mut self, path: &str, name: &str, value: &mut Value) -> bool {
+        if self.is_secret(name, value) {
+            self.found.push(Fault { field: path.to_owned(), problem: PROBLEM.to_owned() });
+            return false;
+        }
+        match value {
+            Value::Object(fields) => fields.retain(|name, value| self.keeps(&format!("{path}.{name}"), name, value)),
+            Value::Array(items) => {
+                let mut seen = 0;
+                items.retain_mut(|item| {
+                    seen += 1;
+                    self.keeps(&format!("{path}[{}]", seen - 1), name, item)
+                });
+            }
+            _ => {}
+        }
+        true
+    }
+
+    fn is_secret(&self, name: &str, value: &Value) -> bool {
+        match value {
+            Value::String(text) => {
+                let inside = text.split([' ', '\n', ',', ';', '&', '?']).filter_map(|part| part.split_once('='));
+                FORMS.is_match(text) || (self.by_name && inside.chain([(name, text.as_str())]).any(is_called_secret))
+            }
+            Value::Number(number) => self.by_name && is_called_secret((name, &number.to_string())),
+            // `{name: …, value: …}` is kubeadm's form of a flag or a variable. A key would be told as part of a path.
+            Value::Object(fields) => {
+                value["name"].as_str().is_some_and(|name| self.is_secret(name, &value["value"]))
+                    || fields.keys().any(|key| FORMS.is_match(key))
+            }
+            _ => false,
+        }
+    }
+}
+
+fn is_called_secret((name, value): (&str, &str)) -> bool {
+    let name = name.to_ascii_lowercase().replace(|c: char| !c.is_ascii_alphabetic(), "");
+    // etcd's `initial-cluster-token` is the name of a cluster.
+    NAMES.iter().any(|end| name.ends_with(end)) && !name.ends_with("initialclustertoken") && !HARMLESS.is_match(value)
+}
+
+#[cfg(test)]
+mod tests {
+    use base64::{Engine as _, engine::general_purpose::STANDARD};
+    use serde_json::json;
+
+    use super::*;
+
+    fn fields_of(spec: &Value) -> Vec<String> {
+        faults(&ClusterSpec::from_json(&spec.to_string()).unwrap()).into_iter().map(|fault| fault.field).collect()
+    }
+
+    /// How many of the three ways to write a name with a value are refused.
+    fn refused(name: &str, value: &str) -> usize {
+        let server = json!({ "extraArgs": { name: value }, "extraEnvs": [{ "name": name, "value": value }] });
+        let kubelet = json!({ "staticPodURLHeader": { name: [value] } });
+        fields_of(&json!({ "kubeadm": { "cluster": { "apiServer": server }, "kubelet": kubelet } })).len()
+    }
+
+    #[test]
+    fn a_secret_is_known_by_its_name_or_its_form() {
+        for (name, value) in [
+            ("basic-auth-secret", "hunter2"),
+            ("AWS_SECRET_ACCESS_KEY", "/Hunter2/hunter2"),
+            ("Authorization", "Basic hunter2"),
+            ("HTTPS_PROXY", "http://ann:hun/ter2@proxy:3128"),
+            ("HTTPS_PROXY", "http://ann:1234@proxy"),
+            ("url", "https://hook/?a=1&token=hunter2"),
+            ("a", "eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJhIn0.hunter2"),
+        ] {
+            assert_eq!(refused(name, value), 3, "{name}: {value}");
+        }
+        for kind in ["", "EC ", "RSA ", "OPENSSH "] {
+            let key = format!("-----BEGIN {kind}PRIVATE KEY-----\nhunter2");
+            assert_eq!([refused("a", &key), refused("a", &STANDARD.encode(&key))], [3, 3], "{kind}");
+        }
+    }
+
+    #[test]
+    fn flags_that_only_speak_of_secrets_pass() {
+        for (name, value) in [
+            ("token-auth-file", "tokens.csv"),
+            ("service-account-max-token-expiration", "24h"),
+            ("use-service-account-credentials", "true"),
+            ("authorization-mode", "Node,RBAC"),
+            ("feature-gates", "CSIServiceAccountToken=true,A=false"),
+            ("initial-cluster-token", "prod"),
+            ("auth-token", "jwt,pub-key=/etc/a.pub,priv-key=/etc/a.key"),
+            ("kubelet-client-key", "a.key"),
+            ("GOOGLE_APPLICATION_CREDENTIALS", "/etc/cloud/key.json"),
+            ("image", "oci://registry.example:5000/etcd@sha256:0011"),
+            ("etcd-servers", "https://[2001:db8::1]:2379,https://b:2379"),
+        ] {
+            assert_eq!(refused(name, value), 0, "{name}: {value}");
+        }
+    }
+
+    #[test]
+    fn in_other_fields_only_the_form_counts() {
+        let url = "redfish://root:hunter2@bmc";
+        let node = json!({ "name": "n", "providerID": url, "match": { "labels": { url: "" } } });
+        let pool = json!({ "name": "w", "role": "worker", "labels": { "secret": "high" }, "nodes": [node] });
+        let mut fields = fields_of(&json!({ "pools": [pool] }));
+        fields.sort();
+        assert_eq!(fields, ["spec.pools[0].nodes[0].match.labels", "spec.pools[0].nodes[0].providerID"]);
+    }
+}

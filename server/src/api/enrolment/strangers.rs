@@ -1,0 +1,145 @@
+//! What somebody whom nobody has let in may cost this server: bytes in the log, by network, and streams, by key.
+//!
+//! Absent on purpose: any decision about who gets in. Nothing here is replicated, and each refusal says to come again.
+
+use std::{
+    collections::HashMap,
+    net::IpAddr,
+    sync::{Mutex, PoisonError},
+    time::{Duration, Instant},
+};
+
+use aws_lc_rs::digest::{SHA256, digest};
+use muster_proto::enrolment::v1::Proof;
+use muster_secrets::pki::CertificateRequest;
+use muster_state::{Digest, NodeId, TokenId, limits::network, record::TokenStanding};
+
+use super::{End, refused};
+use crate::{
+    operations::Unsealed,
+    web::places::{Place, Places},
+};
+
+/// KiB of statements that one network may bring at once. An ordinary one has less than one: all that may wait there can ask four times.
+const BURST_KIB: u32 = 2_048;
+/// After that, the time for each KiB: a queue that an operator has emptied is full again in a minute.
+const EACH_KIB: Duration = Duration::from_millis(125);
+/// Networks that are counted apart. While so many have not recovered, all others count as one.
+const NETWORKS_MAX: usize = 4_096;
+/// Streams of one key that waits: its own, and one whose end has not been noticed yet.
+const STREAMS_PER_KEY_MAX: usize = 2;
+
+/// What strangers have taken.
+pub(super) struct Strangers {
+    // Held for a map operation, never over an await.
+    rates: Mutex<Rates>,
+    streams: Places<(), Digest>,
+}
+
+impl Default for Strangers {
+    fn default() -> Self {
+        // The listener bounds how many there are in all.
+        Self { rates: Mutex::default(), streams: Places::new(usize::MAX, STREAMS_PER_KEY_MAX) }
+    }
+}
+
+impl Strangers {
+    /// As [`Self::count`], unless the machine names a live token or a node's key. Who names one and does not hold it fails at the
+    /// signatures, before anything is written.
+    pub(super) fn count_machine(&self, server: &Unsealed, from: &str, proof: &Proof, csr: &[u8]) -> Result<(), End> {
+        if names_live_token(server, proof) || names_node(server, csr) { Ok(()) } else { self.count(from, proof) }
+    }
+
+    /// Counts a statement against its network, or refuses it.
+    pub(super) fn count(&self, from: &str, proof: &Proof) -> Result<(), End> {
+        let bytes = proof.statement.len() + proof.token.as_ref().map_or(0, |token| token.id.len());
+        let mut rates = self.rates.lock().unwrap_or_else(PoisonError::into_inner);
+        if rates.take(from.parse().ok().map(network), bytes, Instant::now()) {
+            return Ok(());
+        }
+        Err(later("too many ask from this network without a good token; asking again later"))
+    }
+
+    /// As [`Self::waits`], if that machine does.
+    pub(super) fn machine_waits(&self, server: &Unsealed, id: &NodeId) -> Result<Option<Place<(), Digest>>, End> {
+        let key = server
+            .ledger
+            .read(|state| state.nodes.get(id).filter(|node| node.placement().is_none()).map(|node| node.identity.key));
+        key.map(|key| self.waits(key)).transpose()
+    }
+
+    /// Counts a stream of that key until the value is dropped, or refuses it.
+    pub(super) fn waits(&self, key: Digest) -> Result<Place<(), Digest>, End> {
+        self.streams
+            .take_for(key)
+            .ok_or_else(|| later("this key waits here on other connections already; asking again later"))
+    }
+}
+
+fn later(message: &str) -> End {
+    End::Refused(refused("Unavailable", message.to_owned(), true))
+}
+
+fn names_live_token(server: &Unsealed, proof: &Proof) -> bool {
+    let Some(token) = &proof.token else { return false };
+    let (id, key, now_ms) = (TokenId(token.id.clone()), digest(&SHA256, &token.public_key), server.ledger.now_ms());
+    server.ledger.read(|state| {
+        let known = state.enrolment_tokens.get(&id).filter(|known| known.key_sha256.0 == key.as_ref());
+        known.is_some_and(|known| known.standing(now_ms) == TokenStanding::Live)
+    })
+}
+
+fn names_node(server: &Unsealed, csr: &[u8]) -> bool {
+    let Ok(request) = CertificateRequest::parse(csr) else { return false };
+    let key = Digest(*request.pin().as_bytes());
+    server
+        .ledger
+        .read(|state| state.node_of_key(&key).is_some_and(|node| node.placement().is_some() && node.locked.is_none()))
+}
+
+/// A leaky bucket for each network, kept as the time at which it is empty again. `None` is that of all others.
+#[derive(Default)]
+struct Rates(HashMap<Option<IpAddr>, Instant>);
+
+impl Rates {
+    /// A bucket that is not full takes a statement of any size, so that small ones starve no large one.
+    fn take(&mut self, network: Option<IpAddr>, bytes: usize, now: Instant) -> bool {
+        if self.0.len() >= NETWORKS_MAX {
+            self.0.retain(|_, empty_at| *empty_at > now);
+        }
+        let network = network.filter(|_| self.0.len() < NETWORKS_MAX || self.0.contains_key(&network));
+        let empty_at = self.0.entry(network).or_insert(now);
+        let has_room = empty_at.saturating_duration_since(now) < EACH_KIB * BURST_KIB;
+        if has_room {
+            *empty_at = now.max(*empty_at) + EACH_KIB * u32::try_from(bytes / 1024 + 1).unwrap_or(BURST_KIB);
+        }
+        has_room
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn taken(rates: &mut Rates, network: u32, bytes: usize, now: Instant) -> usize {
+        (0..10_000).take_while(|_| rates.take(Some(network.to_be_bytes().into()), bytes, now)).count()
+    }
+
+    #[test]
+    fn a_network_gets_a_burst_and_then_a_rate_whatever_another_has_taken() {
+        let (mut rates, now) = (Rates::default(), Instant::now());
+        assert_eq!(taken(&mut rates, 1, 600, now), 2_048);
+        assert_eq!(taken(&mut rates, 2, 16_000, now), 128);
+        assert_eq!(taken(&mut rates, 1, 600, now + Duration::from_secs(1)), 8);
+        assert_eq!(taken(&mut rates, 1, 600, now + Duration::from_secs(86_400)), 2_048);
+    }
+
+    #[test]
+    fn networks_beyond_the_table_count_as_one_until_others_have_recovered() {
+        let (mut rates, now) = (Rates::default(), Instant::now());
+        assert!((10_u32..).take(NETWORKS_MAX).all(|network| rates.take(Some(network.to_be_bytes().into()), 1, now)));
+        assert_eq!([1, 2].map(|network| taken(&mut rates, network, 16_000, now)), [128, 0]);
+        assert_eq!(rates.0.len(), NETWORKS_MAX + 1);
+        assert_eq!(taken(&mut rates, 2, 16_000, now + EACH_KIB), 128);
+    }
+}

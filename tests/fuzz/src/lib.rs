@@ -1,0 +1,206 @@
+//! A target for each parser that meets bytes from outside. None may panic or hang. Its seeds are in `corpus/`, under its name.
+//!
+//! Checksums are put right first: an attacker can do that, and a fuzzer can't.
+
+use std::fs;
+use std::io::Write as _;
+use std::sync::LazyLock;
+
+use muster_agent::cli::{Surroundings, firmware};
+use muster_agent::facts::{Facts, KernelArguments, Sources};
+use muster_cli::{cluster_file, inventory, muster_token::MusterToken};
+use muster_cluster::{ClusterSpec, Pool};
+use muster_consensus::codec;
+use muster_kubeadm::{certificate_key::CertificateKey, cluster_spec, discovery, kubeadm_file, token::BootstrapToken};
+use muster_secrets::backup::{BackupFile, BackupKey, Contents, Head};
+use muster_secrets::pki::{self, CertificateRequest, kubeconfig::Kubeconfig};
+use muster_state::State;
+use muster_storage::{backend::Backend as _, record, segments::Segments};
+use muster_trust::{Peer, Pin, SpiffeId, TokenProof, statement::Purpose};
+use sha2::{Digest as _, Sha256};
+
+/// Reads bytes, and says whether they were taken.
+pub type Target = fn(&[u8]) -> bool;
+
+/// All targets by their names.
+pub const TARGETS: [(&str, Target); 10] = [
+    ("backup", backup),
+    ("cluster-file", |bytes| cluster(&String::from_utf8_lossy(bytes))),
+    ("dmi", dmi),
+    ("inventory", |bytes| machines(&String::from_utf8_lossy(bytes))),
+    ("kernel-command-line", |bytes| kernel(&String::from_utf8_lossy(bytes))),
+    ("kubeconfig", |bytes| kubeconfig(&String::from_utf8_lossy(bytes))),
+    ("log-record", log_record),
+    ("pem", pem),
+    ("token", |bytes| token(&String::from_utf8_lossy(bytes))),
+    ("x509", x509),
+];
+
+/// A day in 2027, on which the certificates among the seeds are good.
+const NOW_MS: u64 = 1_800_000_000_000;
+
+/// An error is put into words, as it would be for a person.
+fn taken<T>(outcome: Result<T, impl ToString>) -> Option<T> {
+    outcome.map_err(|error| error.to_string()).ok()
+}
+
+fn with_digest(bytes: &[u8]) -> Vec<u8> {
+    [bytes, &Sha256::digest(bytes)].concat()
+}
+
+fn token(text: &str) -> bool {
+    let _ = (muster_trust::token_id(muster_trust::find_token(text)), muster_agent::Token::new(text));
+    let own = taken(MusterToken::parse(text)).inspect(|token| {
+        let proof = TokenProof::new(token.expose(), Purpose::Machine, b"");
+        assert_eq!(
+            (proof.id.as_str(), proof.verify(Purpose::Machine, b"").ok()),
+            (token.id(), Some(token.key_sha256()))
+        );
+    });
+    own.is_some()
+        | taken(BootstrapToken::parse(text)).is_some()
+        | taken(CertificateKey::parse(text)).is_some()
+        | taken(text.parse::<Pin>()).is_some()
+        | taken(text.parse::<SpiffeId>()).is_some()
+}
+
+/// Files of a PKI, with a zero between two.
+fn pem(bytes: &[u8]) -> bool {
+    let names = [
+        "ca.crt",
+        "ca.key",
+        "sa.pub",
+        "sa.key",
+        "etcd/ca.crt",
+        "apiserver-etcd-client.crt",
+        "apiserver-etcd-client.key",
+    ];
+    let files = names.map(str::to_owned).into_iter().zip(bytes.split(|byte| *byte == 0).map(<[u8]>::to_vec)).collect();
+    taken(muster_kubeadm::pin::pins_of_file(bytes));
+    taken(pki::import(&files, NOW_MS)).is_some()
+}
+
+/// A certificate or a request for one, in DER.
+fn x509(bytes: &[u8]) -> bool {
+    let der = bytes.into();
+    taken(pki::not_after_ms(&der));
+    taken(Peer::of_certificate(&der)).is_some()
+        | taken(CertificateRequest::parse(bytes).and_then(|request| request.check_nameless())).is_some()
+        | pem(pki::certificates_to_pem(&[der]).as_bytes())
+}
+
+fn kubeconfig(text: &str) -> bool {
+    let _ = discovery::endpoint_of(text);
+    let Some(read) = taken(Kubeconfig::parse(text)) else { return false };
+    taken(read.check_dates(NOW_MS));
+    let stored = Kubeconfig::parse(read.render().expose()).expect("what is stored can be read again");
+    assert_eq!(stored.user(), read.user());
+    true
+}
+
+/// As a file, as it is sent, or as a file of kubeadm's.
+fn cluster(text: &str) -> bool {
+    let read = if kubeadm_file::is_kubeadm_file(text) {
+        taken(kubeadm_file::read(text)).map(|read| read.spec)
+    } else {
+        taken(ClusterSpec::from_json(text)).or_else(|| cluster_file::read(text, "file").ok())
+    };
+    let Some(mut spec) = read.filter(|spec| cluster_spec::faults(spec).is_empty()) else { return false };
+    spec.complete();
+    ClusterSpec::from_json(&spec.to_json().to_string()).expect("what is stored can be read again");
+    cluster_file::write(&spec).is_ok()
+}
+
+fn machines(text: &str) -> bool {
+    let mut spec = ClusterSpec { name: "prod".into(), pools: Pool::of_each_role(), ..ClusterSpec::default() };
+    inventory::read(text).and_then(|rows| inventory::name_in(&mut spec, rows)).is_ok() && spec.faults().is_empty()
+}
+
+fn kernel(text: &str) -> bool {
+    let kernel = KernelArguments::parse(text);
+    assert!(kernel.boot_mac().is_none_or(|mac| mac.len() == 17));
+    taken(Surroundings { kernel, ..Surroundings::default() }.check()).is_some()
+}
+
+/// As one field, and as the whole table.
+fn dmi(bytes: &[u8]) -> bool {
+    let folder = tempfile::tempdir().unwrap();
+    let (path, file) = (folder.path(), folder.path().join("product_uuid"));
+    fs::write(&file, bytes).unwrap();
+    let facts = Facts::read(&Sources { dmi: path.into(), net: path.into(), proc: path.into() });
+    assert!(!facts.uuid.contains(char::is_control));
+    let around = Surroundings { firmware: firmware::credentials(&file), ..Surroundings::default() };
+    taken(around.check()).is_some() || facts.uuid.len() == 36
+}
+
+/// A file without its checksum, or what is sealed in one.
+fn backup(bytes: &[u8]) -> bool {
+    static KEY: LazyLock<BackupKey> = LazyLock::new(|| {
+        let mut file = tempfile::NamedTempFile::new().unwrap();
+        file.write_all(&[1; 32]).unwrap();
+        BackupKey::of_file(file.path()).unwrap()
+    });
+    let head = Head { fleet: "fleet".into(), made_ms: NOW_MS, index: 42, version: "0.1.0".into() };
+    let opened = taken(BackupFile::parse(with_digest(bytes)).and_then(|file| file.open(&KEY)));
+    opened.or_else(|| taken(Contents::parse(head, bytes))).map(|contents| contents.counts()).is_some()
+}
+
+/// The first byte says which layer of the log gets the rest.
+fn log_record(bytes: &[u8]) -> bool {
+    match bytes {
+        [b'S', body @ ..] => segment(body),
+        [b'R', body @ ..] => taken(record::open_record(1, &with_digest(body))).is_some(),
+        [b'V', body @ ..] => taken(record::open_value(record::Kind::Vote, &with_digest(body))).is_some(),
+        [b'E', body @ ..] => taken(codec::parse_entry::<State>(1, body)).is_some(),
+        [b'P', body @ ..] => taken(codec::parse_proposal::<State>(body)).is_some(),
+        _ => {
+            taken(codec::parse_batch::<State>(&String::from_utf8_lossy(bytes))).is_some()
+                | taken(codec::parse_vote(bytes)).is_some()
+                | taken(codec::parse_log_id(bytes)).is_some()
+                | taken(codec::parse_meta(bytes)).is_some()
+        }
+    }
+}
+
+/// A segment with one frame of this body, and the same bytes again as a torn end.
+fn segment(body: &[u8]) -> bool {
+    let Some(sequence) = body.get(..8) else { return false };
+    let (header, crc) = ([b"MUSTSEGM", sequence].concat(), |bytes: &[u8]| crc32fast::hash(bytes).to_be_bytes());
+    let bytes = [&header[..], &crc(&header), &(body.len() as u32).to_be_bytes(), &crc(body), body, body].concat();
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("00000001.segment"), bytes).unwrap();
+    let Some(segments) = taken(Segments::open(folder.path())) else { return false };
+    let mut has_pairs = false;
+    taken(segments.scan(&[][..]..&[u8::MAX][..], &mut |key, _| {
+        has_pairs = true;
+        record::parse_record_key(key).map(drop)
+    }));
+    has_pairs
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+
+    #[test]
+    fn every_seed_is_taken_unless_it_is_called_bad_and_none_panics_when_it_is_cut_short() {
+        let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus");
+        assert_eq!(fs::read_dir(&corpus).unwrap().count(), TARGETS.len());
+        let mut wrong = Vec::new();
+        for (name, target) in TARGETS {
+            for seed in fs::read_dir(corpus.join(name)).unwrap().map(Result::unwrap) {
+                println!("{}", seed.path().display());
+                let bytes = fs::read(seed.path()).unwrap();
+                if target(&bytes) == seed.file_name().to_string_lossy().starts_with("bad-") {
+                    wrong.push(seed.path());
+                }
+                for part in 0..16 {
+                    target(&bytes[..bytes.len() * part / 16]);
+                }
+            }
+        }
+        assert!(wrong.is_empty(), "{wrong:#?}");
+    }
+}

@@ -1,0 +1,194 @@
+//! What strangers can make a server hold and write has a bound, and all bounds together fit into its memory.
+
+use std::fs;
+use std::sync::Arc;
+use std::time::Instant;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use muster_proto::enrolment::v1::Proof;
+use muster_server::app::memory::{STRANGER_BYTES, shares};
+use muster_state::limits::{CSR_MAX, FACTS_MAX};
+use muster_tests::house::tracked::root;
+use muster_tests::raw::{Answer, Applicant, Conversation, Listener};
+use muster_tests::{ClusterFile, Server, WHILE, eventually_async};
+use muster_trust::{Anchor, TlsIdentity, client_config};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tokio_rustls::{TlsConnector, client::TlsStream};
+
+const KIB: usize = 1024;
+/// Kinds of frames of HTTP/2.
+const DATA: u8 = 0;
+const HEADERS: u8 = 1;
+const SETTINGS: u8 = 4;
+const PING: u8 = 6;
+
+/// A server, and a token for machines.
+fn founded() -> Result<(Server, String)> {
+    let server = Server::founded()?;
+    ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
+    let made = server.json(&["token", "create", "--pool", "worker", "--uses", "100"])?;
+    Ok((server, made["token"].as_str().context("no token was printed")?.to_owned()))
+}
+
+/// The number between two words in a file.
+fn number_in(path: &str, before: &str, after: &str) -> Result<u64> {
+    let text = fs::read_to_string(root().join(path))?;
+    let number = text.lines().find_map(|line| line.trim().strip_prefix(before)?.strip_suffix(after));
+    Ok(number.with_context(|| format!("{path} has no {before}"))?.trim().parse()?)
+}
+
+#[test]
+fn all_limits_together_stay_below_the_ceiling_of_the_unit_and_of_the_stateful_set() -> Result<()> {
+    let ceiling = number_in("deploy/systemd/muster.service", "MemoryMax=", "G")?;
+    assert_eq!(number_in("deploy/kubernetes/fleet/servers.yaml", "limits: {memory:", "Gi}")?, ceiling);
+    shares().iter().for_each(|(what, bytes)| println!("{:6} MiB  {what}", bytes >> 20));
+    let sum: u64 = shares().iter().map(|(_, bytes)| bytes).sum();
+    // The rest is for the program itself and its caches.
+    assert!(sum + (256 << 20) <= ceiling << 30, "{} MiB", sum >> 20);
+    Ok(())
+}
+
+fn frame(kind: u8, flags: u8, stream: u32, body: &[u8]) -> Vec<u8> {
+    [&(body.len() as u32).to_be_bytes()[1..], &[kind, flags], &stream.to_be_bytes(), body].concat()
+}
+
+fn connector(server: &Server, identity: Option<TlsIdentity>) -> Result<TlsConnector> {
+    Ok(Arc::new(client_config(Anchor::Pin(server.endpoint()?.pin.parse()?), None, identity)?).into())
+}
+
+/// A connection on which the server has read these frames.
+async fn send(server: &Server, to: Listener, tls: &TlsConnector, frames: &[u8]) -> Result<TlsStream<TcpStream>> {
+    let socket = TcpStream::connect((server.address(), to.port())).await?;
+    socket.set_nodelay(true)?;
+    let mut stream = tls.connect("server.muster".try_into()?, socket).await?;
+    let (settings, ping) = (frame(SETTINGS, 0, 0, &[]), frame(PING, 0, 0, &[0; 8]));
+    stream.write_all(&[b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", &settings[..], frames, &ping].concat()).await?;
+    stream.flush().await?;
+    let mut head = [0; 9];
+    while head[3] != PING {
+        timeout(WHILE, stream.read_exact(&mut head)).await??;
+        stream.read_exact(&mut vec![0; usize::from(u16::from_be_bytes([head[1], head[2]]))]).await?;
+    }
+    Ok(stream)
+}
+
+/// A call with long headers, and most of the longest message.
+fn unfinished_call(stream: u32) -> Vec<u8> {
+    let field = |name: &str, value: &str| {
+        [&[0, name.len() as u8], name.as_bytes(), &[value.len() as u8], value.as_bytes()].concat()
+    };
+    let headers = [
+        field(":method", "POST"),
+        field(":scheme", "https"),
+        field(":authority", "muster"),
+        field(":path", "/muster.enrolment.v1.EnrolmentService/Enrol"),
+        field("content-type", "application/grpc"),
+        field("x", &"x".repeat(126)).repeat(48),
+    ];
+    let message = [&[0][..], &(32 * KIB as u32).to_be_bytes(), &[0; 31 * KIB]].concat();
+    let data = message.chunks(16 * KIB).flat_map(|part| frame(DATA, 0, stream, part));
+    frame(HEADERS, 4, stream, &headers.concat()).into_iter().chain(data).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stranger_who_leaves_everything_unfinished_costs_no_more_than_the_sum_assumes() -> Result<()> {
+    const MEASURED: usize = 400;
+    let server = Server::founded()?;
+    let (tls, calls) = (connector(&server, None)?, [1, 3].map(unfinished_call).concat());
+    let status = format!("/proc/{}/status", server.process_id().context("it does not run")?);
+    let (mut held, mut kib) = (Vec::new(), Vec::new());
+    // The first ones pay for what is made once.
+    for count in [50, MEASURED] {
+        for _ in 0..count {
+            let mut stream = send(&server, Listener::Enrolment, &tls, &calls).await?;
+            stream.write_all(&frame(DATA, 0, 1, &[0; 16 * KIB])[..16 * KIB]).await?;
+            stream.flush().await?;
+            // And most of a record of TLS.
+            stream.get_mut().0.write_all(&[&[23, 3, 3, 64, 0][..], &[0; 16 * KIB - 1]].concat()).await?;
+            held.push(stream);
+        }
+        kib.push(number_in(&status, "RssAnon:", "kB")? as usize);
+    }
+    let each = kib[1].saturating_sub(kib[0]) / MEASURED;
+    println!("{each} KiB for each connection, of {} KiB", STRANGER_BYTES / KIB);
+    assert!(each * KIB <= STRANGER_BYTES);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_enrolment_port_reads_the_largest_statement_that_can_be_good_and_none_much_larger() -> Result<()> {
+    let server = Server::founded()?;
+    let prove = async |bytes| {
+        Conversation::open(&server).await?.prove(Proof { statement: vec![0; bytes], ..Proof::default() }).await
+    };
+    assert_eq!(prove(FACTS_MAX as usize + CSR_MAX + KIB).await?.word(), "BadStatement");
+    let said = format!("{:?}", prove(33 * KIB).await);
+    assert!(said.contains("too large"), "{said}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_key_waits_on_two_streams_at_most_and_gets_another_when_one_has_ended() -> Result<()> {
+    let (server, machine) = (Server::founded()?, Applicant::new("many")?);
+    let mut held = Vec::new();
+    for word in ["(pending)", "(pending)", "Unavailable"] {
+        let mut conversation = Conversation::open(&server).await?;
+        assert_eq!(conversation.prove(machine.proof(&conversation.challenge, "")?).await?.word(), word);
+        held.push(conversation);
+    }
+    assert_eq!(Applicant::new("another")?.enrol(&server, "").await?.word(), "(pending)");
+    held.remove(0);
+    let waits = async || match machine.enrol(&server, "").await {
+        Ok(Answer::Pending(_)) => Ok(()),
+        other => Err(format!("{other:?}")),
+    };
+    eventually_async("a place for another stream", WHILE, waits).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_node_cannot_take_the_places_of_all() -> Result<()> {
+    let (server, token) = founded()?;
+    let node = async |name| connector(&server, Some(Applicant::new(name)?.admitted(&server, &token).await?.tls()));
+    let (greedy, other) = (node("greedy").await?, node("other").await?);
+    let mut held = Vec::new();
+    while let Ok(stream) = send(&server, Listener::Nodes, &greedy, &[]).await {
+        held.push(stream);
+        ensure!(held.len() < 200, "no connection is refused");
+    }
+    ensure!(held.len() >= 2, "a node needs two");
+    send(&server, Listener::Nodes, &other, &[]).await.map(drop)
+}
+
+/// A machine whose statement has 14 KiB and more.
+fn wordy(name: &str) -> Result<Applicant> {
+    let mut machine = Applicant::new(name)?;
+    machine.facts.labels = (0..57).map(|number| (format!("l{number}"), "x".repeat(250))).collect();
+    Ok(machine)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn strangers_write_to_the_log_at_a_rate_and_machines_with_a_token_beside_them_do_not_notice() -> Result<()> {
+    let (server, token) = founded()?;
+    // The id of a token is no secret.
+    let guessed = format!("{}{}", &token[..13], "a".repeat(32));
+    let (stranger, began, mut kib) = (wordy("stranger")?, Instant::now(), 0);
+    for shown in ["", &guessed] {
+        loop {
+            match stranger.enrol(&server, shown).await? {
+                Answer::Refused(refused) if refused.retryable && refused.message.contains("from this network") => break,
+                Answer::Issued(_) => bail!("a stranger was let in"),
+                _ => kib += 14,
+            }
+            ensure!(kib <= 2_048 + 8 * (began.elapsed().as_secs() + 3), "{kib} KiB in {:?}", began.elapsed());
+        }
+    }
+    for number in 0..10 {
+        let machine = wordy(&format!("good-{number}"))?;
+        machine.admitted(&server, &token).await?;
+        // As when its certificate has run out.
+        machine.admitted(&server, "").await?;
+    }
+    Ok(())
+}

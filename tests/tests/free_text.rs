@@ -1,0 +1,90 @@
+//! What people write freely: no secret gets into a cluster's spec, and no name or reason into an anonymous archive.
+
+use std::fs;
+use std::process::Command;
+
+use anyhow::{Context as _, Result, bail};
+use muster_proto::admin::v1::admin_service_client::AdminServiceClient;
+use muster_proto::admin::v1::{ApplyClusterRequest, ClusterSpec, CreateClusterRequest, ImportClusterRequest, PkiFile};
+use muster_tests::Server;
+use muster_tests::house::tracked::root;
+use muster_tests::raw::{Answer, Applicant, Listener, connect, operator};
+use serde_json::json;
+
+const FILE: &str = "apiVersion: muster/v1
+kind: Cluster
+metadata: { name: prod }
+spec:
+  kubernetes: { version: v1.34.3, endpoint: 'k8s.prod:6443' }
+  keyAlgorithm: ECDSA-P256
+  pools:
+    - name: worker
+      role: worker
+      match: { labels: { site: inner-site } }
+      nodes: [{ name: n1, providerID: 'metal3://inner-host', match: { serial: inner-0101, hostname: inner-name } }]
+";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_takes_no_spec_with_a_secret_and_does_not_repeat_it() -> Result<()> {
+    let server = Server::founded()?;
+    let mut client = AdminServiceClient::new(connect(&server, Listener::Operators, Some(operator(&server)?)).await?);
+    let spec = json!({
+        "name": "prod",
+        "kubernetes": { "version": "v1.34.3", "endpoint": "k8s.prod:6443" },
+        "kubeadm": { "cluster": { "apiServer": { "extraArgs": { "basic-auth-secret": "hunter2" } } } },
+    });
+    let spec = || Some(ClusterSpec { json: spec.to_string() });
+    let pki = vec![PkiFile {
+        name: "ca.crt".into(),
+        content: fs::read(root().join("tests/vectors/cluster-rsa/pki/ca.crt"))?,
+    }];
+    let apply = ApplyClusterRequest { request_id: "a".into(), spec: spec(), ..Default::default() };
+    let create = CreateClusterRequest { request_id: "b".into(), spec: spec() };
+    let import = ImportClusterRequest { request_id: "c".into(), spec: spec(), pki, ..Default::default() };
+    for refused in [
+        client.apply_cluster(apply).await.err(),
+        client.create_cluster(create).await.err(),
+        client.import_cluster(import).await.err(),
+    ] {
+        let said = refused.context("it was taken")?.message().to_owned();
+        assert!(said.contains("extraArgs.basic-auth-secret") && said.contains("a file on the machines"), "{said}");
+        assert!(!said.contains("hunter2"), "{said}");
+    }
+    let found = Command::new("grep").args(["-rl", "hunter2"]).args([server.data_dir(), server.log_file()]).output()?;
+    assert!(found.stdout.is_empty(), "{found:?}");
+    Ok(())
+}
+
+#[test]
+fn the_command_line_names_the_line_of_a_secret_and_does_not_show_it() -> Result<()> {
+    let file =
+        format!("{FILE}  kubeadm: {{ kubelet: {{ staticPodURL: 'https://ann:hunter2@pods', maxPods: many }} }}\n");
+    let ran = Server::founded()?.muster_with(&["cluster", "apply", "-f", "-"], &file)?;
+    assert!(ran.code == 3 && ran.stderr.contains(":12:") && ran.stderr.contains("looks like a secret"), "{ran:?}");
+    assert!(!ran.stderr.contains("hunter2"), "{ran:?}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_anonymous_archive_has_neither_machines_that_have_not_come_nor_what_people_gave_as_reasons() -> Result<()> {
+    let server = Server::founded()?;
+    for name in ["prod", "gone"] {
+        let ran = server.muster_with(&["cluster", "apply", "-f", "-"], &FILE.replace("prod", name))?;
+        assert_eq!(ran.code, 0, "{ran:?}");
+    }
+    server.done(&["cluster", "delete", "gone", "--yes", "--reason", "inner customer has left"])?;
+    server.done(&["token", "create", "--pool", "worker", "--selector", "asset=inner-asset"])?;
+    for verb in ["deny", "lock", "remove"] {
+        let machine = Applicant::new(&format!("to-{verb}"))?;
+        let Answer::Pending(pending) = machine.enrol(&server, "").await? else { bail!("it does not wait") };
+        let reason = format!("inner Ann: \"{verb} it\"; password=hunter2 (inner room)");
+        server.done(&["node", verb, &pending.node_id, "--yes", "--reason", &reason])?;
+        machine.enrol(&server, "").await?;
+    }
+    let [file, log] = [server.home().join("a.tar.gz"), server.log_file()].map(|path| path.display().to_string());
+    server.done(&["support", &file, "--anonymous", "--log-file", &log])?;
+    let text = String::from_utf8(Command::new("tar").args(["-xzOf", &file]).output()?.stdout)?;
+    let left: Vec<&str> = text.lines().filter(|line| line.contains("inner")).collect();
+    assert!(left.is_empty() && text.contains("NodeDenied") && text.contains("reason-1"), "{left:#?}");
+    Ok(())
+}
