@@ -361,3 +361,9 @@ async fn no_pages_are_served_on_a_port_that_somebody_else_has_for_ipv6() {
     let Ok(other) = std::net::TcpListener::bind("[::1]:0") else { return };
     assert!(super::listen(other.local_addr().unwrap().port()).await.is_err());
 }
+
+#[tokio::test]
+async fn whoever_has_not_signed_in_can_send_no_large_form() {
+    let form = format!("code={}", "a".repeat(super::SIGN_IN_BYTES_MAX));
+    assert_eq!(mk_seen_by(Role::Look).0.post("/sign-in", &form, &format!("https://{HOST}")).await.0, 413);
+}
