@@ -34,6 +34,11 @@ impl Token {
     pub(crate) fn prove(&self, statement: &[u8]) -> TokenProof {
         TokenProof::new(&self.0, Purpose::Machine, statement)
     }
+
+    /// Its public part, or that it has none.
+    pub(crate) fn id(&self) -> &str {
+        muster_trust::token_id(&self.0).unwrap_or(muster_cluster::claim::MALFORMED_TOKEN)
+    }
 }
 
 impl fmt::Debug for Token {

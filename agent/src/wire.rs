@@ -287,6 +287,7 @@ pub fn facts(facts: &Facts) -> enrolment::Facts {
         ephemeral_state: facts.ephemeral_state,
         was_node: String::new(),
         wrong_clock: String::new(),
+        refused_token: String::new(),
     }
 }
 

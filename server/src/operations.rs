@@ -21,14 +21,15 @@ use urls::{Places, Urls};
 
 pub mod admit_server;
 pub mod apply_cluster;
+pub mod ask_custodian;
 pub mod audit_log;
 pub mod certificates_object;
 pub mod certify_operator;
 pub mod cluster_pki;
 pub mod cluster_spec;
 pub mod cluster_version;
-pub mod confirm_endpoint;
 pub mod create_cluster;
+pub mod delete_cluster;
 pub mod discovery_file;
 pub mod enrol_machine;
 pub mod found_fleet;

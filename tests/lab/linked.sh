@@ -49,7 +49,13 @@ muster events | grep Csr || true
 holds "all Nodes are Ready" "$(kubectl get nodes --no-headers | awk '$2 == "Ready"' | wc -l)" 5
 holds "workers have the label that no kubelet may set" "$(kubectl get nodes -l node-role.kubernetes.io/worker -o name | wc -l)" 2
 holds "workers have their pool's taint" "$(kubectl get nodes -o jsonpath='{.items[*].spec.taints[?(@.key=="muster.example/lab")].value}')" "yes yes"
-holds "no Secret is left: no bootstrap token, no kubeadm-certs" "$(kubectl -n kube-system get secrets -o name | wc -l)" 0
+if [ "$(cut -d. -f2 <<<"$KUBERNETES")" -ge 30 ]; then
+  holds "no Secret is left: no bootstrap token, no kubeadm-certs" "$(kubectl -n kube-system get secrets -o name | wc -l)" 0
+else # the link may touch no Secret, and what kubeadm has uploaded ends by itself after two hours
+  OWNER=$(kubectl -n kube-system get secret kubeadm-certs -o jsonpath='{.metadata.ownerReferences[0].name}')
+  holds "no Secret is left but kubeadm-certs and its owner" "$(kubectl -n kube-system get secrets -o name | xargs)" "secret/$OWNER secret/kubeadm-certs"
+  holds "that owner expires, and lets nobody in" "$(kubectl -n kube-system get secret "$OWNER" -o jsonpath='{.data}' | grep -oE 'expiration|usage-')" expiration
+fi
 approvals_hold
 holds "cluster-info is closed to everybody" "$(ip netns exec muster-lab curl -sk -o /dev/null -w '%{http_code}' \
   https://192.0.2.11:6443/api/v1/namespaces/kube-public/configmaps/cluster-info)" 403

@@ -190,6 +190,14 @@ impl Machine {
         Ok(ran)
     }
 
+    /// SIGSTOP: it says nothing more and closes no connection, as a machine that has lost power.
+    ///
+    /// # Errors
+    /// If it was not started.
+    pub fn freeze(&mut self) -> Result<()> {
+        self.process.as_mut().context("the agent was not started")?.signal(Signal::STOP)
+    }
+
     /// Its exit code, if its agent has ended.
     ///
     /// # Errors

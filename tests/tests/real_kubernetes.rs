@@ -45,3 +45,8 @@ fn kubernetes_1_33_forms_although_an_agent_and_the_server_are_killed() -> Result
 fn what_a_machine_had_before_never_wins_over_its_join() -> Result<()> {
     all_holds("1.34.3", "leftovers.sh").map(drop)
 }
+
+#[test]
+fn a_cluster_that_muster_has_left_renews_the_certificates_of_its_kubelets() -> Result<()> {
+    all_holds("1.33.4", "leaving.sh").map(drop)
+}

@@ -48,14 +48,14 @@ impl Kubeadm {
             report.cri_socket = (*socket).to_owned();
             report.container_runtime = runtime_version(host, name).await;
         }
-        report.findings = findings(&report, standing, host.has_program("kubectl"));
+        report.findings = findings(&report, standing, host.has_program("kubectl"), holds_etcd(host));
         report.findings.extend(of_member(host, &report));
         report
     }
 }
 
 /// What of it does not pass.
-fn findings(report: &Preflight, standing: Standing, has_kubectl: bool) -> Vec<Finding> {
+fn findings(report: &Preflight, standing: Standing, has_kubectl: bool, holds_etcd: bool) -> Vec<Finding> {
     let mut findings = Vec::new();
     let stranger = !standing.joined && !standing.begun;
     let mut find = |found: bool, check, fatal, message: &str| {
@@ -93,8 +93,12 @@ fn findings(report: &Preflight, standing: Standing, has_kubectl: bool) -> Vec<Fi
         false,
         "swap is on: turn it off, or set failSwapOn and memorySwap in the kubelet's configuration",
     );
-    let leftovers =
-        format!("left from an earlier life: {}; `kubeadm reset -f` removes it", report.leftovers.join(", "));
+    let advice = if holds_etcd {
+        "among it is etcd's data, which may be the only copy that a cluster has: read docs/machines.md before you clean this machine"
+    } else {
+        "`kubeadm reset -f` removes it"
+    };
+    let leftovers = format!("left from an earlier life: {}; {advice}", report.leftovers.join(", "));
     find(!report.leftovers.is_empty() && stranger, "Leftovers", true, &leftovers);
     find(
         standing.joined && !report.joined,
@@ -109,13 +113,24 @@ fn findings(report: &Preflight, standing: Standing, has_kubectl: bool) -> Vec<Fi
     findings
 }
 
+/// A reset would delete a member's data, and the agent does not know whether there is another member.
+fn holds_etcd(host: &dyn Host) -> bool {
+    host.exists("/etc/kubernetes/manifests/etcd.yaml") || host.is_filled_dir("/var/lib/etcd/member")
+}
+
 /// What can go wrong with a machine that has joined, and nobody else notices.
 fn of_member(host: &dyn Host, report: &Preflight) -> Vec<Finding> {
     let mut findings = Vec::new();
     if report.joined && kubelet_certificate::is_broken(host) {
-        let message = "its kubelet's certificate is empty or half written, as after a power cut, and the kubelet can't start: run `kubeadm \
-                       reset -f` on the machine, remove its node with `muster node remove`, then approve the machine, and it joins again";
-        findings.push(Finding { check: "KubeletCertificate", message: message.to_owned(), fatal: true });
+        let advice = if holds_etcd(host) {
+            "it is a control plane: give it a new kubelet.conf, as docs/machines.md says"
+        } else {
+            "run `kubeadm reset -f` on the machine, remove its node with `muster node remove`, then approve the machine, and it joins again"
+        };
+        let message = format!(
+            "its kubelet's certificate is empty or half written, as after a power cut, and the kubelet can't start: {advice}"
+        );
+        findings.push(Finding { check: "KubeletCertificate", message, fatal: true });
     }
     let copies = manifests::copies(&report.leftovers);
     if report.joined && !copies.is_empty() {
@@ -195,7 +210,16 @@ mod tests {
     }
 
     fn names_of(report: &Preflight, standing: Standing) -> Vec<(&'static str, bool)> {
-        findings(report, standing, true).into_iter().map(|finding| (finding.check, finding.fatal)).collect()
+        findings(report, standing, true, false).into_iter().map(|finding| (finding.check, finding.fatal)).collect()
+    }
+
+    #[test]
+    fn a_reset_is_not_advised_where_it_would_delete_the_data_of_etcd() {
+        let report = Preflight { leftovers: vec!["/var/lib/etcd".into()], ..Preflight::default() };
+        for holds_etcd in [false, true] {
+            let found = findings(&report, Standing::default(), true, holds_etcd);
+            assert_eq!(found.iter().any(|finding| finding.message.contains("kubeadm reset")), !holds_etcd);
+        }
     }
 
     #[test]

@@ -53,6 +53,10 @@ pub(super) struct Applicant<'a> {
     /// That of the fleet root.
     pin: Pin,
     token: Option<Token>,
+    /// Public id of a token that was refused, for the operator.
+    refused_token: String,
+    /// The last one that was issued for its key, DER.
+    certificate: Vec<u8>,
     key: IdentityKey,
     number: u64,
     sealing_public_key: Vec<u8>,
@@ -73,11 +77,14 @@ impl<'a> Applicant<'a> {
             client_config_with(verifier, None).map(Arc::new).map_err(|error| Error::Identity(error.to_string()))
         };
         let number = identity.map_or(1, |identity| identity.key);
+        let chain = identity.map(Identity::chain).transpose()?.unwrap_or_default();
         Ok(Self {
             agent,
             servers: agent.enrolment_urls(identity),
             pin,
             token,
+            refused_token: String::new(),
+            certificate: chain.first().map(|leaf| leaf.to_vec()).unwrap_or_default(),
             key: agent.keyring.key(number)?,
             number,
             sealing_public_key: agent.keyring.sealing()?.public().as_bytes().to_vec(),
@@ -100,7 +107,7 @@ impl<'a> Applicant<'a> {
     pub(super) async fn until_issued(mut self) -> Result<Identity, Error> {
         let agent = self.agent;
         let settings = &agent.settings;
-        let offset = usize::from(random_share());
+        let mut offset = usize::from(random_share());
         let mut unreachable_since = Instant::now();
         let mut tries = 0_u32;
         loop {
@@ -113,6 +120,10 @@ impl<'a> Applicant<'a> {
                     tracing::info!(node = %identity.node_id, fleet = %identity.fleet, "enrolled");
                     return Ok(*identity);
                 }
+                // To come again is the answer to a probe.
+                Ok(Answer::Refused(refused)) if refused.reason == "Probe" => {
+                    (offset, tries, unreachable_since) = (at.wrapping_sub(1), 1, Instant::now());
+                }
                 Ok(Answer::Refused(refused)) if settings.once && !refused.retryable => {
                     return Err(Error::Refused { reason: refused.reason, message: refused.message });
                 }
@@ -120,9 +131,7 @@ impl<'a> Applicant<'a> {
                     unreachable_since = Instant::now();
                     tracing::warn!(reason = %refused.reason, "not now: {}", refused.message);
                     agent.status.tell(|now| now.message.clone_from(&refused.message));
-                    if is_about_token(&refused) && self.token.take().is_some() {
-                        tracing::warn!("going on without the token: an operator can approve this machine");
-                    }
+                    self.after_refusal(&refused, at).await;
                 }
                 Ok(Answer::Pending) => unreachable_since = Instant::now(),
                 Err(error) => {
@@ -134,6 +143,20 @@ impl<'a> Applicant<'a> {
                     }
                 }
             }
+        }
+    }
+
+    /// Where its token does not let it in, the machine shows itself to operators without it.
+    async fn after_refusal(&mut self, refused: &proto::Refused, at: usize) {
+        let waits_for_name = refused.reason == "NameTaken";
+        let Some(token) = self.token.take_if(|_| is_about_token(refused) || waits_for_name) else { return };
+        token.id().clone_into(&mut self.refused_token);
+        if waits_for_name {
+            // The token is good once the name is free. What comes of this, the next try hears.
+            let _seen = Box::pin(self.ask(at, Patience::None)).await;
+            self.token = Some(token);
+        } else {
+            tracing::warn!("going on without the token: an operator can approve this machine");
         }
     }
 
@@ -198,13 +221,15 @@ impl<'a> Applicant<'a> {
     fn proof(&self, challenge: proto::Challenge, wrong_clock: Option<String>) -> Result<proto::Proof, LinkError> {
         let token = self.token.as_ref().filter(|_| wrong_clock.is_none());
         let wrong_clock = wrong_clock.unwrap_or_default();
+        let refused_token = if token.is_some() { String::new() } else { self.refused_token.clone() };
         let was_node = self.agent.last_node().map_err(|error| protocol(&error.to_string()))?;
         let statement = proto::Statement {
             nonce: challenge.nonce,
             fleet: challenge.fleet,
             csr_der: self.key.request().map_err(|error| protocol(&error.to_string()))?,
             sealing_public_key: self.sealing_public_key.clone(),
-            facts: Some(proto::Facts { was_node, wrong_clock, ..wire::facts(&self.agent.facts) }),
+            certificate: self.certificate.clone(),
+            facts: Some(proto::Facts { was_node, wrong_clock, refused_token, ..wire::facts(&self.agent.facts) }),
         }
         .encode_to_vec();
         let signature = statement::sign(self.key.pkcs8(), &statement).map_err(|error| protocol(&error.to_string()))?;

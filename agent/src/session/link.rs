@@ -106,6 +106,7 @@ impl Link {
                     return Err(LinkError::Protocol("no voter has signed an instruction".to_owned()));
                 }
                 Some(Got::Signed(signed)) => return self.voter_check.verified(signed).map(Heard::Instruction),
+                Some(Got::Probe(probe)) => self.given_up = !self.say(Said::Probe(probe)),
                 Some(Got::Ack(ack)) => return Ok(Heard::Ack(ack.sequence)),
                 Some(Got::Welcome(welcome)) => {
                     let [own, server] =

@@ -8,6 +8,7 @@
 pub mod cause;
 mod changes;
 pub mod check;
+pub mod claim;
 mod json;
 pub mod names;
 pub mod selector;

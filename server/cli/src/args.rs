@@ -32,7 +32,7 @@ pub use local::{
     CompletionArgs, DashboardArgs, Fault, HelpArgs, LeadAloneArgs, ManualArgs, PinArgs, RehearseArgs, ServeArgs,
     SnippetArgs, SnippetKind, StoppedArgs, StoppedBackupArgs, StorageCommand, VersionArgs,
 };
-pub use node::{ApproveArgs, ImportNodesArgs, NodeArgs, NodeCommand};
+pub use node::{ApproveArgs, ImportNodesArgs, NodeArgs, NodeCommand, RemoveNodeArgs};
 pub use read::{DescribeArgs, EventsArgs, GetArgs, Kind, LogsArgs, WaitArgs};
 pub use server::{
     AddOperatorArgs, ApproveServerArgs, AuthorityCommand, CreateServerTokenArgs, FinishRotationArgs, FinishUpgradeArgs,

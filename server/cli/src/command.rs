@@ -26,7 +26,7 @@ mod wait;
 
 pub(crate) use enrolment::EnrolmentEndpoint;
 pub(super) use help::manual;
-pub(crate) use node::{Known, Verb, matching, returned};
+pub(crate) use node::{Fingerprints, Known, Verb, known};
 pub(crate) use token::{approval_note, make as make_token};
 
 #[cfg(test)]

@@ -160,6 +160,7 @@ fn exit_of(status: &Status) -> Exit {
     let reason = status.metadata().get(REASON_KEY);
     match status.code() {
         Code::Ok => Exit::Done,
+        Code::PermissionDenied if reason.is_some_and(|reason| reason == "NeedsAdministrator") => Exit::NotAllowed,
         // With a reason it is the state's word on what was asked for, and not on who asks.
         Code::PermissionDenied if reason.is_some() => Exit::Conflict,
         Code::NotFound | Code::AlreadyExists | Code::FailedPrecondition | Code::Aborted => Exit::Conflict,

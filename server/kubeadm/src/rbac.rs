@@ -64,8 +64,28 @@ const AUTO_APPROVAL_NAME: &str = "node-autoapprove";
 
 /// kubeadm's own auto-approval bindings (kubeadm cmd/phases/bootstraptoken/node): of the first certificate of any token of its default
 /// group, and of renewals. To be deleted where approval is explicit.
-pub const KUBEADMS_APPROVALS: [&str; 2] =
-    ["kubeadm:node-autoapprove-bootstrap", "kubeadm:node-autoapprove-certificate-rotation"];
+pub const KUBEADMS_APPROVALS: [&str; 2] = ["kubeadm:node-autoapprove-bootstrap", RENEWALS];
+
+const RENEWALS: &str = "kubeadm:node-autoapprove-certificate-rotation";
+const RENEWALS_ROLE: &str = "system:certificates.k8s.io:certificatesigningrequests:selfnodeclient";
+
+/// kubeadm's binding by which a cluster approves the renewals of its kubelets' client certificates itself.
+#[must_use]
+pub fn renewals_binding() -> Value {
+    json!({
+        "apiVersion": format!("{API_GROUP}/v1"),
+        "kind": "ClusterRoleBinding",
+        "metadata": { "name": RENEWALS },
+        "roleRef": { "apiGroup": API_GROUP, "kind": "ClusterRole", "name": RENEWALS_ROLE },
+        "subjects": [{ "apiGroup": API_GROUP, "kind": "Group", "name": "system:nodes" }],
+    })
+}
+
+/// The command by which an administrator makes [`renewals_binding`].
+#[must_use]
+pub fn renewals_command() -> String {
+    format!("kubectl create clusterrolebinding {RENEWALS} --clusterrole={RENEWALS_ROLE} --group=system:nodes")
+}
 
 /// The Role by which `kubeadm-certs` is read, as kubeadm makes it when it uploads that Secret (kubeadm cmd/phases/copycerts).
 fn certificates_role() -> Value {

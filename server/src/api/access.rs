@@ -35,6 +35,7 @@ const TABLE: &[(&str, Listener)] = &[
     ("/muster.admin.v1.AdminService/DenyNode", Listener::Operators),
     ("/muster.admin.v1.AdminService/RetryNode", Listener::Operators),
     ("/muster.admin.v1.AdminService/RemoveNode", Listener::Operators),
+    ("/muster.admin.v1.AdminService/RemoveWaiting", Listener::Operators),
     ("/muster.admin.v1.AdminService/LockNode", Listener::Operators),
     ("/muster.admin.v1.AdminService/UnlockNode", Listener::Operators),
     ("/muster.admin.v1.AdminService/CreateToken", Listener::Operators),

@@ -27,10 +27,11 @@ use muster_proto::admin::v1::{
     GetAuthoritiesRequest, GetSealRequest, GetStatusRequest, ImportClusterRequest, JoinCommand, ListClustersRequest,
     ListEventsRequest, ListNodesRequest, ListOperatorsRequest, ListPermitsRequest, ListServersRequest,
     ListTokensRequest, LogLine, Node, NodeList, NodeRequest, Operator, OperatorCertificate, OperatorList, PermitList,
-    RemoveEtcdMemberRequest, RemoveServerRequest, RenewOperatorRequest, RenewTokenRequest, RevokeOperatorRequest,
-    RevokeTokenRequest, RotateAuthoritiesRequest, RotateDataKeyRequest, Seal, Server, ServerList, ServerRequest,
-    SetClusterCredentialsRequest, Status as Overview, TakeBackupRequest, TakeSnapshotRequest, TakeSnapshotResponse,
-    Token, TokenList, TransferLeaderRequest, TransferLeaderResponse, admin_service_server::AdminService,
+    RemoveEtcdMemberRequest, RemoveServerRequest, RemoveWaitingRequest, RemoveWaitingResponse, RenewOperatorRequest,
+    RenewTokenRequest, RevokeOperatorRequest, RevokeTokenRequest, RotateAuthoritiesRequest, RotateDataKeyRequest, Seal,
+    Server, ServerList, ServerRequest, SetClusterCredentialsRequest, Status as Overview, TakeBackupRequest,
+    TakeSnapshotRequest, TakeSnapshotResponse, Token, TokenList, TransferLeaderRequest, TransferLeaderResponse,
+    admin_service_server::AdminService,
 };
 use tonic::{Request, Response, Status};
 
@@ -108,6 +109,10 @@ impl AdminService for Admin {
 
     async fn remove_node(&self, request: Request<NodeRequest>) -> Answer<Node> {
         nodes::decide(&self.server, request, Decision::Remove).await
+    }
+
+    async fn remove_waiting(&self, request: Request<RemoveWaitingRequest>) -> Answer<RemoveWaitingResponse> {
+        nodes::remove_waiting(&self.server, request).await
     }
 
     async fn lock_node(&self, request: Request<NodeRequest>) -> Answer<Node> {

@@ -239,6 +239,9 @@ fn is_admitted(server: &Unsealed, id: &NodeId) -> Result<bool, End> {
         let refusal = match (&node.locked, &node.standing) {
             (Some(reason), _) => Refusal::Locked(reason.clone()),
             (None, Standing::Denied(reason)) => Refusal::Denied(reason.clone()),
+            (None, Standing::Pending { .. }) if node.probed_ms.is_some() => {
+                return Err(End::Refused(refused("Probe", "come again at once to keep the place in the queue".into(), true)));
+            }
             (None, Standing::Pending { .. }) => return Ok(false),
             (None, Standing::Admitted(_)) => return Ok(true),
         };

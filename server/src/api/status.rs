@@ -96,6 +96,7 @@ pub fn of_refusal(refusal: &Refusal) -> Status {
         | Refusal::ServerTokenUnknown
         | Refusal::ServerTokenSpent(_)
         | Refusal::ServerTokenExpired(_)
+        | Refusal::NeedsAdministrator(_)
         | Refusal::Locked(_) => Code::PermissionDenied,
         Refusal::DuplicateHardware { .. }
         | Refusal::WrongPhase { .. }
@@ -103,6 +104,7 @@ pub fn of_refusal(refusal: &Refusal) -> Status {
         | Refusal::NoEvidence { .. }
         | Refusal::Fleet(_)
         | Refusal::Etcd(_)
+        | Refusal::NeedsForce(_)
         | Refusal::ClusterInUse { .. }
         | Refusal::ServerRemoved(_)
         | Refusal::ServerStanding { .. }

@@ -1,7 +1,9 @@
 //! Brings a cluster's record to what an operator wrote: makes it if there is none, changes what differs.
 
+mod left_behind;
+
 use muster_state::{
-    ClusterId, NodeTokens, Request, State,
+    ClusterId, NodeTokens, Refusal, Request, State,
     command::{CreateCluster, UpdateCluster},
     record::{Cluster, ClusterSpec, Origin, Pool},
 };
@@ -45,13 +47,15 @@ pub struct ApplyOrder {
     pub tokens: NodeTokens,
     /// Check all that is checked otherwise, and change nothing.
     pub dry_run: bool,
+    /// Even if a pool goes that has live tokens.
+    pub force: bool,
     /// The cluster, which is up, names the text's endpoint as its own.
     pub endpoint_confirmed: bool,
 }
 
 /// Applies a spec.
 pub async fn run(server: &Unsealed, request: Request, order: ApplyOrder) -> Result<Applied, OperationError> {
-    let ApplyOrder { mut spec, tokens, dry_run, endpoint_confirmed } = order;
+    let ApplyOrder { mut spec, tokens, dry_run, force, endpoint_confirmed } = order;
     let known = server.ledger.read(|state| state.cluster_named(&spec.name).cloned());
     match &known {
         Some(cluster) => inherit(&mut spec, cluster),
@@ -65,19 +69,27 @@ pub async fn run(server: &Unsealed, request: Request, order: ApplyOrder) -> Resu
     };
     let changes = cluster.spec.changes(&spec);
     let outcome = if changes.is_empty() { Outcome::Unchanged } else { Outcome::Configured };
+    let mut notes = server.ledger.read(|state| left_behind::nodes(state, &cluster, &spec));
     if changes.is_empty() && tokens.tokens.is_empty() {
-        let notes = server.ledger.read(|state| cluster_version::lag(state, &cluster)).into_iter().collect();
+        notes.extend(server.ledger.read(|state| cluster_version::lag(state, &cluster)));
         return Ok(Applied { cluster: Some(cluster.id), outcome, changes, notes });
     }
-    let mut notes = server.ledger.read(|state| cluster_version::change(state, &cluster, &spec.kubernetes.version))?;
+    notes.extend(server.ledger.read(|state| cluster_version::change(state, &cluster, &spec.kubernetes.version))?);
     if cluster.spec.kubernetes.endpoint != spec.kubernetes.endpoint {
         notes.extend(server.ledger.read(|state| lines_that_are_out(state, &cluster.id)));
     }
     let (id, revision) = (cluster.id.clone(), cluster.revision);
     let verb = UpdateCluster { id, revision, spec, custodian_secrets, tokens, endpoint_confirmed };
-    if dry_run {
+    let now_ms = server.ledger.now_ms();
+    let lost = server.ledger.read(|state| left_behind::tokens(state, &cluster, &verb.spec, now_ms));
+    if dry_run || lost.is_some() {
         server.ledger.read(|state| verb.check(state)).map_err(ProposeError::Refused)?;
-    } else {
+    }
+    match lost {
+        Some(lost) if !dry_run && !force => return Err(ProposeError::Refused(Refusal::NeedsForce(lost)).into()),
+        lost => notes.extend(lost),
+    }
+    if !dry_run {
         server.ledger.propose_for(request, verb).await?;
     }
     Ok(Applied { cluster: Some(cluster.id), outcome, changes, notes })

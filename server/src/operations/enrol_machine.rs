@@ -1,13 +1,16 @@
 //! Checks what a machine proved and puts it to the ledger.
 
+use std::time::Duration;
+
 use anyhow::anyhow;
 use aws_lc_rs::rand;
 use muster_state::{
-    Bytes, NodeId, Refusal,
-    command::{Enrol, Enrolled},
+    Bytes, Digest, NodeId, Refusal, State,
+    command::{Enrol, Enrolled, RecordRollback},
     facts::Facts,
 };
-use muster_trust::statement::Purpose;
+use muster_trust::{Peer, Role, statement::Purpose};
+use rustls_pki_types::{CertificateDer, UnixTime};
 
 use super::{Unsealed, proof, signing};
 use crate::peers::{
@@ -27,6 +30,8 @@ pub struct Claims {
     pub sealing_key: Vec<u8>,
     /// Its hardware.
     pub facts: Facts,
+    /// The last certificate for its key, DER; empty if it has none.
+    pub certificate: Vec<u8>,
 }
 
 /// 32 random bytes that a machine must sign.
@@ -56,9 +61,11 @@ pub async fn run(server: &Unsealed, nonce: &[u8; 32], claims: Claims, proof: Pro
 /// # Errors
 /// [`SignError`].
 pub async fn admit(server: &Unsealed, claims: Claims, proof: ProofAsk) -> Result<Enrolled, SignError> {
-    let Claims { nonce: _, fleet, csr_der, sealing_key, facts } = claims;
+    let Claims { nonce: _, fleet, csr_der, sealing_key, facts, certificate } = claims;
     let asked = proof::Asked { fleet: &fleet, csr_der: &csr_der, sealing_key: &sealing_key };
     let proved = proof::verify(server, Purpose::Machine, &asked, &proof)?;
+    check_token_is_known(server, &proved).await?;
+    notice_rollback(server, proved.key, certificate).await?;
     let verb = Enrol {
         candidate: NodeId(uuid::Uuid::new_v4().to_string()),
         token: proved.token.clone(),
@@ -75,4 +82,42 @@ pub async fn admit(server: &Unsealed, claims: Claims, proof: ProofAsk) -> Result
         proof::tell_of_misuse(server, proved, proof.from).await;
     }
     enrolled
+}
+
+/// Refuses a token that the fleet has never made before anything is written: anybody can make one up.
+async fn check_token_is_known(server: &Unsealed, proved: &proof::Proved) -> Result<(), SignError> {
+    let Some((id, key_sha256)) = &proved.token else { return Ok(()) };
+    let is_for_log = |state: &State| {
+        // Of a machine that was decided upon, no token is looked at.
+        state.node_of_key(&proved.key).is_some_and(|node| node.waits_from().is_none())
+            || state.enrolment_tokens.get(id).is_some_and(|token| token.key_sha256 == *key_sha256)
+    };
+    if server.ledger.read(is_for_log) {
+        return Ok(());
+    }
+    // It may have been made a moment ago, at another server.
+    match server.ledger.linearizable_read(is_for_log).await {
+        Ok(true) => Ok(()),
+        Ok(false) => Err(Refusal::TokenUnknown.into()),
+        Err(error) => Err(SignError::Unavailable(error.to_string())),
+    }
+}
+
+/// Records it if the fleet has certified the machine's key and does not remember that. The certificate may have run out since.
+async fn notice_rollback(server: &Unsealed, key: Digest, certificate: Vec<u8>) -> Result<(), SignError> {
+    let leaf = CertificateDer::from(certificate);
+    let Ok(shown) = Peer::of_certificate(&leaf) else { return Ok(()) };
+    let verb = RecordRollback { node: shown.spiffe.id().into(), key, not_after_ms: shown.not_after_ms };
+    let then = UnixTime::since_unix_epoch(Duration::from_millis(shown.not_before_ms));
+    let is_proof = shown.spki_fingerprint.as_bytes() == &key.0
+        && server.ledger.read(|state| verb.is_proof(state))
+        && server.anchors.get().role_verifier(Role::Node).and_then(|verifier| verifier.check(&leaf, then)).is_ok();
+    if is_proof {
+        server.ledger.propose(verb).await?;
+        let now_ms = server.ledger.now_ms();
+        if let Some(warning) = server.ledger.read(|state| state.rollback_warning(now_ms)) {
+            tracing::error!(node = shown.spiffe.id(), "{warning}");
+        }
+    }
+    Ok(())
 }

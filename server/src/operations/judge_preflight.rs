@@ -24,7 +24,8 @@ pub fn problem(spec: &ClusterSpec, report: &Preflight) -> String {
 
 fn skew(spec: &ClusterSpec, report: &Preflight) -> Result<(), String> {
     let parse = |what: &str, text: &str| {
-        KubernetesVersion::parse(text).map_err(|err| format!("{what} version {text:?}: {err}"))
+        let text = muster_cluster::claim::word(text);
+        KubernetesVersion::parse(&text).map_err(|err| format!("{what} version {text:?}: {err}"))
     };
     let cluster = parse("cluster", &spec.kubernetes.version)?;
     let kubeadm = parse("kubeadm", &report.kubeadm_version)?;

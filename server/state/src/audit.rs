@@ -49,6 +49,8 @@ impl Action {
             Verb::DenyNode(it) => node(&it.node),
             Verb::RetryNode(it) if !it.automatic => node(&it.node),
             Verb::RemoveNode(it) => node(&it.node),
+            Verb::RemoveWaiting(it) => format!("{} machines that waited", it.nodes.len()),
+            Verb::RecordRollback(it) => format!("a forgotten certificate of {} for key {}", node(&it.node), it.key),
             Verb::LockNode(it) => node(&it.node),
             Verb::UnlockNode(it) => node(&it.node),
             Verb::Release(it) => {

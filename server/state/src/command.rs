@@ -186,10 +186,13 @@ verbs! {
     rotate_authorities::RotateAuthorities: Spares -> (),
     finish_rotation::FinishRotation: Spares -> (),
     finish_upgrade::FinishUpgrade: Spares -> crate::version::Version,
+    remove_waiting::RemoveWaiting: Spares -> u32,
+    record_rollback::RecordRollback: Spares -> (),
 }
 
 pub use complete_task::TaskOutcome;
 pub use enrol::Enrolled;
+pub(crate) use judge_preflight::JUDGED;
 pub use move_certificates::CertificatesStep;
 pub use move_tokens::TokenStep;
 pub use observe_etcd::EtcdSeen;

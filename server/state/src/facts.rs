@@ -50,6 +50,9 @@ pub struct Facts {
     /// The day that its clock shows, if no certificate of the fleet is valid then. Said when it enrols.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub wrong_clock: String,
+    /// Public id of an enrolment token that it showed in vain, or `malformed`. Said when it enrols without it.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub refused_token: String,
 }
 
 impl Facts {
@@ -70,6 +73,7 @@ impl Facts {
             &mut self.wanted_node_name,
             &mut self.was_node,
             &mut self.wrong_clock,
+            &mut self.refused_token,
         ];
         texts.into_iter().for_each(cut);
         bound_list(&mut self.macs);

@@ -185,6 +185,9 @@ pub fn control_plane(state: &mut State, id: &str, name: &str) -> NodeId {
         name: Some(NodeName::parse(name).unwrap()),
         replace: false,
         beside: false,
+        undo: false,
+        force: false,
+        workers_only: false,
     };
     state.apply_verb(NOW_MS, approve).unwrap();
     node

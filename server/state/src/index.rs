@@ -23,8 +23,10 @@ pub(crate) struct Index {
     names: BTreeMap<(ClusterId, NodeName), NodeId>,
     /// Who may become custodian, looked for whenever a node waits for one.
     control_planes: BTreeMap<ClusterId, BTreeSet<NodeId>>,
-    /// By marks of their hardware, those that were denied excepted.
+    /// Those that were let in, by marks of their hardware.
     marks: BTreeMap<Mark, BTreeSet<NodeId>>,
+    /// The same for those that wait. Apart, because anybody can claim any mark.
+    claimed_marks: BTreeMap<Mark, BTreeSet<NodeId>>,
     /// How many wait for an operator, by the network they came from.
     queue: BTreeMap<String, usize>,
     queued: usize,
@@ -33,14 +35,14 @@ pub(crate) struct Index {
 
 /// A mark of hardware that no two machines should share, in lower case. The order is that of their weight.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Mark {
+pub(crate) enum Mark {
     Uuid(String),
     Serial(String, String),
     Mac(String),
 }
 
 impl Mark {
-    fn of(facts: &Facts) -> impl Iterator<Item = Self> {
+    pub(crate) fn of(facts: &Facts) -> impl Iterator<Item = Self> {
         let lower = str::to_ascii_lowercase;
         let has_serial = !facts.serial.is_empty() && !facts.product.is_empty();
         let uuid = (!facts.uuid.is_empty()).then(|| Self::Uuid(lower(&facts.uuid)));
@@ -54,7 +56,7 @@ impl Mark {
         value
     }
 
-    fn word(&self) -> &'static str {
+    pub(crate) fn word(&self) -> &'static str {
         match self {
             Self::Uuid(_) => "UUID",
             Self::Serial(..) => "serial number",
@@ -65,7 +67,7 @@ impl Mark {
 
 impl fmt::Display for Mark {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.word(), self.value())
+        write!(f, "{} {}", self.word(), muster_cluster::claim::word(self.value()))
     }
 }
 
@@ -117,7 +119,7 @@ impl Index {
             }
         }
         for mark in Mark::of(&node.facts) {
-            self.marks.entry(mark).or_default().insert(node.id.clone());
+            self.marks_like(node).entry(mark).or_default().insert(node.id.clone());
         }
     }
 
@@ -145,13 +147,11 @@ impl Index {
                 }
             }
         }
-        for mark in Mark::of(&node.facts) {
-            let Some(nodes) = self.marks.get_mut(&mark) else { continue };
-            nodes.remove(&node.id);
-            if nodes.is_empty() {
-                self.marks.remove(&mark);
-            }
-        }
+        Mark::of(&node.facts).for_each(|mark| removed::take(self.marks_like(node), &mark, &node.id));
+    }
+
+    fn marks_like(&mut self, node: &Node) -> &mut BTreeMap<Mark, BTreeSet<NodeId>> {
+        if node.placement().is_some() { &mut self.marks } else { &mut self.claimed_marks }
     }
 
     /// The node that has, is about to have, or had that key.
@@ -169,15 +169,20 @@ impl Index {
         self.control_planes.get(cluster).into_iter().flatten()
     }
 
-    /// Other nodes of the same hardware, by id: which, and what of it is the same.
-    pub(crate) fn twins<'a>(&'a self, facts: &Facts, id: &NodeId) -> BTreeMap<&'a NodeId, &'static str> {
-        let mut twins = BTreeMap::new();
-        for mark in Mark::of(facts) {
-            for twin in self.marks.get(&mark).into_iter().flatten().filter(|twin| *twin != id) {
-                twins.entry(twin).or_insert(mark.word());
-            }
-        }
-        twins
+    /// The nodes that were let in and show that mark.
+    pub(crate) fn showing(&self, mark: &Mark) -> impl Iterator<Item = &NodeId> + use<'_> {
+        self.marks.get(mark).into_iter().flatten()
+    }
+
+    /// The machines that wait and claim that mark.
+    pub(crate) fn claiming(&self, mark: &Mark) -> impl Iterator<Item = &NodeId> + use<'_> {
+        self.claimed_marks.get(mark).into_iter().flatten()
+    }
+
+    /// Networks from which no more machines can wait.
+    pub(crate) fn full_networks(&self) -> impl Iterator<Item = &str> {
+        let is_full = |count: usize| count >= limits::PENDING_PER_ADDRESS_MAX || self.queued >= limits::PENDING_MAX;
+        self.queue.iter().filter(move |(_, count)| is_full(**count)).map(|(network, _)| network.as_str())
     }
 
     /// How many machines wait for an operator: in all, and from the network of that address.

@@ -31,6 +31,7 @@ mod node_phase;
 mod node_tokens;
 pub mod phase;
 pub mod planted;
+mod queue;
 pub mod record;
 pub mod refusal;
 mod removed_nodes;
@@ -40,6 +41,7 @@ mod secrets;
 mod servers;
 mod snapshot;
 mod state;
+mod twins;
 pub mod version;
 mod weight;
 
@@ -54,3 +56,9 @@ pub use restored::{NewFleet, RestoreError};
 pub use secrets::SecretName;
 pub use snapshot::SnapshotError;
 pub use state::{Applied, Change, Stamp, State};
+pub use twins::{Likeness, Twin};
+
+/// For fields that are not stored until they are used.
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}

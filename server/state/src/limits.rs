@@ -16,6 +16,19 @@ pub const PENDING_PER_ADDRESS_MAX: usize = 512;
 /// How long a node must be away before a machine that waits with its token takes its place: 2 minutes. An agent that looks for another server
 /// pauses for 30 seconds at most.
 pub const NODE_AWAY_MS: u64 = 2 * 60 * 1000;
+/// How long a machine has to answer a probe. An agent does so at once; one that is taken for gone by mistake only connects again.
+pub const PROBE_MS: u64 = 5_000;
+/// Earlier entries of the queue with its marks that are probed when a machine comes. Each probe costs an entry of the log, and a
+/// whole series of boards may have one UUID.
+pub const PROBED_TWINS_MAX: usize = 4;
+/// Entries of a full queue that are probed at one time.
+pub const PROBED_FOR_ROOM_MAX: usize = 32;
+/// An entry of a full queue is probed when it was not heard of for so long.
+pub const PROBED_FOR_ROOM_AFTER_MS: u64 = 20_000;
+/// Events in an hour about machines that nobody has let in: strangers need more than two days to push all others out.
+pub const QUEUE_EVENTS_MAX: u32 = 200;
+/// The latest removals that can be taken back; each keeps the whole record of its node.
+pub const UNDOABLE_REMOVALS_MAX: usize = 256;
 /// How long a machine may wait unseen before its entry is dropped: 7 days.
 pub const PENDING_TTL_MS: u64 = 7 * 24 * 3600 * 1000;
 /// How long a denial is remembered: 30 days. Until then the key gets the same answer; after that it may queue again.

@@ -1,7 +1,11 @@
 //! Where a node is and why: a pure function of the records, so that no verb has to remember to say it.
 
+use muster_cluster::claim;
+
 use crate::{
-    ClusterId, Phase, State, limits,
+    ClusterId, Phase, State,
+    command::JUDGED,
+    limits,
     record::{Cluster, LinkCondition, Node, Origin, PermitKind, Standing, Step, StepState},
 };
 
@@ -56,7 +60,8 @@ impl State {
                 }
                 _ => "; retried by itself",
             };
-            return (Phase::Failed, format!("{} in {}: {}{next}", failure.cause, failure.step, failure.message));
+            let own = format!("{} in {}{next}", claim::word(&failure.cause), failure.step);
+            return (Phase::Failed, claim::quote(&own, &failure.message));
         }
         if node.steps.is_empty() {
             return self.before_instruction(node, &place.cluster);
@@ -83,9 +88,13 @@ impl State {
         }
         let seen = node.observation.as_ref().map(|seen| seen.message.as_str());
         let seen = seen.filter(|message| !message.is_empty() && step.kind.phase() == Phase::WaitingForNodeReady);
-        let detail = seen.unwrap_or(&step.phase);
-        let separator = if detail.is_empty() { "" } else { ": " };
-        (step.kind.phase(), format!("step {}{separator}{detail}", step.kind.step_id()))
+        let own = format!("step {}", step.kind.step_id());
+        let message = match seen {
+            Some(seen) => claim::quote(&own, seen),
+            None if step.phase.is_empty() => own,
+            None => format!("{own}: {}", claim::word(&step.phase)),
+        };
+        (step.kind.phase(), message)
     }
 
     fn before_instruction(&self, node: &Node, cluster: &ClusterId) -> (Phase, String) {
@@ -98,7 +107,11 @@ impl State {
         };
         if !node.preflight_passed {
             let fatal = preflight.findings.iter().find(|finding| finding.fatal);
-            let why = fatal.map_or("being judged".into(), |finding| format!("{}: {}", finding.check, finding.message));
+            let why = match fatal {
+                None => "being judged".into(),
+                Some(finding) if finding.check == JUDGED => format!("{JUDGED}: {}", finding.message),
+                Some(finding) => claim::quote(&claim::word(&finding.check), &finding.message),
+            };
             return (Phase::Preflight, why);
         }
         if !self.clusters.get(cluster).is_some_and(|cluster| cluster.initialised) {
@@ -133,7 +146,7 @@ impl State {
         let has_begun = control_planes.any(|node| node.attempt > 0);
         match self.clusters.get(id).filter(|cluster| cluster.origin == Origin::Created && !has_begun) {
             Some(Cluster { spec, .. }) => format!(
-                "none of its cluster's control planes is left: to build that anew, `muster cluster delete {}`, then create it again",
+                "none of its cluster's control planes is left: let one in again that was removed by mistake (`muster get nodes`). To build the cluster anew, `muster cluster delete {}`, then create it again",
                 spec.name
             ),
             None => "no joined control plane with an agent can make its token".into(),
@@ -150,10 +163,10 @@ impl State {
 }
 
 /// Joined once, and its agent finds nothing of that on the machine any more, or nothing that works.
-fn is_no_member(node: &Node) -> Option<(Phase, String)> {
+pub(crate) fn is_no_member(node: &Node) -> Option<(Phase, String)> {
     let mut findings = node.preflight.iter().flat_map(|report| &report.findings);
     let found = findings.find(|finding| NO_MEMBER.contains(&finding.check.as_str()))?;
-    Some((Phase::WaitingForNodeReady, found.message.clone()))
+    Some((Phase::WaitingForNodeReady, claim::quote(&found.check, &found.message)))
 }
 
 /// Joined and reported as Ready by its agent. Where the cluster's own API says something, that counts.
@@ -161,7 +174,7 @@ fn seen_by_api(node: &Node) -> (Phase, String) {
     match node.api.as_ref().map(|witnessed| &witnessed.node) {
         None => (Phase::Ready, "joined and Ready".into()),
         Some(Some(seen)) if seen.ready => (Phase::Ready, "joined and Ready".into()),
-        Some(Some(seen)) => (Phase::WaitingForNodeReady, format!("its Node is NotReady: {}", seen.message)),
+        Some(Some(seen)) => (Phase::WaitingForNodeReady, claim::quote("its Node is NotReady", &seen.message)),
         Some(None) => (Phase::WaitingForNodeReady, "its Node is gone from the cluster".into()),
     }
 }

@@ -25,7 +25,7 @@ pub use custodian_task::{CustodianTask, TaskKind, TaskState};
 pub use detached_requests::{DetachedRequests, RequestsSeen, RequestsTold, SeenRequest, Verdict};
 pub use etcd::{EtcdProblem, EtcdRemoval, EtcdView, WatchedMember};
 pub use event::Event;
-pub use fleet::{Fleet, FormerAuthorities, SealedSecret};
+pub use fleet::{Fleet, FormerAuthorities, Rollback, SealedSecret};
 pub use link::{Hold, JudgedRequest, LinkCondition, LinkStatus};
 pub use muster_cluster::{
     Access, Admission, Certificates, ClusterInfo, ClusterSpec, CsrApproval, Discovery, KeyAlgorithm, Kubernetes,

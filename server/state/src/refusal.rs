@@ -245,7 +245,7 @@ pub enum Refusal {
     Etcd(String),
     /// Agents of the cluster's nodes are attached: it is at work.
     #[error(
-        "cluster {name:?} is at work: agents of its machines are attached ({node}{}); take the machines out first (`muster-agent reset` on each), or repeat with --force",
+        "cluster {name:?} is at work: agents of its machines are attached ({node}{}); with --force Muster leaves it, and it goes on by itself",
         and_more(*attached)
     )]
     ClusterInUse {
@@ -256,6 +256,12 @@ pub enum Refusal {
         /// How many there are.
         attached: u64,
     },
+    /// It would end something that works, and the operator has not said that this is meant.
+    #[error("{0}")]
+    NeedsForce(String),
+    /// The operator's role is not enough for what this gives or takes.
+    #[error("{0}: that takes an operator with the role administer")]
+    NeedsAdministrator(String),
 }
 
 fn list(servers: &BTreeSet<u64>) -> String {

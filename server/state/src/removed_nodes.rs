@@ -6,7 +6,7 @@ use crate::{
     ClusterId, Digest, NodeId, NodeName, State,
     facts::Facts,
     limits,
-    record::{Node, RemovedNode, Standing},
+    record::{Node, Origin, RemovedNode, Standing, StepState},
 };
 
 impl State {
@@ -23,10 +23,11 @@ impl State {
             keys: identity.previous.iter().copied().chain(next).chain([identity.key]).collect(),
             hardware: Facts { uuid, serial, product, macs: macs.clone(), ..Facts::default() },
             name: node.placement().map(|place| (place.cluster.clone(), place.name.clone())),
+            record: None,
         };
         self.index.add_removed(&node.id, &removed);
         self.removed_nodes.insert(node.id.clone(), removed.clone());
-        self.touch_waiting_like(&node.id, &removed);
+        self.touch_waiting_like(&removed);
         if self.removed_nodes.len() > limits::REMOVED_NODES_KEPT {
             let oldest = self.removed_nodes.iter().min_by_key(|(id, removed)| (removed.removed_ms, *id));
             oldest.map(|(id, _)| id.clone()).iter().for_each(|id| self.forget_removed(id));
@@ -36,13 +37,13 @@ impl State {
     fn forget_removed(&mut self, id: &NodeId) {
         if let Some(removed) = self.removed_nodes.remove(id) {
             self.index.drop_removed(id, &removed);
-            self.touch_waiting_like(id, &removed);
+            self.touch_waiting_like(&removed);
         }
     }
 
     /// What is shown of machines that wait says whether they were removed before.
-    fn touch_waiting_like(&mut self, id: &NodeId, removed: &RemovedNode) {
-        let twins = self.index.twins(&removed.hardware, id).into_keys();
+    fn touch_waiting_like(&mut self, removed: &RemovedNode) {
+        let twins = self.waiting_like(&removed.hardware).map(|machine| &machine.id);
         let of_key = removed.keys.iter().filter_map(|key| self.index.by_key(key));
         let waits = |id: &&NodeId| {
             let node = self.nodes.get(*id);
@@ -54,12 +55,51 @@ impl State {
 
     /// The machine that was removed or denied and had that key, or hardware with the same mark.
     pub fn removed_like(&self, key: &Digest, facts: &Facts) -> Option<&RemovedNode> {
-        self.removed_nodes.get(self.index.removed_like(key, facts)?)
+        self.find_removed(key, facts).map(|(_, removed)| removed)
+    }
+
+    fn find_removed(&self, key: &Digest, facts: &Facts) -> Option<(&NodeId, &RemovedNode)> {
+        let mut like = self.index.removed_like(key, facts).filter_map(|id| self.removed_nodes.get_key_value(id));
+        like.find(|(_, removed)| removed.keys.contains(key) || !removed.hardware.is_other_machine(facts))
+    }
+
+    /// Keeps the record of a node that was just removed, so that the removal can be taken back.
+    pub(crate) fn keep_for_undo(&mut self, node: Node) {
+        let kept: Vec<_> = self.removed_nodes.values_mut().filter(|removed| removed.record.is_some()).collect();
+        if kept.len() >= limits::UNDOABLE_REMOVALS_MAX
+            && let Some(oldest) = kept.into_iter().min_by_key(|removed| removed.removed_ms)
+        {
+            oldest.record = None;
+        }
+        if let Some(removed) = self.removed_nodes.get_mut(&node.id) {
+            removed.record = Some(Box::new(node));
+        }
+    }
+
+    /// The removed node that a waiting machine can be again without a new join: it has proved that node's key, its journal is that
+    /// node's, and the place is still there and free.
+    pub fn undoable(&self, machine: &Node) -> Option<&Node> {
+        machine.waits_from()?;
+        let was = self.removed_nodes.get(&machine.facts.was_node.as_str().into())?.record.as_deref()?;
+        let place = was.placement()?;
+        let pool = self.clusters.get(&place.cluster)?.spec.pool(&place.pool)?;
+        let is_free = pool.role == place.role && self.node_named(&place.cluster, &place.name).is_none();
+        let has_keys = was.owns_key(&machine.identity.key) && was.identity.sealing_key == machine.identity.sealing_key;
+        (is_free && has_keys).then_some(was)
+    }
+
+    /// Its cluster was made by Muster and has no other control plane that has joined: etcd's data is on this machine alone.
+    pub fn is_only_control_plane(&self, node: &Node) -> bool {
+        let runs_api = |node: &Node| node.steps.iter().any(|it| it.kind.makes_member() && it.state == StepState::Done);
+        let Some(place) = node.placement().filter(|_| node.is_control_plane() && runs_api(node)) else { return false };
+        let others = self.index.control_planes(&place.cluster).filter(|id| **id != node.id);
+        self.clusters.get(&place.cluster).is_some_and(|cluster| cluster.origin == Origin::Created)
+            && !others.filter_map(|id| self.nodes.get(id)).any(runs_api)
     }
 
     /// An operator lets a machine in by name: that it was removed before does not count any more.
     pub(crate) fn readmit(&mut self, key: &Digest, facts: &Facts) {
-        while let Some(id) = self.index.removed_like(key, facts).cloned() {
+        while let Some(id) = self.find_removed(key, facts).map(|(id, _)| id.clone()) {
             self.forget_removed(&id);
         }
     }

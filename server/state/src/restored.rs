@@ -125,8 +125,11 @@ impl State {
         self.nodes.retain(|_, node| node.locked.is_some() || !matches!(node.standing, Standing::Pending { .. }));
         for node in self.nodes.values_mut().filter(|node| node.placement().is_some()) {
             node.identity = unproven(&node.identity);
-            node.attached = None;
+            (node.attached, node.probed_ms) = (None, None);
         }
+        // Their keys were the old fleet's.
+        self.removed_nodes.values_mut().for_each(|removed| removed.record = None);
+        self.rollback = None;
         // Planned anew for a custodian that has proved itself.
         self.tasks.retain(|_, task| task.state != TaskState::Open);
     }
@@ -138,7 +141,7 @@ impl State {
 }
 
 /// No keys: only which they were, so that an operator can be told whether the machine still has one of them.
-fn unproven(identity: &Identity) -> Identity {
+pub(crate) fn unproven(identity: &Identity) -> Identity {
     let next = identity.next.as_ref().map(|next| next.key);
     Identity {
         generation: 0,

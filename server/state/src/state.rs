@@ -11,9 +11,11 @@ use crate::{
     index::Index,
     limits,
     planted::{Bug, is_planted},
+    queue::QueueEvents,
     record::{
         AuditLog, BootstrapToken, BootstrapTokenState, Cluster, Comparison, CustodianTask, EnrolmentToken, Event,
-        Fleet, Node, Operator, PhaseEntry, RemovedNode, ServerRecord, ServerStanding, ServerToken, Standing, StepState,
+        Fleet, Node, Operator, PhaseEntry, RemovedNode, Rollback, ServerRecord, ServerStanding, ServerToken, Standing,
+        StepState,
     },
     version::Version,
     weight::Weight,
@@ -81,6 +83,14 @@ pub struct State {
     pub nodes: BTreeMap<NodeId, Node>,
     /// Machines that were removed or denied, by the id they had.
     pub removed_nodes: BTreeMap<NodeId, RemovedNode>,
+    /// No node that has left had a certificate that ends later, milliseconds since 1970.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub(crate) left_certified_until_ms: u64,
+    /// Set once a machine has proved that this data was put back.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub rollback: Option<Rollback>,
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub(crate) queue_events: QueueEvents,
     /// Enrolment tokens by public id.
     pub enrolment_tokens: BTreeMap<TokenId, EnrolmentToken>,
     /// Bootstrap tokens by public id.
@@ -190,6 +200,7 @@ impl State {
     pub(crate) fn take_node(&mut self, id: &NodeId) -> Option<Node> {
         let node = self.nodes.remove(id)?;
         self.index.remove(&node);
+        self.left_certified_until_ms = self.left_certified_until_ms.max(node.identity.certified_until_ms());
         Some(node)
     }
 
@@ -346,6 +357,9 @@ impl State {
         node.message = message;
         self.changes.push(Change::Node(id.clone()));
         if let Some(text) = text {
+            if phase == Phase::PendingApproval {
+                return self.queue_event(false, "PhaseChanged", text, id);
+            }
             let warning = matches!(phase, Phase::Failed | Phase::Locked | Phase::Denied);
             self.node_event(warning, "PhaseChanged", text, id);
         }

@@ -25,7 +25,7 @@ fn what_an_operator_does_is_recorded_once_and_a_refusal_is_not() {
     let mut world = World::new();
     let node = world.worker(1);
     let before = latest(&world).0;
-    let command = by_ann("r1", RemoveNode { node: node.clone(), reason: String::new() });
+    let command = by_ann("r1", RemoveNode { node: node.clone(), reason: String::new(), force: false });
     for _ in 0..2 {
         world.command(command.clone()).reply.unwrap();
     }

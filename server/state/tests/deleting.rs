@@ -75,7 +75,7 @@ fn a_cluster_that_was_torn_down_node_by_node_says_how_it_is_built_again() {
     let mut world = World::new();
     let old = world.control_plane(1, "cp1");
     world.settle();
-    world.done(RemoveNode { node: old, reason: String::new() });
+    world.done(RemoveNode { node: old, reason: String::new(), force: true });
     let new = world.control_plane(2, "cp2");
     world.settle();
     let node = world.node(&new);
@@ -98,7 +98,7 @@ fn nodes_that_wait_hear_of_a_new_control_plane_once_it_begins_to_join() {
             None
         }
     });
-    world.done(RemoveNode { node: old, reason: String::new() });
+    world.done(RemoveNode { node: old, reason: String::new(), force: true });
     while world.node(&worker).phase != Phase::WaitingForCustodian {
         let verb = friendly::next_for(&world.state, world.node(&worker)).expect("it has something to do");
         world.command(Command { request: None, verb }).reply.expect("it may");

@@ -119,7 +119,7 @@ fn an_approval_is_recalled_when_its_node_is_locked_or_removed_or_fails_or_its_to
     let claim = honest(&node_name(&world, &id), &token);
     let recalls: [&dyn Fn(&mut World); 4] = [
         &|world| world.done(LockNode { node: id.clone(), reason: String::new() }),
-        &|world| world.done(RemoveNode { node: id.clone(), reason: String::new() }),
+        &|world| world.done(RemoveNode { node: id.clone(), reason: String::new(), force: false }),
         &|world| world.done(RevokeToken { id: token.clone() }),
         &|world| world.report(&id, failure("Timeout", true)),
     ];

@@ -46,7 +46,7 @@ fn the_id_of_a_removed_machine_does_not_use_its_token_again() {
     let mut world = World::new();
     let token = world.token("t", "workers", None, 3);
     let node = world.enrol(1, Some(token.clone())).unwrap().node;
-    world.done(RemoveNode { node: node.clone(), reason: String::new() });
+    world.done(RemoveNode { node: node.clone(), reason: String::new(), force: false });
     let again = world.enrol(1, Some(token.clone())).unwrap_err();
     assert_eq!(again, Refusal::Exists { kind: "node".into(), name: node.to_string() });
     let mut fresh = enrol(1, Some(token));

@@ -114,7 +114,7 @@ fn where_etcd_is_outside_of_the_cluster_nobody_waits_for_a_member() {
     assert_eq!((permit(&world).holder, permit(&world).evidence_wanted), (None, false));
     let (mut world, holder) = one_at_etcd();
     external(&mut world);
-    world.done(RemoveNode { node: holder, reason: String::new() });
+    world.done(RemoveNode { node: holder, reason: String::new(), force: false });
     assert_eq!(permit(&world).holder, None);
 }
 
@@ -283,7 +283,7 @@ fn what_a_removed_node_left_is_taken_out_though_its_record_is_gone() {
     let (mut world, holder) = one_at_etcd();
     observe(&mut world, &[voter("a", 1), unstarted("f", 2)]);
     assert_eq!(word(world.apply(drop_learner("f", 2))), "Etcd", "it may still come");
-    world.done(RemoveNode { node: holder, reason: String::new() });
+    world.done(RemoveNode { node: holder, reason: String::new(), force: false });
     world.done(drop_learner("f", 2));
 }
 

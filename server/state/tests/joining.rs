@@ -100,7 +100,7 @@ fn success_without_evidence_and_failure_keep_the_permit_until_etcd_shows_no_lear
 #[test]
 fn the_permit_of_a_removed_holder_waits_for_evidence_about_it() {
     let (mut world, holder, waiting) = two_at_etcd();
-    world.done(RemoveNode { node: holder.clone(), reason: String::new() });
+    world.done(RemoveNode { node: holder.clone(), reason: String::new(), force: false });
     assert!(world.node(&waiting).message.contains(holder.as_str()));
     assert_eq!(world.apply(grant(PermitKind::EtcdJoin, &waiting)).unwrap_err().word(), "PermitHeld");
     list(&mut world, &holder, vec![member("cp1", false)]);

@@ -32,7 +32,7 @@ fn claim(user: &str, subject: &str) -> CsrClaim {
 fn the_kubelet_of_a_removed_node_is_not_renewed_until_another_machine_gets_its_name() {
     let (mut world, id, _) = mk_joining();
     let own = node_name(&world, &id);
-    world.done(RemoveNode { node: id, reason: "scrapped".into() });
+    world.done(RemoveNode { node: id, reason: "scrapped".into(), force: false });
     let CsrDecision::Deny(why) = ask(&mut world, "r1", &claim(&own, &own)) else { panic!("it was renewed") };
     assert!(why.contains("scrapped"), "{why}");
     let purpose = Purpose::NamedJoinCommand(Role::Worker, name(&own));

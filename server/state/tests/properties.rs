@@ -222,6 +222,9 @@ fn operators(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Verb {
                 name: (b % 5 == 0).then(|| world::name("cp1")),
                 replace: c % 2 == 0,
                 beside: false,
+                undo: false,
+                force: false,
+                workers_only: false,
             }
             .into()
         }
@@ -231,7 +234,7 @@ fn operators(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Verb {
             2 => UnlockNode { node: id }.into(),
             _ => RetryNode { node: id, automatic: b % 2 == 0 }.into(),
         },
-        36 => RemoveNode { node: id, reason: String::new() }.into(),
+        36 => RemoveNode { node: id, reason: String::new(), force: true }.into(),
         37 => {
             let all = state.enrolment_tokens.keys().chain(state.bootstrap_tokens.keys());
             let all = all.chain(state.server_tokens.keys());

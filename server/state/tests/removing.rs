@@ -14,7 +14,7 @@ fn no_token_of_a_pool_lets_a_removed_machine_in_again_but_a_later_one_for_its_na
     let token = world.token("t", "workers", None, 9);
     let early = world.token("early", "workers", Some("w1"), 1);
     let node = world.enrol(1, Some(token.clone())).unwrap().node;
-    world.done(RemoveNode { node, reason: "scrapped".into() });
+    world.done(RemoveNode { node, reason: "scrapped".into(), force: false });
     let come = |world: &mut World, id: &str, token: &(TokenId, Digest), change: &dyn Fn(&mut Enrol)| {
         let mut again = Enrol { candidate: id.into(), ..enrol(1, Some(token.clone())) };
         change(&mut again);
@@ -27,10 +27,10 @@ fn no_token_of_a_pool_lets_a_removed_machine_in_again_but_a_later_one_for_its_na
     for (id, token) in [("by-pool", &token), ("by-name", &early)] {
         let (admitted, message) = come(&mut world, id, token, &same_key);
         assert!(!admitted && message.contains("it was removed as workers-"), "{message}");
-        world.done(RemoveNode { node: id.into(), reason: "scrapped".into() });
+        world.done(RemoveNode { node: id.into(), reason: "scrapped".into(), force: false });
     }
     assert!(!come(&mut world, "other-key", &token, &same_hardware).0);
-    world.done(RemoveNode { node: "other-key".into(), reason: "scrapped".into() });
+    world.done(RemoveNode { node: "other-key".into(), reason: "scrapped".into(), force: false });
     world.now_ms += 1;
     let later = world.token("later", "workers", Some("w1"), 1);
     assert!(come(&mut world, "w1", &later, &|_| ()).0);

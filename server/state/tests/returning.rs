@@ -48,7 +48,7 @@ fn a_worker_that_has_lost_its_keys_is_known_as_the_node_that_it_was() {
 }
 
 #[test]
-fn nobody_is_taken_for_a_control_plane_or_for_a_node_that_is_there_or_locked_or_that_two_claim_to_be() {
+fn nobody_is_taken_for_a_control_plane_or_for_a_node_that_is_there_or_locked() {
     let mut world = World::busy();
     world.settle();
     let control_plane = world.done(back(2, 20, None)).node;
@@ -62,8 +62,8 @@ fn nobody_is_taken_for_a_control_plane_or_for_a_node_that_is_there_or_locked_or_
     let other = world.done(back(5, 22, None)).node;
     assert!(returns_as(&world, &other).is_some());
     let rival = world.done(back(5, 23, None)).node;
-    assert_eq!((returns_as(&world, &other), returns_as(&world, &rival)), (None, None), "one of them lies");
-    world.done(muster_state::command::RemoveNode { node: rival, reason: String::new() });
+    assert_eq!(returns_as(&world, &other), returns_as(&world, &rival), "both are shown, as rivals for one name");
+    world.done(muster_state::command::RemoveNode { node: rival, reason: String::new(), force: false });
     assert!(returns_as(&world, &other).is_some());
     world.done(LockNode { node: "05node".into(), reason: "looked at".into() });
     assert_eq!(returns_as(&world, &other), None, "somebody has locked it");
@@ -188,7 +188,7 @@ fn one_that_lost_power_while_it_joined_etcd_goes_on_with_the_learner_that_it_lef
         let node = world.done(back(2, 20, None)).node;
         let refused = world.apply(replacing(&world, &node)).unwrap_err().to_string();
         assert!(refused.contains("`muster node remove cp2`"), "{refused}");
-        world.done(RemoveNode { node: old.clone(), reason: String::new() });
+        world.done(RemoveNode { node: old.clone(), reason: String::new(), force: false });
         world.done(ApproveNode {
             name: Some(crate::world::name("cp2")),
             pool: Some("control".into()),

@@ -114,7 +114,7 @@ fn a_machine_that_was_another_node_meanwhile_does_not_go_on_as_the_one_that_it_w
     let reason = world.node(&node).locked.clone().expect("locked");
     assert!(reason.contains("of-another-fleet") && reason.contains("muster node remove"), "{reason}");
 
-    world.done(RemoveNode { node: node.clone(), reason: String::new() });
+    world.done(RemoveNode { node: node.clone(), reason: String::new(), force: false });
     let again = Enrol { candidate: "anew".into(), ..comes("of-another-fleet") };
     assert_eq!(world.done(again).node.as_str(), "anew");
 }

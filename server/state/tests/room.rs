@@ -65,7 +65,7 @@ fn a_state_that_is_too_large_takes_nothing_more_in_and_everything_out() {
     assert!(fleet.bytes() < ROOM / 2 + ROOM / 16, "{}", fleet.bytes());
     assert!(fleet.apply(enrol(0, None)).is_ok(), "a machine that is known only asks again");
 
-    fleet.apply(RemoveNode { node: "00node".into(), reason: String::new() }).unwrap();
+    fleet.apply(RemoveNode { node: "00node".into(), reason: String::new(), force: false }).unwrap();
     for number in 0..made {
         let id = format!("more-{number}").as_str().into();
         fleet.apply(DeleteCluster { id, force: false, reason: String::new() }).unwrap();

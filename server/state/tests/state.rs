@@ -27,5 +27,6 @@ mod rotating;
 mod servers;
 mod standing;
 mod strict;
+mod twins;
 mod upgrading;
 mod world;

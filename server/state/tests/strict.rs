@@ -209,7 +209,7 @@ fn what_becomes_of_the_node_or_its_token_meanwhile_denies_what_is_held() {
         }
     };
     denied("locked", &|world, id, _| world.done(LockNode { node: id.clone(), reason: String::new() }));
-    denied("removed", &|world, id, _| world.done(RemoveNode { node: id.clone(), reason: "gone".into() }));
+    denied("removed", &|world, id, _| world.done(RemoveNode { node: id.clone(), reason: "gone".into(), force: false }));
     denied("its join has failed", &|world, id, _| fails(world, id));
     denied("its join begins anew", &|world, id, _| {
         fails(world, id);

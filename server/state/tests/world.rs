@@ -133,6 +133,9 @@ impl World {
             name: None,
             replace: false,
             beside: false,
+            undo: false,
+            force: false,
+            workers_only: false,
         }
     }
 }

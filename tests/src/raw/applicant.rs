@@ -112,6 +112,7 @@ impl Applicant {
             csr_der,
             sealing_public_key: self.sealing.public().as_bytes().to_vec(),
             facts: Some(self.facts.clone()),
+            certificate: Vec::new(),
         }
         .encode_to_vec();
         let signature = statement::sign(self.key.serialized_der(), &statement)?;

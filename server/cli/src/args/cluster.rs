@@ -139,6 +139,9 @@ pub struct ApplyArgs {
     /// Replace tokens that were made earlier for named nodes and have not been used
     #[arg(long, conflicts_with = "dry_run")]
     pub new_tokens: bool,
+    /// Do not ask before a pool goes that has live tokens
+    #[arg(short, long)]
+    pub yes: bool,
     /// How long the tokens for named nodes live
     #[arg(long, default_value = "24h", value_parser = values::duration, value_name = "DURATION")]
     pub ttl: Duration,

@@ -1,8 +1,10 @@
 //! `muster node …`.
 
+use std::net::IpAddr;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use ipnet::IpNet;
 
 /// Verbs on nodes.
 #[derive(Debug, Subcommand)]
@@ -15,8 +17,8 @@ pub enum NodeCommand {
     Deny(NodeArgs),
     /// Try a failed node again
     Retry(NodeArgs),
-    /// Forget a node; its certificate is void from then on
-    Remove(NodeArgs),
+    /// Forget a node; its certificate is void from then on. Or clear the queue of machines that wait
+    Remove(RemoveNodeArgs),
     /// Stop a node: it gets no instruction and no secret until it is unlocked
     Lock(NodeArgs),
     /// Let a locked node go on
@@ -39,6 +41,10 @@ pub struct ApproveArgs {
     /// The key fingerprint that the machine's console shows, in full; no question is asked then
     #[arg(long, value_name = "sha256:HEX")]
     pub fingerprint: Option<String>,
+    /// With --matching or --returned: lines of `NAME sha256:HEX`, read from the machines' consoles. A control plane is let in only
+    /// with such a line, or with a token that was made for it
+    #[arg(long, value_name = "FILE", conflicts_with = "node")]
+    pub fingerprints: Option<PathBuf>,
     /// Role: picks the pool if the cluster has one pool of that role
     #[arg(long, value_parser = ["worker", "control-plane"], conflicts_with = "pool")]
     pub role: Option<String>,
@@ -54,6 +60,12 @@ pub struct ApproveArgs {
     /// It is another machine than the node of the same hardware, which stays: makers give one UUID or serial to many
     #[arg(long, conflicts_with = "replace")]
     pub beside: bool,
+    /// It was removed by mistake and is unchanged: it goes on as the node that it was, without a new join
+    #[arg(long, conflicts_with_all = ["matching", "returned", "replace", "beside"])]
+    pub undo: bool,
+    /// Replace even a node that answers: a working machine loses its place
+    #[arg(long, conflicts_with_all = ["matching", "returned", "undo"])]
+    pub force: bool,
     /// Approve what the server shows without comparing the fingerprint
     #[arg(short, long)]
     pub yes: bool,
@@ -82,4 +94,32 @@ pub struct NodeArgs {
     /// Do not ask
     #[arg(short, long)]
     pub yes: bool,
+}
+
+/// One node, or machines that wait.
+#[derive(Debug, Args)]
+pub struct RemoveNodeArgs {
+    /// Id, unique prefix of it, or name
+    #[arg(required_unless_present = "waiting")]
+    pub node: Option<String>,
+    /// All machines that wait for approval. Those that are still there ask again
+    #[arg(long, conflicts_with_all = ["node", "reason", "force"])]
+    pub waiting: bool,
+    /// With --waiting: only those from this address or network, such as 192.0.2.0/24
+    #[arg(long, conflicts_with = "node", value_name = "NETWORK", value_parser = network)]
+    pub from: Option<IpNet>,
+    /// Why; kept with the event
+    #[arg(long)]
+    pub reason: Option<String>,
+    /// Even the only control plane of a cluster
+    #[arg(long)]
+    pub force: bool,
+    /// Do not ask
+    #[arg(short, long)]
+    pub yes: bool,
+}
+
+fn network(text: &str) -> Result<IpNet, &'static str> {
+    let network = text.parse().ok().or_else(|| text.parse::<IpAddr>().ok().map(IpNet::from));
+    network.ok_or("give an IP address, or a network such as 192.0.2.0/24 or 2001:db8::/64")
 }

@@ -187,6 +187,10 @@ impl AdminService for Fake {
         self.node("remove", request.into_inner())
     }
 
+    async fn remove_waiting(&self, _: Request<RemoveWaitingRequest>) -> Answer<RemoveWaitingResponse> {
+        Err(tonic::Status::unimplemented("tried with a real server"))
+    }
+
     async fn lock_node(&self, request: Request<NodeRequest>) -> Answer<Node> {
         self.node("lock", request.into_inner())
     }

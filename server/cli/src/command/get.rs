@@ -123,6 +123,7 @@ fn nodes_of(args: &GetArgs, cluster: Option<&str>) -> ListNodesRequest {
         phase: text(&args.phase),
         pool: text(&args.pool),
         role: text(&args.role),
+        with_removed: false,
     }
 }
 

@@ -3,13 +3,15 @@
 mod approve;
 mod approve_many;
 mod import;
+mod known;
+mod remove_waiting;
 
-pub(crate) use approve_many::{Known, matching, returned};
+pub(crate) use known::{Fingerprints, Known, known};
 
 use muster_proto::admin::v1::{Node, NodeRequest};
 use strum::{EnumString, IntoStaticStr};
 
-use crate::args::{NodeArgs, NodeCommand};
+use crate::args::{NodeArgs, NodeCommand, RemoveNodeArgs};
 use crate::client::{Client, Session, request_id};
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
@@ -83,9 +85,12 @@ fn after_removal(node: &Node) -> String {
         return asks.to_owned();
     }
     let name = &node.name;
-    let cleaned = if node.attempt > 0 {
+    let cleaned = if node.only_control_plane {
+        ". Leave the machine as it is: it holds the cluster's data, and `muster node approve ID --undo` takes this back"
+            .to_owned()
+    } else if node.attempt > 0 {
         format!(
-            "; first run `kubeadm reset -f` on it, and `kubectl delete node {name}`: its kubelet's certificate may live for a year more"
+            ". After a mistake, approve it with --undo. If it is to leave, run `kubeadm reset -f` on it, and `kubectl delete node {name}`: its kubelet's certificate may live for a year more"
         )
     } else {
         String::new()
@@ -107,16 +112,20 @@ pub(super) async fn run(
         NodeCommand::Import(args) => return import::run(&args, session, cluster, console).await,
         NodeCommand::Deny(args) => (Verb::Deny, args),
         NodeCommand::Retry(args) => (Verb::Retry, args),
-        NodeCommand::Remove(args) => (Verb::Remove, args),
+        NodeCommand::Remove(RemoveNodeArgs { node: Some(node), reason, force, yes, .. }) => {
+            return decide(Verb::Remove, &NodeArgs { node, reason, yes }, force, session, cluster, console).await;
+        }
+        NodeCommand::Remove(args) => return remove_waiting::run(&args, session, console).await,
         NodeCommand::Lock(args) => (Verb::Lock, args),
         NodeCommand::Unlock(args) => (Verb::Unlock, args),
     };
-    decide(verb, &args, session, cluster, console).await
+    decide(verb, &args, false, session, cluster, console).await
 }
 
 async fn decide(
     verb: Verb,
     args: &NodeArgs,
+    force: bool,
     session: &Session,
     cluster: Option<&str>,
     console: &mut Console,
@@ -124,13 +133,15 @@ async fn decide(
     let node = session.node_to_change(&args.node, cluster).await?;
     if let Some(question) = verb.question() {
         let phase = show::shown_phase(&node);
-        let question = format!("{question} {} ({}, {})?", node.id, show::label(&node), phase);
+        let only = if node.only_control_plane { ", the only control plane of its cluster" } else { "" };
+        let question = format!("{question} {} ({}, {}{only})?", node.id, show::label(&node), phase);
         console.confirm(&plain(&question), args.yes)?;
     }
     let request = NodeRequest {
         request_id: request_id(),
         node: node.id.clone(),
         reason: args.reason.clone().unwrap_or_default(),
+        force,
     };
     let after = verb.call(session, &request).await?;
     changed(&after, verb.done(), console)?;

@@ -8,13 +8,14 @@ use std::time::Duration;
 use jiff::Timestamp;
 use muster_proto::admin::v1::{
     Cluster, Event, GetStatusRequest, ListClustersRequest, ListEventsRequest, ListNodesRequest, ListPermitsRequest,
-    ListTokensRequest, Node, Permit, Status, Token,
+    ListTokensRequest, Node, OperatorRole, Permit, Status, Token,
 };
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use super::Fleet;
 use super::actions::in_one_line;
+use super::gate::Role;
 use crate::client::Told;
 use crate::exit::{Exit, Failure};
 use crate::show;
@@ -47,8 +48,6 @@ pub(super) struct Records {
     pub(super) clusters: Vec<Cluster>,
     /// Names of all clusters that were here.
     had: BTreeSet<String>,
-    /// Ids of nodes that were removed: what the other stream still says of one comes too late.
-    removed: BTreeSet<String>,
     pub(super) permits: Vec<Permit>,
     pub(super) tokens: Vec<Token>,
     /// The latest, oldest first.
@@ -128,7 +127,8 @@ async fn again(board: &Board, mut follow: impl AsyncFnMut() -> Result<(), Failur
 
 async fn follow_nodes(fleet: &Fleet, board: &Board) -> Result<(), Failure> {
     let session = fleet.open()?;
-    let mut stream = session.call(async |mut client| client.watch_nodes(ListNodesRequest::default()).await).await?;
+    let request = ListNodesRequest { with_removed: true, ..ListNodesRequest::default() };
+    let mut stream = session.call(async |mut client| client.watch_nodes(request.clone()).await).await?;
     // Nobody tells what was removed while no stream was open.
     let mut seen = BTreeSet::new();
     loop {
@@ -202,9 +202,20 @@ impl Records {
         }
     }
 
+    /// What the operator may do who reads these records. Until a server has said it, everything is offered, and the server refuses.
+    pub(super) fn role(&self) -> Role {
+        match self.status.role() {
+            OperatorRole::Look => Role::Look,
+            OperatorRole::Approve => Role::Approve,
+            OperatorRole::Administer | OperatorRole::Unspecified => Role::Administer,
+        }
+    }
+
     pub(super) fn put(&mut self, node: Node) {
         self.has_nodes = true;
-        if !self.removed.contains(&node.id) {
+        if node.removed {
+            self.nodes.remove(&node.id);
+        } else {
             self.nodes.insert(node.id.clone(), node);
         }
     }
@@ -218,10 +229,6 @@ impl Records {
     }
 
     pub(super) fn take(&mut self, event: Event) {
-        if event.reason == "NodeRemoved" {
-            self.nodes.remove(&event.node_id);
-            self.removed.insert(event.node_id.clone());
-        }
         self.events.push_back(event);
         if self.events.len() > EVENTS_KEPT {
             self.events.pop_front();

@@ -4,7 +4,8 @@ use muster_cluster::ClusterSpec;
 use muster_proto::admin::v1::Node;
 
 use super::board::Records;
-use crate::command::{Known, Verb, matching, returned};
+use super::gate::Role;
+use crate::command::{self, Fingerprints, Known, Verb};
 use crate::show;
 
 /// An answer to a question: the words that are shown, and what they mean. Without a meaning nothing is chosen yet.
@@ -18,10 +19,20 @@ fn to_choose(mut answers: Vec<Answer>) -> Vec<Answer> {
     answers
 }
 
-fn all_pools(records: &Records) -> Vec<Answer> {
+/// What it takes to let a machine of that role in, or to unlock it: a control plane gets the keys of its cluster.
+pub(super) fn role_to_admit(role_of_node: &str) -> Role {
+    if role_of_node == muster_cluster::Role::ControlPlane.word() { Role::Administer } else { Role::Approve }
+}
+
+/// Whether to offer that operator to let this machine in.
+pub(super) fn may_approve(node: &Node, role: Role) -> bool {
+    node.phase == "PendingApproval" && role >= role_to_admit(&node.role)
+}
+
+fn all_pools(records: &Records, role: Role) -> Vec<Answer> {
     let mut pools = Vec::new();
     for spec in records.clusters.iter().map(show::spec) {
-        pools.extend(spec.pools.iter().map(|pool| {
+        pools.extend(spec.pools.iter().filter(|pool| role >= role_to_admit(pool.role.word())).map(|pool| {
             let place = format!("{}/{}", spec.name, pool.name);
             (format!("{place} ({})", pool.role.word()), place)
         }));
@@ -31,7 +42,7 @@ fn all_pools(records: &Records) -> Vec<Answer> {
 
 /// Every pool, as `CLUSTER/POOL`.
 pub(super) fn pools(records: &Records) -> Vec<Answer> {
-    to_choose(all_pools(records))
+    to_choose(all_pools(records, Role::Administer))
 }
 
 /// Every cluster.
@@ -41,12 +52,12 @@ pub(super) fn clusters(records: &Records) -> Vec<Answer> {
 }
 
 /// Where a machine that waits can go: a pool that was suggested for it stands first.
-pub(super) fn places(records: &Records, node: &Node) -> Vec<Answer> {
+pub(super) fn places(records: &Records, node: &Node, role: Role) -> Vec<Answer> {
     if node.pool.is_empty() {
-        return pools(records);
+        return to_choose(all_pools(records, role));
     }
     let suggested = format!("{}/{}", node.cluster, node.pool);
-    let mut places = all_pools(records);
+    let mut places = all_pools(records, role);
     places.retain(|(_, place)| *place != suggested);
     places.insert(0, (format!("{suggested}, as suggested"), suggested));
     places
@@ -54,13 +65,17 @@ pub(super) fn places(records: &Records, node: &Node) -> Vec<Answer> {
 
 /// What a machine is to the node of the same hardware; of a worker that comes back, that is known.
 pub(super) fn twins(node: &Node) -> Vec<Answer> {
-    let answers = [("is this machine, with new keys", "replace"), ("is another machine, and stays", "beside")];
+    let answers = if node.undo_as.is_empty() {
+        [("is this machine, with new keys", "replace"), ("is another machine, and stays", "beside")]
+    } else {
+        [("is this machine, unchanged: undo its removal", "undo"), ("is gone: this machine joins anew", "anew")]
+    };
     let answers = answers.map(|(shown, meant)| (shown.to_owned(), meant.to_owned())).to_vec();
     if node.returns_as.is_empty() { to_choose(answers) } else { answers }
 }
 
 /// What can be decided about a machine as it is, besides letting it in and removing it.
-pub(super) fn verbs(node: &Node) -> Vec<Verb> {
+pub(super) fn verbs(node: &Node, role: Role) -> Vec<Verb> {
     let mut verbs = match node.phase.as_str() {
         "PendingApproval" => vec![Verb::Deny],
         "Failed" => vec![Verb::Retry],
@@ -71,12 +86,16 @@ pub(super) fn verbs(node: &Node) -> Vec<Verb> {
     } else if node.phase != "PendingApproval" {
         verbs.push(Verb::Lock);
     }
+    verbs.retain(|verb| role >= if *verb == Verb::Unlock { role_to_admit(&node.role) } else { Role::Approve });
     verbs
 }
 
-/// Machines that wait and that the fleet knows: those that a cluster file names, then workers that have lost their keys.
-pub(super) fn known(records: &Records) -> Vec<Known<'_>> {
+/// Machines that wait and that the fleet knows, for that operator.
+pub(super) fn known(records: &Records, role: Role) -> Vec<Known<'_>> {
     let specs: Vec<ClusterSpec> = records.clusters.iter().map(show::spec).collect();
-    let named = matching(records.nodes.values(), &specs).filter(|known| known.machine.returns_as.is_empty());
-    named.chain(returned(records.nodes.values())).collect()
+    let mut all = command::known(records.nodes.values(), &specs, &Fingerprints::new());
+    for known in all.iter_mut().filter(|known| !may_approve(known.machine, role)) {
+        known.left_out.get_or_insert_with(|| "your role may not let it in".to_owned());
+    }
+    all
 }

@@ -63,9 +63,14 @@ impl Viewer {
 }
 
 impl View<'_> {
-    /// Whether to offer what takes that role. Whoever started the command is told by the server.
+    /// That of whoever has signed in, or has started the command.
+    fn role(&self) -> Role {
+        self.operator.map_or_else(|| self.records.role(), |operator| operator.role)
+    }
+
+    /// Whether to offer what takes that role.
     fn may(&self, role: Role) -> bool {
-        self.operator.is_none_or(|operator| operator.role >= role)
+        self.role() >= role
     }
 }
 
@@ -214,7 +219,7 @@ struct Pressed {
 async fn perform(Extension(it): Extension<Viewer>, Form(pressed): Form<Pressed>) -> Response {
     let Pressed { verb, node, reason } = pressed;
     let action = match verb.parse() {
-        Ok(verb) => Action::Decide(verb, NodeRequest { request_id: request_id(), node, reason }),
+        Ok(verb) => Action::Decide(verb, NodeRequest { request_id: request_id(), node, reason, force: false }),
         Err(_) if verb == "revoke" => Action::Revoke(node),
         Err(_) => return (StatusCode::BAD_REQUEST, "no such action\n").into_response(),
     };

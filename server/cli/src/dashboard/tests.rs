@@ -333,20 +333,14 @@ async fn a_machines_page_opens_while_no_server_sends_its_log() {
 }
 
 #[tokio::test]
-async fn what_was_removed_is_not_shown_again_by_what_was_said_of_it_before() {
+async fn what_was_removed_is_not_shown_until_its_removal_is_taken_back() {
     let board = Board::default();
-    let removed = |id: &str| muster_proto::admin::v1::Event {
-        reason: "NodeRemoved".into(),
-        node_id: id.into(),
-        ..Default::default()
-    };
     board.change(|records| {
         records.put(mk_node(1, "Ready"));
-        records.take(removed("000001"));
-        records.put(mk_node(1, "Ready"));
-        records.put(mk_node(2, "Ready"));
+        records.put(Node { removed: true, ..mk_node(1, "") });
     });
-    assert_eq!(board.look().nodes.len(), 1);
+    assert!(board.look().nodes.is_empty());
+    board.change(|records| records.put(mk_node(1, "Ready")));
     add(&board, []);
     let clusters = board.look().clusters.clone();
     board.change(|records| records.put_clusters(clusters));

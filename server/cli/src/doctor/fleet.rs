@@ -73,6 +73,7 @@ impl Fleet {
         diagnosis.saw("servers", self.unknown_addresses(&status.servers));
         diagnosis.saw("quorum", quorum(status));
         diagnosis.saw("the fleet's time", self.clock(status));
+        diagnosis.saw("servers", rollback(status));
         diagnosis.saw("versions", self.versions(status));
         diagnosis.saw("certificates", self.authorities(status));
         if self.has("clusters") {
@@ -80,6 +81,7 @@ impl Fleet {
         }
         if self.has("machines") {
             diagnosis.saw("machines", self.machines());
+            diagnosis.saw("machines", full_queue(status));
         }
         if self.has("clusters") && self.has("events") {
             self.backup(diagnosis);
@@ -237,7 +239,14 @@ impl Fleet {
         if let Some(first) = pending.first() {
             let what = format!("waiting for your approval: {}", names(&pending));
             let fix = if first.next.is_empty() { "muster get nodes".to_owned() } else { first.next.clone() };
-            findings.push(Finding::warning("machines", what, "they join nothing before", fix));
+            let had_token = |node: &&&Node| node.facts.as_ref().is_some_and(|facts| !facts.refused_token.is_empty());
+            let why = pending.iter().find(had_token).map(|node| format!("{}: {}", label(node), node.message));
+            findings.push(Finding::warning(
+                "machines",
+                what,
+                why.as_deref().unwrap_or("they join nothing before"),
+                fix,
+            ));
         }
         let is_unfit = |node: &&Node| is_phase(node, "Preflight") && self.in_phase_s(node) > UNFIT_S;
         let unfit: Vec<&Node> = self.nodes.iter().filter(is_unfit).collect();
@@ -346,4 +355,18 @@ fn quorum(status: &Status) -> Option<Finding> {
     }
     let (what, fix) = advice?;
     Some(Finding { severity: Severity::Warning, ..Finding::problem("quorum", what, LOST, fix) })
+}
+
+fn rollback(status: &Status) -> Option<Finding> {
+    let fix = "lock, remove and revoke again what was since then: \"The data went back in time\" in docs/operations.md";
+    (!status.rollback.is_empty())
+        .then(|| Finding::problem("servers", "a snapshot or an old copy of the data is in use", &status.rollback, fix))
+}
+
+fn full_queue(status: &Status) -> Option<Finding> {
+    let first = status.full_networks.first()?;
+    let what = format!("the queue is full for machines from {}", some_of(&status.full_networks));
+    let prefix = if first.contains(':') { "/64" } else { "" };
+    let fix = format!("approve those that are yours, or: muster node remove --waiting --from {first}{prefix}");
+    Some(Finding::warning("machines", what, "no more of them are listed until some have gone", fix))
 }

@@ -66,7 +66,11 @@ pub(crate) fn shown_phase(node: &Node) -> String {
 fn phase_in_table(node: &Node) -> String {
     let has_agent =
         ["Discovered", "PendingApproval", "Denied", "Approved", "Locked"].iter().all(|phase| !is_phase(node, phase));
-    let mark = if has_agent && !node.connected { " (agent away)" } else { "" };
+    let mark = match &node.facts {
+        _ if has_agent && !node.connected => " (agent away)",
+        Some(facts) if is_phase(node, "PendingApproval") && !facts.refused_token.is_empty() => " (token refused)",
+        _ => "",
+    };
     format!("{}{mark}", shown_phase(node))
 }
 
@@ -108,6 +112,7 @@ pub(crate) fn node_fields(node: &Node, now: Timestamp) -> Fields {
         .add("Certificate", certificate(node))
         .add("Bootstrap token", node.bootstrap_token_id.clone())
         .add("Node uid", node.node_uid.clone())
+        .add("Came from", node.from.clone())
         .add("Connected", yes(node.connected))
         .add("Agent", node.agent_version.clone())
         .add("Boot id", node.boot_id.clone())

@@ -38,6 +38,8 @@ pub(crate) fn status_fields(status: &Status, now: Timestamp) -> Fields {
         leader => format!("server {leader}, term {}", status.raft_term),
     };
     fields
+        .add("Warning", status.rollback.clone())
+        .add("Queue is full for", status.full_networks.join(", "))
         .add("Fleet", status.fleet.clone())
         .add("Server", format!("{}, version {}", status.server_id, status.version))
         .add("State version", status.state_version.to_string())

@@ -4,7 +4,12 @@ use muster_proto::admin::v1::{ApproveNodeRequest, Node};
 use muster_state::{NodeName, State, command::ApproveNode};
 use tonic::{Request, Response};
 
-use super::{Answer, call::changing, nodes::shown, resolve};
+use super::{
+    Answer,
+    call::{changing, workers_only},
+    nodes::shown,
+    resolve,
+};
 use crate::{
     api::{
         status::{of_operation, of_propose},
@@ -14,13 +19,14 @@ use crate::{
 };
 
 pub(super) async fn approve(server: &Unsealed, request: Request<ApproveNodeRequest>) -> Answer<Node> {
+    let workers_only = workers_only(server, &request);
     let (request, body) = changing(server, request)?;
     let verb = server.ledger.read(|state| parse(state, body)).map_err(of_operation)?;
     let (id, key) = (verb.node.clone(), verb.key);
-    server.ledger.propose_for(request, verb).await.map_err(of_propose)?;
+    server.ledger.propose_for(request, ApproveNode { workers_only, ..verb }).await.map_err(of_propose)?;
     // One that a backup knew goes on under its former id.
     let id = server.ledger.read(|state| state.node_of_key(&key).map(|node| node.id.clone())).unwrap_or(id);
-    Ok(Response::new(shown(server, &id, None)))
+    Ok(Response::new(shown(server, &id, None, workers_only)))
 }
 
 fn parse(state: &State, body: ApproveNodeRequest) -> Result<ApproveNode, OperationError> {
@@ -34,6 +40,8 @@ fn parse(state: &State, body: ApproveNodeRequest) -> Result<ApproveNode, Operati
         name,
         replace,
         beside,
+        undo,
+        force,
     } = body;
     if key_fingerprint.is_empty() {
         let problem =
@@ -56,6 +64,9 @@ fn parse(state: &State, body: ApproveNodeRequest) -> Result<ApproveNode, Operati
         pool: (!pool.is_empty()).then_some(pool),
         replace,
         beside,
+        undo,
+        force,
+        workers_only: true,
     })
 }
 

@@ -1,7 +1,7 @@
 //! What every call has in common: who calls, and for changes which request it is.
 
 use muster_proto::admin::v1 as wire;
-use muster_state::{Digest, Request as StateRequest};
+use muster_state::{Digest, Request as StateRequest, record::OperatorRole};
 use prost::Message;
 use sha2::{Digest as _, Sha256};
 use tonic::{Request, Status};
@@ -52,6 +52,7 @@ changing!(
     RemoveEtcdMemberRequest,
     ApproveNodeRequest,
     NodeRequest,
+    RemoveWaitingRequest,
     CreateTokenRequest,
     RevokeTokenRequest,
     RenewTokenRequest,
@@ -75,6 +76,20 @@ impl Changing for wire::TakeSnapshotRequest {
     fn request_id(&self) -> &str {
         &self.request_id
     }
+}
+
+/// What the caller may do; the least if that is not known.
+pub(super) fn role<T>(server: &Unsealed, request: &Request<T>) -> OperatorRole {
+    let role = caller::operators_peer(request).ok().and_then(|peer| {
+        let key = Digest(*peer.spki_fingerprint.as_bytes());
+        server.ledger.read(|state| state.role_of_operator(peer.spiffe.id(), &key))
+    });
+    role.unwrap_or(OperatorRole::Look)
+}
+
+/// The caller is no administrator, and so may not let in or unlock a control plane.
+pub(super) fn workers_only<T>(server: &Unsealed, request: &Request<T>) -> bool {
+    role(server, request) < OperatorRole::Administer
 }
 
 /// The body of a call that changes nothing, by an operator.
@@ -120,7 +135,7 @@ mod tests {
     use super::*;
 
     fn mk_body(request_id: &str, reason: &str) -> wire::NodeRequest {
-        wire::NodeRequest { request_id: request_id.into(), node: "n".into(), reason: reason.into() }
+        wire::NodeRequest { request_id: request_id.into(), node: "n".into(), reason: reason.into(), force: false }
     }
 
     #[test]

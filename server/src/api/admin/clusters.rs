@@ -8,7 +8,7 @@ use muster_proto::admin::v1::{
 use muster_state::{
     ClusterId, NodeName, NodeTokens,
     command::{DeleteCluster, RemoveEtcdMember},
-    record::{Cluster as Record, ClusterSpec},
+    record::{Cluster as Record, ClusterSpec, TaskKind},
 };
 use tonic::{Request, Response};
 
@@ -26,8 +26,9 @@ use crate::{
     operations::{
         OperationError, Unsealed,
         apply_cluster::{self, Applied, ApplyOrder, Outcome},
-        confirm_endpoint,
+        ask_custodian,
         create_cluster::{self, Pki},
+        delete_cluster,
     },
 };
 
@@ -46,7 +47,7 @@ pub(super) async fn apply(server: &Unsealed, request: Request<ApplyClusterReques
     let spec = wire::cluster::parse_spec(body.spec).map_err(of_operation)?;
     let made = (&spec).into();
     let endpoint_confirmed = has_moved(server, &spec).await.map_err(of_operation)?;
-    let order = ApplyOrder { spec, tokens, dry_run: body.dry_run, endpoint_confirmed };
+    let order = ApplyOrder { spec, tokens, dry_run: body.dry_run, force: body.force, endpoint_confirmed };
     let applied = apply_cluster::run(server, request, order).await.map_err(of_operation)?;
     let Applied { cluster, outcome, changes, notes } = applied;
     let now_ms = server.ledger.now_ms();
@@ -76,7 +77,7 @@ async fn has_moved(server: &Unsealed, spec: &ClusterSpec) -> Result<bool, Operat
     let confirmed = if cluster.spec.is_linked() {
         kubernetes::confirm_endpoint(server, &cluster, &endpoint).await
     } else {
-        confirm_endpoint::run(server, &cluster.id, &endpoint.to_string()).await
+        ask_custodian::run(server, &cluster.id, TaskKind::ConfirmEndpoint(endpoint.to_string())).await
     };
     let was = &cluster.spec.kubernetes.endpoint;
     confirmed.map(|()| true).map_err(|why| {
@@ -103,8 +104,9 @@ pub(super) async fn delete(server: &Unsealed, request: Request<DeleteClusterRequ
     let (request, DeleteClusterRequest { request_id: _, cluster, reason, force }) = changing(server, request)?;
     let id = server.ledger.read(|state| resolve::cluster_id(state, "cluster", &cluster)).map_err(of_operation)?;
     let before = view(server, &id);
-    server.ledger.propose_for(request, DeleteCluster { id, force, reason }).await.map_err(of_propose)?;
-    Ok(Response::new(before))
+    let renewals_restored =
+        delete_cluster::run(server, request, DeleteCluster { id, force, reason }).await.map_err(of_propose)?;
+    Ok(Response::new(Cluster { renewals_restored, ..before }))
 }
 
 /// The cluster as it is now; its id alone if it is gone.

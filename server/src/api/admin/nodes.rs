@@ -1,16 +1,18 @@
 //! Nodes: listed, denied, retried, removed, locked, unlocked.
 
-use muster_proto::admin::v1::{ListNodesRequest, Node, NodeList, NodeRequest};
+use muster_proto::admin::v1::{
+    ListNodesRequest, Node, NodeList, NodeRequest, RemoveWaitingRequest, RemoveWaitingResponse,
+};
 use muster_state::{
-    ClusterId, NodeId, Phase, State,
-    command::{DenyNode, LockNode, RemoveNode, RetryNode, UnlockNode},
+    ClusterId, NodeId, Phase, Refusal, State,
+    command::{DenyNode, LockNode, RemoveNode, RemoveWaiting, RetryNode, UnlockNode},
     record::{Node as Record, Role},
 };
 use tonic::{Request, Response, Status};
 
 use super::{
     Answer,
-    call::{changing, reading},
+    call::{changing, reading, workers_only},
     resolve::{self, Called},
 };
 use crate::{
@@ -32,30 +34,52 @@ pub(super) enum Decision {
 }
 
 pub(super) async fn decide(server: &Unsealed, request: Request<NodeRequest>, decision: Decision) -> Answer<Node> {
-    let (request, NodeRequest { node, reason, .. }) = changing(server, request)?;
+    let workers_only = workers_only(server, &request);
+    let (request, NodeRequest { node, reason, force, .. }) = changing(server, request)?;
     let id = server.ledger.read(|state| resolve::node_id(state, "node", &node)).map_err(of_operation)?;
     let (before, node, ledger) = (Filter::default().view(server, &id), id.clone(), &server.ledger);
     let decided = match decision {
         Decision::Deny => ledger.propose_for(request, DenyNode { node, reason }).await,
         Decision::Retry => ledger.propose_for(request, RetryNode { node, automatic: false }).await,
-        Decision::Remove => ledger.propose_for(request, RemoveNode { node, reason }).await,
+        Decision::Remove => ledger.propose_for(request, RemoveNode { node, reason, force }).await,
         Decision::Lock => ledger.propose_for(request, LockNode { node, reason }).await,
+        // It may be locked because its key is in two hands.
+        Decision::Unlock if workers_only && !is_sure_to_be_worker(server, &id).await => {
+            Err(Refusal::NeedsAdministrator("a control plane that is unlocked gets secrets of its cluster".into())
+                .into())
+        }
         Decision::Unlock => ledger.propose_for(request, UnlockNode { node }).await,
     };
     decided.map_err(of_propose)?;
-    Ok(Response::new(shown(server, &id, before)))
+    Ok(Response::new(shown(server, &id, before, workers_only)))
+}
+
+/// It is no control plane, by a majority's word.
+async fn is_sure_to_be_worker(server: &Unsealed, id: &NodeId) -> bool {
+    let look = |state: &State| !state.nodes.get(id).is_some_and(Record::is_control_plane);
+    server.ledger.linearizable_read(look).await.unwrap_or_default()
+}
+
+pub(super) async fn remove_waiting(
+    server: &Unsealed,
+    request: Request<RemoveWaitingRequest>,
+) -> Answer<RemoveWaitingResponse> {
+    let (request, body) = changing(server, request)?;
+    let verb = RemoveWaiting { nodes: body.nodes.into_iter().map(NodeId).collect() };
+    let removed = server.ledger.propose_for(request, verb).await.map_err(of_propose)?;
+    Ok(Response::new(RemoveWaitingResponse { removed }))
 }
 
 /// The node as it is now or, once it is gone, as it was; its id alone if it was gone before.
-pub(super) fn shown(server: &Unsealed, id: &NodeId, before: Option<Node>) -> Node {
+pub(super) fn shown(server: &Unsealed, id: &NodeId, before: Option<Node>, workers_only: bool) -> Node {
     let gone = || Node { id: id.to_string(), ..Node::default() };
     // Nothing moves on what is no longer there.
     let was = || Node { next: String::new(), ..before.unwrap_or_else(gone) };
-    Filter::default().view(server, id).unwrap_or_else(was)
+    Filter { workers_only, ..Filter::default() }.view(server, id).unwrap_or_else(was)
 }
 
 pub(super) fn list(server: &Unsealed, request: Request<ListNodesRequest>) -> Answer<NodeList> {
-    let filter = Filter::parse(server, reading(request)?)?;
+    let filter = Filter::parse(server, request)?;
     let ids = filter.ids(server);
     Ok(Response::new(NodeList { items: ids.iter().filter_map(|id| filter.view(server, id)).collect() }))
 }
@@ -68,22 +92,26 @@ pub(super) struct Filter {
     phase: Option<Phase>,
     pool: String,
     role: Option<Role>,
+    /// The reader is no administrator.
+    workers_only: bool,
 }
 
 impl Filter {
     /// Parses a filter. The beginning of several ids is refused; the name or id of no node is not, as it may come.
-    pub(super) fn parse(server: &Unsealed, asked: ListNodesRequest) -> Result<Self, Status> {
-        server.ledger.read(|state| Self::of(state, asked)).map_err(of_operation)
+    pub(super) fn parse(server: &Unsealed, request: Request<ListNodesRequest>) -> Result<Self, Status> {
+        let (workers_only, asked) = (workers_only(server, &request), reading(request)?);
+        Ok(Self { workers_only, ..server.ledger.read(|state| Self::of(state, asked)).map_err(of_operation)? })
     }
 
     fn of(state: &State, asked: ListNodesRequest) -> Result<Self, OperationError> {
-        let ListNodesRequest { node, cluster, phase, pool, role } = asked;
+        let ListNodesRequest { node, cluster, phase, pool, role, with_removed: _ } = asked;
         let cluster_id = || resolve::cluster(state, "cluster", &cluster).map(|cluster| cluster.id.clone());
         Ok(Self {
             called: Called::parse(state, "node", &node)?,
             cluster: (!cluster.is_empty()).then(cluster_id).transpose()?,
             phase: (!phase.is_empty()).then(|| wire::node::parse_phase("phase", &phase)).transpose()?,
             pool,
+            workers_only: false,
             role: (!role.is_empty())
                 .then(|| role.parse().map_err(|err| OperationError::invalid("role", err)))
                 .transpose()?,
@@ -103,7 +131,8 @@ impl Filter {
     pub(super) fn view(&self, server: &Unsealed, id: &NodeId) -> Option<Node> {
         server.ledger.read(|state| {
             let node = state.nodes.get(id).filter(|node| self.takes(state, node))?;
-            Some(wire::node::render(state, node))
+            let shown = wire::node::render(state, node);
+            Some(if self.workers_only { wire::node::for_non_administrator(shown, node) } else { shown })
         })
     }
 

@@ -94,14 +94,9 @@ fn certificate(certified: Certified) -> Response<OperatorCertificate> {
 }
 
 fn shown(name: &str, known: &Operator) -> WireOperator {
-    let role = match known.role {
-        OperatorRole::Look => WireRole::Look,
-        OperatorRole::Approve => WireRole::Approve,
-        OperatorRole::Administer => WireRole::Administer,
-    };
     WireOperator {
         name: name.to_owned(),
-        role: role.into(),
+        role: wire_role(known.role).into(),
         key_fingerprint: known.key.to_string(),
         added: timestamp(known.added_ms),
         revoked: known.revoked_ms.and_then(timestamp),
@@ -129,4 +124,12 @@ fn shown_grant((grant, made_by): (Grant, String)) -> WireGrant {
         ),
     };
     WireGrant { kind: kind.into(), id, made_by, next, revocable }
+}
+
+pub(super) const fn wire_role(role: OperatorRole) -> WireRole {
+    match role {
+        OperatorRole::Look => WireRole::Look,
+        OperatorRole::Approve => WireRole::Approve,
+        OperatorRole::Administer => WireRole::Administer,
+    }
 }

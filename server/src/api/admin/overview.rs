@@ -14,7 +14,7 @@ use muster_state::{
 use rustls_pki_types::CertificateDer;
 use tonic::{Request, Response, Status};
 
-use super::Answer;
+use super::{Answer, call::role, operators::wire_role};
 use crate::{
     api::{
         caller,
@@ -27,6 +27,9 @@ use crate::{
     operations::{Unsealed, group},
     releases::{Release, ReleaseFile},
 };
+
+/// A flood may come from thousands.
+const FULL_NETWORKS_SHOWN: usize = 16;
 
 pub(super) async fn get(server: &Unsealed, request: &Request<GetStatusRequest>) -> Answer<Overview> {
     caller::operator(request)?;
@@ -54,6 +57,7 @@ pub(super) async fn get(server: &Unsealed, request: &Request<GetStatusRequest>) 
         boot_urls: server.boot_urls(),
         boot: server.releases.find("current").map(boot_release),
         servers,
+        role: wire_role(role(server, request)).into(),
         server_time: timestamp(server.ledger.clock_ms()),
         ..of_state
     }))
@@ -75,6 +79,8 @@ pub(super) fn of_state(state: &State, now_ms: u64, cluster: &str) -> Overview {
         tokens_live: tokens_live(state, now_ms),
         certificates: certificates(state),
         state_version: state.version.0.into(),
+        rollback: state.rollback_warning(now_ms).unwrap_or_default().to_owned(),
+        full_networks: state.full_networks().take(FULL_NETWORKS_SHOWN).map(str::to_owned).collect(),
         upgrade: wire::upgrade(state),
         ..Overview::default()
     }

@@ -14,7 +14,6 @@ use tonic::Request;
 
 use super::{
     Answer,
-    call::reading,
     nodes::Filter,
     stream::{self, Gone, Reader, Streamed},
 };
@@ -28,19 +27,20 @@ use crate::{
 const PACE: Duration = Duration::from_millis(100);
 
 pub(super) fn start(server: &Unsealed, request: Request<ListNodesRequest>) -> Answer<Streamed<Node>> {
-    let filter = Filter::parse(server, reading(request)?)?;
+    let with_removed = request.get_ref().with_removed;
+    let filter = Filter::parse(server, request)?;
     let feeding = server.clone();
-    Ok(stream::start(&server.stopping, move |reader| feed(feeding, filter, reader)))
+    Ok(stream::start(&server.stopping, move |reader| feed(feeding, filter, with_removed, reader)))
 }
 
-async fn feed(server: Unsealed, filter: Filter, reader: Reader<Node>) -> Result<(), Gone> {
+async fn feed(server: Unsealed, filter: Filter, with_removed: bool, reader: Reader<Node>) -> Result<(), Gone> {
     // Before the first look, so that nothing falls between the look and the watch.
     let mut watching = Watching::new(&server);
     let mut sent = Sent::default();
     let mut due: BTreeSet<NodeId> = filter.ids(&server).into_iter().collect();
     loop {
         for id in due {
-            if let Some(node) = sent.news(&id, filter.view(&server, &id)) {
+            if let Some(node) = sent.news(&id, filter.view(&server, &id)).filter(|node| with_removed || !node.removed) {
                 reader.send(node).await?;
             }
         }
@@ -91,11 +91,10 @@ impl Watching {
 struct Sent(BTreeMap<NodeId, [u8; 32]>);
 
 impl Sent {
-    /// The view if it differs from the one sent last. A node that is gone, or no longer asked for, is forgotten.
+    /// The view if it differs from the one sent last. A node that is gone, or no longer asked for, is news once.
     fn news(&mut self, id: &NodeId, view: Option<Node>) -> Option<Node> {
         let Some(view) = view else {
-            self.0.remove(id);
-            return None;
+            return self.0.remove(id).map(|_| Node { id: id.to_string(), removed: true, ..Node::default() });
         };
         let digest = Sha256::digest(view.encode_to_vec()).into();
         (self.0.insert(id.clone(), digest) != Some(digest)).then_some(view)
@@ -117,6 +116,7 @@ mod tests {
         assert!(sent.news(&id, node("Joining")).is_some());
         assert!(sent.news(&id, node("Joining")).is_none());
         assert!(sent.news(&id, node("Ready")).is_some());
+        assert!(sent.news(&id, None).is_some_and(|gone| gone.removed));
         assert!(sent.news(&id, None).is_none() && sent.ids().next().is_none());
         assert!(sent.news(&id, node("Ready")).is_some(), "it came back");
     }

@@ -1,7 +1,7 @@
 //! One node's stream: the latest instruction down, reports up.
 
 use muster_proto::join::v1::{
-    AgentMessage, Hello, LogLines, Report, ReportAck, ServerMessage, SignedInstruction as WireSigned, Welcome,
+    AgentMessage, Hello, LogLines, Probe, Report, ReportAck, ServerMessage, SignedInstruction as WireSigned, Welcome,
     agent_message::Message as FromAgent, server_message::Message as ToAgent,
 };
 use muster_state::{
@@ -111,9 +111,10 @@ pub(super) async fn run(stream: NodeStream, hello: Hello, from_agent: Streaming<
 async fn serve(stream: &NodeStream, mut from_agent: Streaming<AgentMessage>) {
     let NodeStream { server, node, session, out, .. } = stream;
     let mut watch = server.ledger.watch_node(&node.id);
-    let (mut told, mut sent) = (None, None);
+    let (mut told, mut sent, mut probed_ms) = (None, None, None);
     loop {
         let up_to_date = async {
+            probe(stream, &mut probed_ms).await?;
             stay_attached(stream).await?;
             welcome(stream, &mut told).await?;
             instruct(stream, &mut sent).await
@@ -145,6 +146,18 @@ async fn serve(stream: &NodeStream, mut from_agent: Streaming<AgentMessage>) {
                 Ok(None) | Err(_) => return,
             },
         }
+    }
+}
+
+/// Passes a probe on to the agent, once. Ends the stream if the fleet has given up waiting for the answer.
+async fn probe(stream: &NodeStream, sent_ms: &mut Option<u64>) -> Result<(), Status> {
+    let node =
+        stream.server.ledger.read(|state| state.nodes.get(&stream.node.id).map(|it| (it.probed_ms, it.attached)));
+    let Some((probed_ms, attached)) = node else { return Ok(()) };
+    match (std::mem::replace(sent_ms, probed_ms), probed_ms) {
+        (Some(_), None) if attached.is_none() => Err(Status::unavailable("a probe got no answer: attach again")),
+        (sent, Some(_)) if sent != probed_ms => stream.send(ToAgent::Probe(Probe {})).await,
+        _ => Ok(()),
     }
 }
 
@@ -206,6 +219,10 @@ async fn take(stream: &NodeStream, message: FromAgent) -> Result<(), Status> {
     match message {
         FromAgent::Hello(hello) => server.ledger.propose(stream.verb_of(hello)?).await.map_err(status::of_propose),
         FromAgent::Preflight(preflight) => fresh_preflight(stream, preflight).await,
+        FromAgent::Probe(Probe {}) => match last_hello(stream) {
+            Some(known) => server.ledger.propose(known).await.map_err(status::of_propose),
+            None => Ok(()),
+        },
         FromAgent::Log(LogLines { step, lines, .. }) => {
             let step = clip_to(&step, CLAIM_MAX);
             server.sessions.log(&node.id, &step, wire::report::clip_lines(lines), now_ms());

@@ -57,6 +57,8 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
         etcd: cluster.etcd.as_ref().map(super::etcd::render),
         link_since: cluster.link.as_ref().and_then(|link| timestamp(link.since_ms)),
         credentials: cluster.credentials.as_ref().map(credentials),
+        needs_muster_for_renewals: cluster.needs_muster_for_renewals(),
+        renewals_restored: false,
         workers_only: cluster.workers_only.clone(),
     }
 }

@@ -1,5 +1,6 @@
 //! What a machine claims.
 
+use muster_cluster::claim;
 use muster_proto::enrolment::v1::{Dropped, Facts as Wire};
 use muster_state::{facts::Facts, limits::TEXT_MAX};
 
@@ -54,11 +55,18 @@ pub fn parse(wire: Wire) -> Result<Facts, String> {
         labels: wire.labels,
         ephemeral_state: wire.ephemeral_state,
         was_node: wire.was_node,
-        wrong_clock: wire.wrong_clock,
+        wrong_clock: day(&wire.wrong_clock),
+        refused_token: claim::word(&wire.refused_token),
     };
     // Here already, so that nobody fills the log with what will be refused.
     facts.check_length().map_err(|refusal| refusal.to_string())?;
     Ok(facts)
+}
+
+/// A date such as 2016-12-19, or nothing: it stands in sentences of the server's.
+fn day(claim: &str) -> String {
+    let shape: String = claim.chars().map(|letter| if letter.is_ascii_digit() { '0' } else { letter }).collect();
+    if shape == "0000-00-00" { claim.to_owned() } else { String::new() }
 }
 
 /// Claims as they are shown.
@@ -83,5 +91,6 @@ pub fn render(facts: &Facts) -> Wire {
         ephemeral_state: facts.ephemeral_state,
         was_node: facts.was_node.clone(),
         wrong_clock: facts.wrong_clock.clone(),
+        refused_token: facts.refused_token.clone(),
     }
 }

@@ -65,7 +65,9 @@ fn requests(task: &Task) -> Option<RequestsTask> {
 fn kind(task: &Task) -> WireStepKind {
     match task {
         Task::Own(StepKind::Init) => WireStepKind::Init,
-        Task::Own(StepKind::Custodian) | Task::CustodianTask(TaskKind::ApplyTokens(_)) => WireStepKind::Apply,
+        Task::Own(StepKind::Custodian) | Task::CustodianTask(TaskKind::ApplyTokens(_) | TaskKind::RestoreRenewals) => {
+            WireStepKind::Apply
+        }
         Task::Own(StepKind::JoinPrepare) => WireStepKind::JoinPrepare,
         Task::Own(StepKind::JoinEtcd) => WireStepKind::JoinEtcd,
         Task::Own(StepKind::JoinFinish) => WireStepKind::JoinFinish,

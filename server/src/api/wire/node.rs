@@ -1,5 +1,7 @@
 //! Machines as operators see them. Nothing here is secret: of tokens there is the public part, of keys the fingerprint.
 
+mod waiting;
+
 use muster_kubeadm::suggestion::suggestion;
 use muster_proto::admin::v1::{JudgedRequest, LastFailure as WireFailure, Node as Wire, PhaseTime, StepStatus};
 use muster_state::{
@@ -21,7 +23,7 @@ const SHA256: &str = "sha256:";
 /// A machine as it is shown.
 pub fn render(state: &State, node: &Node) -> Wire {
     let place = Place::of(state, node);
-    Wire {
+    let shown = Wire {
         id: node.id.to_string(),
         name: node.placement().map(|placement| placement.name.to_string()).unwrap_or_default(),
         cluster: place.spec.map(|spec| spec.name.clone()).unwrap_or_default(),
@@ -48,15 +50,26 @@ pub fn render(state: &State, node: &Node) -> Wire {
         agent_version: node.agent_version.clone(),
         boot_id: node.boot_id.clone(),
         ready_source: ready_source(node).into(),
-        next: next(state, node),
+        next: next(node),
         generation: node.identity.generation,
         timeline: timeline(node),
         node_uid: node_uid(node),
         requests: node.requests.iter().map(|request| judged(state, request)).collect(),
-        suggested_name: state.named_for(node).map(ToString::to_string).unwrap_or_default(),
-        returns_as: state.returns_as(node).map(Node::label).unwrap_or_default(),
-        has_twin: is_conflict(node) || state.returns_as(node).is_some(),
+        probed: node.probed_ms.is_some(),
+        only_control_plane: state.is_only_control_plane(node),
+        ..Wire::default()
+    };
+    if node.phase == Phase::PendingApproval { waiting::render(state, node, shown) } else { shown }
+}
+
+/// The same without a command that only an administrator may give.
+pub fn for_non_administrator(mut shown: Wire, node: &Node) -> Wire {
+    let is_decision = matches!(node.phase, Phase::PendingApproval | Phase::Locked);
+    if is_decision && shown.role == Role::ControlPlane.word() {
+        shown.next.clear();
+        shown.message.push_str(". For a control plane that takes an operator with the role administer");
     }
+    shown
 }
 
 /// Why the node is in its phase. Whether a custodian is connected is no part of the reason that the state keeps: it is added here.
@@ -84,7 +97,7 @@ struct Place<'a> {
 impl<'a> Place<'a> {
     fn of(state: &'a State, node: &'a Node) -> Self {
         let spec = |cluster| state.clusters.get(cluster).map(|cluster| &cluster.spec);
-        match &node.standing {
+        match &state.undoable(node).unwrap_or(node).standing {
             Standing::Admitted(placement) => {
                 Self { spec: spec(&placement.cluster), pool: &placement.pool, role: Some(placement.role) }
             }
@@ -184,19 +197,13 @@ fn timeline(node: &Node) -> Vec<PhaseTime> {
 }
 
 /// The one command that moves it on. It is pasted into shells, so nothing that a machine claims is in it.
-fn next(state: &State, node: &Node) -> String {
+fn next(node: &Node) -> String {
     let stopped = node.failure.as_ref().is_some_and(|failure| failure.retry_at_ms == 0);
     match node.phase {
         Phase::Locked => format!("muster node unlock {}", node.id),
-        // Its machine has to enrol anew; the entry that it then has is the one to approve.
-        Phase::PendingApproval if !node.is_proven() => String::new(),
-        Phase::PendingApproval => {
-            let replace = if is_conflict(node) { " --replace" } else { "" };
-            let to = destination(state, node);
-            format!("muster node approve {} --fingerprint {}{to}{replace}", node.id, node.identity.key)
-        }
         Phase::Failed if stopped => format!("muster node retry {}", node.id),
         Phase::Failed
+        | Phase::PendingApproval
         | Phase::Discovered
         | Phase::Denied
         | Phase::Approved
@@ -210,27 +217,6 @@ fn next(state: &State, node: &Node) -> String {
         | Phase::Joining
         | Phase::WaitingForNodeReady
         | Phase::Ready => String::new(),
-    }
-}
-
-/// Hardware of the same marks is here already: approving it is a planned re-join.
-fn is_conflict(node: &Node) -> bool {
-    matches!(&node.standing, Standing::Pending { conflict: Some(_), .. })
-}
-
-/// Where an approval puts it, spelled out; capitals where the operator has to choose.
-fn destination(state: &State, node: &Node) -> String {
-    if let Standing::Pending { suggested: Some(to), .. } = &node.standing
-        && let Some(cluster) = state.clusters.get(&to.cluster)
-    {
-        let name = to.name.as_ref().map(|name| format!(" --name {name}")).unwrap_or_default();
-        return format!(" --cluster {} --pool {}{name}", cluster.spec.name, to.pool);
-    }
-    let mut clusters = state.clusters.values();
-    match (clusters.next(), clusters.next()) {
-        (Some(only), None) if only.spec.pools.len() == 1 => String::new(),
-        (Some(_), None) => " --pool POOL".into(),
-        _ => " --cluster CLUSTER --pool POOL".into(),
     }
 }
 

@@ -72,9 +72,10 @@ pub fn admitted(state: &State, fleet: &Fleet, id: u64, certificate: Certificate)
 
 /// The same of a machine.
 pub fn parse_machine(signed: &[u8]) -> Result<enrol_machine::Claims, String> {
-    let Ok(Statement { nonce, fleet, csr_der, sealing_public_key, facts }) = Statement::decode(signed) else {
+    let Ok(Statement { nonce, fleet, csr_der, sealing_public_key, facts, certificate }) = Statement::decode(signed)
+    else {
         return Err("the statement is no enrolment statement".to_owned());
     };
     let facts = facts::parse(facts.unwrap_or_default())?;
-    Ok(enrol_machine::Claims { nonce, fleet, csr_der, sealing_key: sealing_public_key, facts })
+    Ok(enrol_machine::Claims { nonce, fleet, csr_der, sealing_key: sealing_public_key, facts, certificate })
 }

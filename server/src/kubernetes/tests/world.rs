@@ -308,6 +308,9 @@ async fn admit(server: &Unsealed, id: &str, pool: &str, name: &str, address: &st
         name: Some(NodeName::parse(name).unwrap()),
         replace: false,
         beside: false,
+        undo: false,
+        force: false,
+        workers_only: false,
     };
     ledger.propose(approve).await.unwrap();
     let certificate = Certificate { chain: Vec::new(), not_after_ms: u64::MAX };

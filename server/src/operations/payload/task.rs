@@ -3,7 +3,7 @@
 use muster_kubeadm::{
     discovery::{CLUSTER_INFO_BINDING, CLUSTER_INFO_NAMESPACE},
     link_rbac,
-    rbac::{CsrApproval, KUBEADMS_APPROVALS, rights},
+    rbac::{CsrApproval, KUBEADMS_APPROVALS, renewals_binding, rights},
     token_secret::{NAMESPACE, object_name},
 };
 use muster_state::record::{self, CustodianTask, TaskKind};
@@ -20,6 +20,7 @@ pub(super) fn render(server: &Unsealed, records: &Records, task: &CustodianTask)
             let name = |id: &muster_state::TokenId| format!("secret/{NAMESPACE}/{}", object_name(id.as_str()));
             Ok(Payload { delete: tokens.iter().map(name).collect(), ..Payload::default() })
         }
+        TaskKind::RestoreRenewals => Ok(Payload { manifest: list(vec![renewals_binding()])?, ..Payload::default() }),
         TaskKind::UploadCertificates => {
             let (rendered, scrub) = init::config(server, records)?;
             let file = File::transient(&format!("{}.yaml", task.step_id()), rendered.file.expose());

@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 mod come_back;
 
-use super::{enrol::duplicates_of, remove_node::remove};
+use super::remove_node::remove;
 use crate::{
     ClusterId, Digest, NodeId, NodeName, Refusal, State,
     record::{Assurance, Cluster, EtcdView, Node, Placement, Role, Standing, Step, StepState, Suggestion},
@@ -30,6 +30,15 @@ pub struct ApproveNode {
     pub replace: bool,
     /// It is another machine than the nodes of the same hardware, which stay.
     pub beside: bool,
+    /// It was removed, and goes on as the node that it was, under that id and without a new join.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub undo: bool,
+    /// Even if that ends something that works.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub force: bool,
+    /// The operator is no administrator: nothing that concerns a control plane, and nothing by force.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub workers_only: bool,
 }
 
 impl ApproveNode {
@@ -39,26 +48,97 @@ impl ApproveNode {
             return Err(Refusal::invalid("beside", "and replace exclude each other"));
         }
         let suggested = self.check_seen(node)?.cloned();
+        if let Some(was) = self.undone(state, node)?.cloned() {
+            self.check_role(was.is_control_plane())?;
+            let id = come_back::undo_removal(state, &self.node, was);
+            return self.finish(state, &id);
+        }
         let placement = self.place(state, suggested)?;
+        self.check_role(placement.role == Role::ControlPlane)?;
         let mut replaced = self.replaced(state, node, &placement)?;
         let former = come_back::former(state, node, &replaced, &placement);
         if let Some(reason) = former.as_ref().and_then(|former| state.nodes.get(former)?.locked.clone()) {
             return Err(Refusal::Locked(reason));
         }
         replaced.retain(|other| Some(other) != former.as_ref());
+        self.check_loss(state, &replaced)?;
         replaced.iter().try_for_each(|other| check_replaceable(state, other))?;
         replaced.iter().for_each(|other| remove(state, other, "replaced by a machine with new keys"));
         if let Some(former) = &former {
             come_back::come_back(state, &self.node, former);
         } else {
-            state.change_node(&self.node, |node| node.standing = Standing::Admitted(placement))?;
+            state.change_node(&self.node, |node| {
+                (node.standing, node.probed_ms) = (Standing::Admitted(placement), None);
+                node.other_than.clear();
+            })?;
         }
-        let id = former.unwrap_or(self.node);
-        let facts = state.node(&id)?.facts.clone();
+        self.finish(state, former.as_ref().unwrap_or(&self.node))
+    }
+
+    fn finish(&self, state: &mut State, id: &NodeId) -> Result<(), Refusal> {
+        let facts = state.node(id)?.facts.clone();
         state.readmit(&self.key, &facts);
-        state.node_event(false, "NodeApproved", format!("approved with key {}", self.key), &id);
-        state.touch(&id);
+        state.node_event(false, "NodeApproved", format!("approved with key {}", self.key), id);
+        state.touch(id);
         Ok(())
+    }
+
+    fn check_role(&self, of_control_plane: bool) -> Result<(), Refusal> {
+        let why = match (self.workers_only, of_control_plane, self.force) {
+            (true, true, _) => "a control plane holds the keys of its cluster",
+            (true, false, true) => "--force removes a node that works",
+            (true, false, false) | (false, ..) => return Ok(()),
+        };
+        Err(Refusal::NeedsAdministrator(why.into()))
+    }
+
+    /// Without force, a machine takes the place of one node at most, and only of one that does not answer.
+    fn check_loss(&self, state: &State, replaced: &[NodeId]) -> Result<(), Refusal> {
+        let replaced: Vec<&Node> = replaced.iter().filter_map(|id| state.nodes.get(id)).collect();
+        self.check_role(replaced.iter().any(|node| node.is_control_plane()))?;
+        let why = match (replaced.iter().find(|node| node.attached.is_some()), replaced.as_slice()) {
+            _ if self.force => return Ok(()),
+            (Some(node), _) if node.probed_ms.is_some() => {
+                format!("{} is being asked whether it is still there: try again in a few seconds", node.label())
+            }
+            (Some(node), _) => format!(
+                "{} is attached, so this is another machine: let it in with --beside, under another name. A machine that has \
+                 lost power counts as attached for half a minute. To throw a working node out takes --force",
+                node.label()
+            ),
+            (None, [first, second, ..]) => format!(
+                "this would remove {} nodes, {} and {} among them, by marks or name: that takes --force",
+                replaced.len(),
+                first.label(),
+                second.label()
+            ),
+            (None, _) => return Ok(()),
+        };
+        Err(Refusal::NeedsForce(why))
+    }
+
+    /// The removed node that the machine is to be again. An only control plane is that without a word: a new join would need a
+    /// reset, and with it its cluster's data would go.
+    fn undone<'a>(&self, state: &'a State, machine: &Node) -> Result<Option<&'a Node>, Refusal> {
+        let Some((was, place)) = state.undoable(machine).and_then(|was| Some((was, was.placement()?))) else {
+            let problem = "is for a machine that had joined, was removed, and still has its keys, while its pool and name are free";
+            return if self.undo { Err(Refusal::invalid("undo", problem)) } else { Ok(None) };
+        };
+        if !self.undo && (self.force || !state.is_only_control_plane(was)) {
+            return Ok(None);
+        }
+        let is_elsewhere = self.cluster.as_ref().is_some_and(|cluster| *cluster != place.cluster)
+            || self.pool.as_ref().is_some_and(|pool| *pool != place.pool)
+            || self.name.as_ref().is_some_and(|name| *name != place.name);
+        match (is_elsewhere, self.undo) {
+            (false, _) => Ok(Some(was)),
+            (true, true) => Err(Refusal::invalid("undo", "puts it where it was: leave out cluster, pool and name")),
+            (true, false) => Err(Refusal::NeedsForce(format!(
+                "this machine was {}, the only control plane of its cluster, and holds its data: --undo lets it in as that. \
+                 Another place takes --force",
+                place.name
+            ))),
+        }
     }
 
     /// What the operator saw is what is there; gives the suggestion.
@@ -92,6 +172,9 @@ impl ApproveNode {
         };
         let spec = &state.cluster(&cluster)?.spec;
         let suggested = suggested.filter(|to| to.cluster == cluster);
+        // To look like a control plane makes nobody another one.
+        let holder = suggested.as_ref().and_then(|to| state.node_named(&cluster, to.name.as_ref()?));
+        let suggested = suggested.filter(|_| !(self.beside && holder.is_some_and(Node::is_control_plane)));
         let listed = self.name.as_ref().and_then(|name| spec.named_node(name)).map(|(pool, _)| pool.name.clone());
         let only = || (spec.pools.len() == 1).then(|| spec.pools[0].name.clone());
         let pool = self.pool.clone().or_else(|| listed.clone());
@@ -113,7 +196,11 @@ impl ApproveNode {
     /// The nodes whose place it takes; a refusal if there are any and the operator did not say so.
     fn replaced(&self, state: &State, node: &Node, to: &Placement) -> Result<Vec<NodeId>, Refusal> {
         let mut replaced: Vec<NodeId> = Vec::new();
-        for (what, other) in duplicates_of(state, &node.facts, &self.node).filter(|_| !self.beside) {
+        for (what, other) in state.twins(&node.facts).into_iter().filter(|_| !self.beside) {
+            if !self.replace && other.attached.is_some() && other.probed_ms.is_none() {
+                let problem = format!("it shows the same {what} as {}, which answers: let it in with --beside", other.label());
+                return Err(Refusal::WrongPhase { phase: node.phase, problem });
+            }
             if !self.replace {
                 return Err(Refusal::DuplicateHardware { what: what.into(), other: other.label() });
             }
@@ -138,7 +225,9 @@ fn check_replaceable(state: &State, id: &NodeId) -> Result<(), Refusal> {
         return Ok(());
     };
     let (label, cluster) = (node.label(), state.cluster(&place.cluster)?);
-    let problem = if !cluster.etcd.as_ref().is_some_and(EtcdView::is_current) {
+    let problem = if state.is_only_control_plane(node) {
+        format!("{label} is the only control plane of its cluster, and no machine can join in its place: see docs/machines.md")
+    } else if !cluster.etcd.as_ref().is_some_and(EtcdView::is_current) {
         format!(
             "{label} may hold an etcd member, which no other machine can go on with: look as docs/machines.md says, then `muster node remove {label}`, \
              and approve this machine"

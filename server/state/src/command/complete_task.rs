@@ -1,3 +1,4 @@
+use muster_cluster::claim;
 use serde::{Deserialize, Serialize};
 
 use super::observe_etcd::judge_members;
@@ -105,7 +106,7 @@ fn failed(state: &mut State, number: u64, custodian: &NodeId, message: &str, con
     if let Some(node) = state.nodes.get_mut(custodian) {
         node.missed_tasks = node.missed_tasks.saturating_add(1);
     }
-    state.node_event(true, "TaskFailed", format!("task {number}: {message}"), custodian);
+    state.node_event(true, "TaskFailed", claim::quote(&format!("task {number} failed"), message), custodian);
 }
 
 /// What follows from a task that is done.
@@ -132,7 +133,7 @@ fn carry_out(state: &mut State, cluster: &ClusterId, kind: TaskKind, members: &[
         TaskKind::ListEtcdMembers(about) => judge_members(state, cluster, &about, members),
         TaskKind::ConcludeRequests(said) => state.conclude_seen(cluster, &said),
         // Done with a list, which has been taken; or whoever asked looks at the task.
-        TaskKind::ObserveRequests { .. } | TaskKind::ConfirmEndpoint(_) => {}
+        TaskKind::ObserveRequests { .. } | TaskKind::ConfirmEndpoint(_) | TaskKind::RestoreRenewals => {}
     }
 }
 

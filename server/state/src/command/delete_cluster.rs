@@ -22,13 +22,20 @@ pub struct DeleteCluster {
 }
 
 impl DeleteCluster {
-    pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        let Self { id, force, reason } = self;
-        let name = state.cluster(&id)?.spec.name.clone();
-        let attached: Vec<&Node> = state.nodes_of(&id).filter(|node| node.attached.is_some()).collect();
-        if let Some(first) = attached.first().filter(|_| !force) {
-            return Err(Refusal::ClusterInUse { name, node: first.label(), attached: attached.len() as u64 });
+    /// Whether it would be refused now; changes nothing.
+    pub fn check(&self, state: &State) -> Result<(), Refusal> {
+        let name = state.cluster(&self.id)?.spec.name.clone();
+        let attached: Vec<&Node> = state.nodes_of(&self.id).filter(|node| node.attached.is_some()).collect();
+        match attached.first().filter(|_| !self.force) {
+            Some(first) => Err(Refusal::ClusterInUse { name, node: first.label(), attached: attached.len() as u64 }),
+            None => Ok(()),
         }
+    }
+
+    pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        self.check(state)?;
+        let Self { id, reason, .. } = self;
+        let name = state.cluster(&id)?.spec.name.clone();
         let nodes: Vec<NodeId> = state.nodes_of(&id).map(|node| node.id.clone()).collect();
         let reason = if reason.is_empty() { "by an operator" } else { &reason };
         let text = format!("cluster {name} was deleted, with {} nodes and the keys of its authorities: {reason}", nodes.len());

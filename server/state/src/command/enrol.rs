@@ -1,11 +1,12 @@
+use std::collections::BTreeSet;
+
+use muster_cluster::claim;
 use serde::{Deserialize, Serialize};
 
 mod admission;
-mod hardware;
 mod queue;
 mod waiting;
 
-pub(super) use hardware::duplicates_of;
 pub(super) use queue::correct as correct_queue;
 pub(super) use waiting::{is_due as is_return_due, let_back};
 
@@ -15,7 +16,7 @@ use crate::{
     facts::Facts,
     limits,
     record::{Certificate, Identity, Instances, Node, Standing},
-    state::Context,
+    state::{Change, Context},
 };
 
 /// Redeems a credential *and* binds a machine to its keys, in one step: single use is decided here.
@@ -108,6 +109,7 @@ impl Enrol {
     fn check_life(&self, state: &mut State, id: &NodeId) -> Result<(), Refusal> {
         let was = self.facts.was_node.as_str();
         if state.node(id)?.attempt > 0 && !was.is_empty() && was != id.as_str() {
+            let was = claim::word(was);
             let reason = format!(
                 "its machine has been another node since ({was}), and what it did as this one does not count any more: `muster node remove {id}`, \
                  then approve the machine anew"
@@ -121,13 +123,14 @@ impl Enrol {
     fn queued(self, state: &mut State, context: Context, id: NodeId) -> Result<NodeId, Refusal> {
         let node = state.node(&id)?;
         let Decision { standing, redeems, replaces } = self.decide(state, context, Some(node))?;
+        let (was_probed, has_new_marks) = (node.probed_ms.is_some(), !node.facts.has_marks_of(&self.facts));
         take_place(state, replaces.as_ref());
         if matches!(standing, Standing::Admitted(_)) {
             state.readmit(&self.key, &self.facts);
         }
         redeem(state, redeems.as_ref(), &id);
         let (before, has_moved) = state.change_node(&id, |node| {
-            node.last_seen_ms = context.now_ms;
+            (node.last_seen_ms, node.probed_ms) = (context.now_ms, None);
             node.enrolment_token = redeems.or(node.enrolment_token.take());
             let seen_differs = self.is_seen_differently(node);
             if seen_differs {
@@ -144,6 +147,11 @@ impl Enrol {
         if has_moved {
             warn_of_conflict(state, &id, Some(&before));
             state.touch(&id);
+        } else if was_probed {
+            state.changes.push(Change::Node(id.clone()));
+        }
+        if has_new_marks {
+            state.probe_twins(&id);
         }
         Ok(id)
     }
@@ -170,6 +178,7 @@ impl Enrol {
         state.put_node(self.record(context, standing, redeems));
         warn_of_conflict(state, &id, None);
         warn_of_copy(state, &id);
+        state.probe_twins(&id);
         state.touch(&id);
         Ok(id)
     }
@@ -213,6 +222,8 @@ impl Enrol {
             observation: None,
             missed_tasks: 0,
             attached: None,
+            probed_ms: None,
+            other_than: BTreeSet::new(),
             api: None,
             requests: Vec::new(),
             revision: 0,
@@ -242,8 +253,8 @@ fn warn_of_conflict(state: &mut State, id: &NodeId, before: Option<&Standing>) {
         Standing::Admitted(_) | Standing::Denied(_) => None,
     };
     let now = state.nodes.get(id).and_then(|node| conflict(&node.standing));
-    if let Some(reason) = now.filter(|now| before.and_then(conflict).as_ref() != Some(now)) {
-        state.node_event(true, "DuplicateHardware", reason, id);
+    if let Some(reason) = now.filter(|_| before.and_then(conflict).is_none()) {
+        state.queue_event(true, "DuplicateHardware", reason, id);
     }
 }
 
@@ -252,6 +263,6 @@ fn warn_of_copy(state: &mut State, id: &NodeId) {
     let was = state.nodes.get(id).map(|node| NodeId::from(node.facts.was_node.as_str()));
     if let Some(node) = was.and_then(|was| state.nodes.get(&was)).filter(|node| node.is_proven()) {
         let text = format!("its disk is that of {}, or a copy of it; it enrols as a machine of its own", node.label());
-        state.node_event(true, "DiskOfAnother", text, id);
+        state.queue_event(true, "DiskOfAnother", text, id);
     }
 }

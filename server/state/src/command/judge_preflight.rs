@@ -3,7 +3,7 @@ use serde::{Deserialize, Serialize};
 use crate::{NodeId, Refusal, State, facts::Finding, limits, state::Context};
 
 /// The check under which the server's own verdict is shown.
-pub(super) const JUDGED: &str = "Server";
+pub(crate) const JUDGED: &str = "Server";
 
 /// The verdict on a preflight report: nothing secret leaves for a node before it passes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

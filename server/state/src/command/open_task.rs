@@ -94,6 +94,7 @@ impl OpenTask {
                     | TaskKind::ListEtcdMembers(_)
                     | TaskKind::ObserveRequests { .. }
                     | TaskKind::ConcludeRequests(_)
+                    | TaskKind::RestoreRenewals
                     | TaskKind::ConfirmEndpoint(_),
                     _,
                 ) => true,
@@ -130,6 +131,7 @@ impl OpenTask {
             | TaskKind::DeleteTokens(_)
             | TaskKind::UploadCertificates
             | TaskKind::ListEtcdMembers(_)
+            | TaskKind::RestoreRenewals
             | TaskKind::ConfirmEndpoint(_) => Ok(()),
         }
     }

@@ -29,10 +29,11 @@ pub(super) fn forget_streams(state: &mut State, server: u64, start: u64, context
     gone.into_iter().for_each(|id| detach(state, id, context.now_ms));
 }
 
-fn detach(state: &mut State, id: NodeId, now_ms: u64) {
+pub(super) fn detach(state: &mut State, id: NodeId, now_ms: u64) {
     if let Some(node) = state.nodes.get_mut(&id) {
-        node.attached = None;
+        (node.attached, node.probed_ms) = (None, None);
         node.last_seen_ms = now_ms;
     }
+    state.wake_waiting_like(&id);
     state.changes.push(Change::Node(id));
 }

@@ -55,7 +55,9 @@ impl RecordHello {
             }
         }
         let node = state.node(&self.node)?;
-        let (facts, preflight) = (self.facts.bounded(), self.preflight.bounded());
+        let (facts, mut preflight) = (self.facts.bounded(), self.preflight.bounded());
+        // No machine speaks under the name of the server.
+        preflight.findings.retain(|finding| finding.check != super::JUDGED);
         if node.facts != facts {
             state.change_node(&self.node, |node| {
                 node.facts = facts;
@@ -70,6 +72,7 @@ impl RecordHello {
         node.rehearsed = self.rehearsed;
         node.last_seen_ms = context.now_ms;
         node.missed_tasks = 0;
+        node.probed_ms = None;
         // A report that was under way on an earlier stream when the agent came again says nothing of where it is.
         let is_newest = |stream: &Attachment| node.attached.is_none_or(|at| !stream.is_older_than(&at));
         if let Some(stream) = self.stream.filter(is_newest) {
@@ -84,6 +87,7 @@ impl RecordHello {
         if rebooted {
             state.node_event(false, "NodeRebooted", "the machine has rebooted".into(), &self.node);
         }
+        state.note_answer(&self.node);
         state.touch(&self.node);
         Ok(())
     }

@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{grant_permit::drop_etcd_lists, lock_node::recall_approvals, open_task::drop_tasks};
-use crate::{NodeId, Refusal, State, record::PermitKind, state::{Change, Context}};
+use crate::{NodeId, Refusal, State, node_phase::is_no_member, record::PermitKind, state::{Change, Context}};
 
 /// Takes a machine out: its identity is no longer accepted, its token is ended, and no token of a pool lets it in again. Does nothing to the
 /// machine or to its Node. An `etcd-join` permit it holds is passed on only when etcd shows no learner.
@@ -12,13 +12,25 @@ pub struct RemoveNode {
     pub node: NodeId,
     /// Why; kept in the events.
     pub reason: String,
+    /// Even if it is the only control plane of its cluster.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub force: bool,
 }
 
 impl RemoveNode {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
-        state.node(&self.node)?;
+        let node = state.node(&self.node)?;
+        if state.is_only_control_plane(node) && !self.force {
+            return Err(Refusal::NeedsForce(format!(
+                "{} is the only control plane of its cluster: without it no machine can join, and kubelets may get no new \
+                 certificates. Let another control plane join first, or repeat with --force",
+                node.label()
+            )));
+        }
+        let member = (node.is_proven() && node.has_joined() && is_no_member(node).is_none()).then(|| node.clone());
         let reason = if self.reason.is_empty() { "removed by an operator" } else { &self.reason };
         remove(state, &self.node, reason);
+        member.into_iter().for_each(|node| state.keep_for_undo(node));
         Ok(())
     }
 }

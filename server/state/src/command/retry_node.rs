@@ -20,7 +20,7 @@ impl RetryNode {
             return Err(Refusal::Locked(reason.clone()));
         }
         let Some(failure) = node.failure.as_ref().filter(|_| node.has_stopped()) else {
-            let problem = format!("it has not failed, and goes on by itself ({})", node.message);
+            let problem = format!("it has not failed, and goes on by itself: {}", node.message);
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         };
         if self.automatic && (failure.retry_at_ms == 0 || context.now_ms < failure.retry_at_ms) {

@@ -1,6 +1,9 @@
 use serde::{Deserialize, Serialize};
 
-use super::enrol::{is_return_due, let_back};
+use super::{
+    enrol::{is_return_due, let_back},
+    record_detached::detach,
+};
 use crate::{
     NodeId, Refusal, State, limits,
     record::{BootstrapToken, BootstrapTokenState, EnrolmentToken, Node, ServerRecord, ServerStanding, ServerToken, Standing},
@@ -20,7 +23,8 @@ impl Sweep {
     pub fn is_due(state: &State, now_ms: u64) -> bool {
         state.bootstrap_tokens.values().any(|token| has_run_out(token, now_ms) || is_history(token, now_ms))
             || state.enrolment_tokens.values().any(|token| is_forgotten(token, now_ms))
-            || state.nodes.values().any(|node| has_waited(node, now_ms))
+            || state.nodes.values().any(|node| has_waited(node, now_ms) || node.is_silent(now_ms))
+            || !state.to_probe_for_room(now_ms).is_empty()
             || state.server_tokens.values().any(|token| is_server_token_forgotten(token, now_ms))
             || state.servers.values().any(|server| has_server_waited(server, now_ms))
             || is_return_due(state, now_ms)
@@ -44,10 +48,14 @@ impl Sweep {
         let stale: Vec<NodeId> =
             state.nodes.values().filter(|node| has_waited(node, now_ms)).map(|node| node.id.clone()).collect();
         for id in stale {
-            state.node_event(false, "QueueEntryExpired", "it has not been seen for too long".into(), &id);
+            state.queue_event(false, "QueueEntryExpired", "its machine has gone".into(), &id);
             state.take_node(&id);
             state.changes.push(Change::Node(id));
         }
+        let silent: Vec<NodeId> =
+            state.nodes.values().filter(|node| node.is_silent(now_ms)).map(|node| node.id.clone()).collect();
+        silent.into_iter().for_each(|id| detach(state, id, now_ms));
+        state.to_probe_for_room(now_ms).into_iter().for_each(|id| state.probe(id));
         sweep_servers(state, now_ms);
         state.forget_made();
         let_back(state, now_ms);
@@ -99,7 +107,7 @@ fn has_waited(node: &Node, now_ms: u64) -> bool {
     let since_ms = |then_ms: u64| now_ms.saturating_sub(then_ms);
     node.locked.is_none()
         && match node.standing {
-            Standing::Pending { .. } => since_ms(node.last_seen_ms) >= limits::PENDING_TTL_MS,
+            Standing::Pending { .. } => node.is_silent(now_ms) || since_ms(node.last_seen_ms) >= limits::PENDING_TTL_MS,
             Standing::Denied(_) => {
                 let denied_ms = node.timeline.last().map_or(node.created_ms, |entry| entry.at_ms);
                 since_ms(denied_ms) >= limits::DENIED_KEPT_MS

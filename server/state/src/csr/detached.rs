@@ -148,6 +148,7 @@ impl State {
             | TaskKind::UploadCertificates
             | TaskKind::ListEtcdMembers(_)
             | TaskKind::ObserveRequests { .. }
+            | TaskKind::RestoreRenewals
             | TaskKind::ConfirmEndpoint(_) => false,
         });
     }

@@ -26,14 +26,14 @@ impl Index {
         Mark::of(&removed.hardware).for_each(|mark| take(&mut self.removed.marks, &mark, id));
     }
 
-    /// The first removed machine with that key, or else with a mark of that hardware.
-    pub(crate) fn removed_like(&self, key: &Digest, facts: &Facts) -> Option<&NodeId> {
-        let of_key = self.removed.keys.get(key).and_then(BTreeSet::first);
-        of_key.or_else(|| Mark::of(facts).find_map(|mark| self.removed.marks.get(&mark)?.first()))
+    /// Removed machines with that key, then those with a mark of that hardware.
+    pub(crate) fn removed_like<'a>(&'a self, key: &Digest, facts: &Facts) -> impl Iterator<Item = &'a NodeId> {
+        let of_marks = Mark::of(facts).filter_map(|mark| self.removed.marks.get(&mark));
+        self.removed.keys.get(key).into_iter().chain(of_marks).flatten()
     }
 }
 
-fn take<K: Ord>(all: &mut BTreeMap<K, BTreeSet<NodeId>>, key: &K, id: &NodeId) {
+pub(super) fn take<K: Ord>(all: &mut BTreeMap<K, BTreeSet<NodeId>>, key: &K, id: &NodeId) {
     let Some(ids) = all.get_mut(key) else { return };
     ids.remove(id);
     if ids.is_empty() {

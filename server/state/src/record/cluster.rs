@@ -137,6 +137,11 @@ impl Cluster {
         now_ms.saturating_sub(self.certificates_uploaded_ms) < crate::limits::CERTIFICATES_FRESH_MS
     }
 
+    /// Muster has taken away the cluster's own approval of renewals: without Muster its kubelets' certificates run out.
+    pub fn needs_muster_for_renewals(&self) -> bool {
+        self.initialised && self.origin == Origin::Created && self.spec.csr_approval().is_musters()
+    }
+
     /// The permit of that kind.
     pub fn permit(&self, kind: PermitKind) -> Permit {
         self.permits.get(&kind).cloned().unwrap_or_default()

@@ -28,6 +28,8 @@ pub enum TaskKind {
     ConcludeRequests(Vec<Verdict>),
     /// Look whether the cluster itself names this `HOST:PORT` as its endpoint. Fails if it names another.
     ConfirmEndpoint(String),
+    /// Give the cluster back the binding by which it approves the renewals of its kubelets itself.
+    RestoreRenewals,
 }
 
 /// How far a task has got.
@@ -95,6 +97,7 @@ impl TaskKind {
             | Self::ListEtcdMembers(_)
             | Self::ObserveRequests { .. }
             | Self::ConcludeRequests(_)
+            | Self::RestoreRenewals
             | Self::ConfirmEndpoint(_) => &[],
         }
     }

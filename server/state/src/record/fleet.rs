@@ -1,11 +1,11 @@
 //! The installation itself: its roots of trust and the wrapped data keys.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use super::Node;
-use crate::{Bytes, FleetId, Sealed, State};
+use crate::{Bytes, Digest, FleetId, Sealed, State};
 
 /// A sealed secret with the revision that its associated data names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,6 +51,16 @@ pub struct FormerAuthorities {
     pub intermediates: BTreeMap<String, Bytes>,
     /// DER of what this root has certified of its successors, which servers show: the authority for servers, and the key of the root.
     pub crossing: Vec<Bytes>,
+}
+
+/// Proof that the servers' data was put back to an earlier time.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Rollback {
+    /// When it was proved last, milliseconds since 1970.
+    pub proved_ms: u64,
+    /// Keys of the machines that proved it: the fleet has certified them, and does not remember it.
+    pub keys: BTreeSet<Digest>,
 }
 
 impl State {

@@ -1,5 +1,7 @@
 //! Machines: what they claim, who they are, what they are told, how far they are.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use super::{JudgedRequest, Observation, Role, Step, StepKind, StepState, Witnessed};
@@ -98,6 +100,12 @@ pub struct Identity {
 }
 
 impl Identity {
+    /// The end of its newest certificate, milliseconds since 1970; 0 if it has none.
+    pub fn certified_until_ms(&self) -> u64 {
+        let next = self.next.iter().flat_map(|next| &next.certificate);
+        next.chain(&self.certificate).map(|issued| issued.not_after_ms).max().unwrap_or_default()
+    }
+
     /// The PKCS#10, DER, of one of the node's two keys that are good: the present one, and the next.
     pub fn request_of(&self, key: &Digest) -> Option<&Bytes> {
         let next = self.next.as_ref().filter(|next| next.key == *key).map(|next| &next.csr);
@@ -263,6 +271,12 @@ pub struct Node {
     pub missed_tasks: u32,
     /// The stream of its agent, as far as servers have told.
     pub attached: Option<Attachment>,
+    /// Since when its machine is asked whether it is still there; `None` once it has answered or is taken for gone.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub probed_ms: Option<u64>,
+    /// While it waits: nodes with its marks whose agents have answered meanwhile. It is none of them.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub other_than: BTreeSet<NodeId>,
     /// What the cluster's own API says of its Node, where there is a link.
     pub api: Option<Witnessed>,
     /// Certificate requests that were judged in its name, oldest first.
@@ -278,6 +292,19 @@ impl Node {
             Standing::Admitted(placement) => Some(placement),
             Standing::Pending { .. } | Standing::Denied(_) => None,
         }
+    }
+
+    /// The address that it came from, while it waits for an operator.
+    pub fn waits_from(&self) -> Option<&str> {
+        match &self.standing {
+            Standing::Pending { from, .. } => Some(from),
+            Standing::Admitted(_) | Standing::Denied(_) => None,
+        }
+    }
+
+    /// It was let in as a control plane.
+    pub fn is_control_plane(&self) -> bool {
+        self.placement().is_some_and(|place| place.role == Role::ControlPlane)
     }
 
     /// Its name, or its id where it has none yet.

@@ -20,4 +20,7 @@ pub struct RemovedNode {
     pub hardware: Facts,
     /// Its name in a cluster, until another machine takes it.
     pub name: Option<(ClusterId, NodeName)>,
+    /// Its whole record, as long as its removal can be taken back.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub record: Option<Box<super::Node>>,
 }

@@ -30,7 +30,9 @@ fn random_verb(world: &World, [what, a, b]: [u8; 3]) -> muster_state::Verb {
         5 => remove(&id).into(),
         6 if b % 2 == 0 => EndEtcdRemoval { cluster: c1(), member: id, problem: "etcd refuses".into() }.into(),
         6 => grant(node).into(),
-        7 if b % 16 == 0 && machines.len() > 2 => RemoveNode { node: node.clone(), reason: String::new() }.into(),
+        7 if b % 16 == 0 && machines.len() > 2 => {
+            RemoveNode { node: node.clone(), reason: String::new(), force: true }.into()
+        }
         7 => {
             let at = world.node(node).current_step().map_or(StepKind::JoinEtcd, |step| step.kind);
             crate::world::friendly::report(world.node(node), at, failure("Timeout", b % 4 != 0)).into()

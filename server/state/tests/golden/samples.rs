@@ -13,9 +13,9 @@ use muster_state::{
     command::{
         ApproveNode, CompleteTask, ConfirmIdentity, DeleteCluster, DenyNode, Enrolled, FreePermit, GrantPermit,
         Instruct, IssueCertificate, JudgePreflight, LockNode, MintBootstrapToken, OpenTask, RecordDetached,
-        RecordHello, RecordTokenMisuse, Release, ReleaseBackup, ReleaseJoinCommand, RemoveNode, RenewAuthorities,
-        RenewEnrolmentToken, RenewIdentity, ReplaceCertificateKey, Report, RetryNode, RevokeToken, ServerRequested,
-        StepOutcome, Sweep, TaskOutcome, UnlockNode, UpdateCluster,
+        RecordHello, RecordRollback, RecordTokenMisuse, Release, ReleaseBackup, ReleaseJoinCommand, RemoveNode,
+        RemoveWaiting, RenewAuthorities, RenewEnrolmentToken, RenewIdentity, ReplaceCertificateKey, Report, RetryNode,
+        RevokeToken, ServerRequested, StepOutcome, Sweep, TaskOutcome, UnlockNode, UpdateCluster,
     },
     facts::{Finding, Preflight, Selector},
     record::{
@@ -117,6 +117,9 @@ fn machines() -> Vec<(&'static str, Command)> {
         name: Some(name("w1")),
         replace: true,
         beside: false,
+        undo: false,
+        force: false,
+        workers_only: false,
     };
     let plain_approve = ApproveNode { cluster: None, pool: None, name: None, replace: false, ..approve.clone() };
     let renew = RenewIdentity { node: node(), key, generation: 1, new_key: digest(2), csr: Bytes(vec![9]) };
@@ -130,7 +133,9 @@ fn machines() -> Vec<(&'static str, Command)> {
         ("ApproveNode-as-suggested", plain(plain_approve)),
         ("DenyNode", plain(DenyNode { node: node(), reason: "not ours".into() })),
         ("RetryNode", plain(RetryNode { node: node(), automatic: true })),
-        ("RemoveNode", plain(RemoveNode { node: node(), reason: "scrapped".into() })),
+        ("RemoveWaiting", plain(RemoveWaiting { nodes: vec![node()] })),
+        ("RecordRollback", plain(RecordRollback { node: node(), key: digest(1), not_after_ms: 1 })),
+        ("RemoveNode", plain(RemoveNode { node: node(), reason: "scrapped".into(), force: false })),
         ("LockNode", plain(LockNode { node: node(), reason: "looked at".into() })),
         ("UnlockNode", plain(UnlockNode { node: node() })),
         ("RecordHello", plain(hello())),
@@ -249,6 +254,8 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("ApproveNode", Reply::ApproveNode(())),
         ("DenyNode", Reply::DenyNode(())),
         ("RetryNode", Reply::RetryNode(())),
+        ("RemoveWaiting", Reply::RemoveWaiting(1)),
+        ("RecordRollback", Reply::RecordRollback(())),
         ("RemoveNode", Reply::RemoveNode(())),
         ("LockNode", Reply::LockNode(())),
         ("UnlockNode", Reply::UnlockNode(())),

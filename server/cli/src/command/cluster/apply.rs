@@ -10,7 +10,7 @@ use crate::args::{ApplyArgs, Format};
 use crate::client::{Session, request_id};
 use crate::cluster_file;
 use crate::console::{Console, Document, plain};
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, Failure, REASON_KEY};
 use crate::show;
 
 /// The answer, and the lines that were made for named nodes.
@@ -28,18 +28,22 @@ pub(super) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
     let text = String::from_utf8(content).map_err(|_| Failure::new(Exit::Invalid, format!("{file} is not UTF-8")))?;
     let spec = cluster_file::read(&text, &file)?;
     let tokens = if args.dry_run { NodeTokens::default() } else { NodeTokens::make(&spec, session).await? };
-    let request = ApplyClusterRequest {
+    let mut request = ApplyClusterRequest {
         request_id: request_id(),
         spec: Some((&spec).into()),
         dry_run: args.dry_run,
         tokens: tokens.messages(),
         token_ttl_seconds: args.ttl.as_secs(),
         replace_tokens: args.new_tokens,
+        force: args.yes,
     };
-    let bar = console.spinner("applying");
-    let applied = session.call(async |mut client| client.apply_cluster(request.clone()).await).await;
-    bar.finish_and_clear();
-    let response = applied?;
+    let response = loop {
+        match apply(&request, session, console).await? {
+            Ok(response) => break response,
+            Err(loss) => console.confirm(&format!("With this file {loss}. Apply it?"), false)?,
+        }
+        (request.request_id, request.force) = (request_id(), true);
+    };
     if console.for_people() || console.format == Format::Name {
         show_outcome(&response, args.dry_run, console)?;
         response.notes.iter().for_each(|note| console.warn(&plain(note)));
@@ -51,6 +55,24 @@ pub(super) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
     }
     console.next(&next(args, &response, &enrolments));
     Ok(())
+}
+
+/// The inner error says what would be lost: the server wants to hear that this is meant.
+async fn apply(
+    request: &ApplyClusterRequest,
+    session: &Session,
+    console: &mut Console,
+) -> Result<Result<ApplyClusterResponse, String>, Failure> {
+    let bar = console.spinner("applying");
+    let applied = session.call(async |mut client| match client.apply_cluster(request.clone()).await {
+        Err(status) if !request.force && status.metadata().get(REASON_KEY).is_some_and(|word| word == "NeedsForce") => {
+            Ok(tonic::Response::new(Err(plain(status.message()))))
+        }
+        answer => answer.map(|response| response.map(Ok)),
+    });
+    let applied = applied.await;
+    bar.finish_and_clear();
+    applied
 }
 
 fn show_outcome(response: &ApplyClusterResponse, dry_run: bool, console: &mut Console) -> Result<(), Failure> {

@@ -1,11 +1,12 @@
 //! `muster cluster delete`: says what goes with the cluster, asks, and deletes it.
 
+use muster_kubeadm::rbac::renewals_command;
 use muster_proto::admin::v1::{Cluster, DeleteClusterRequest, ListNodesRequest, ListTokensRequest, Node, Token};
 
 use crate::args::DeleteClusterArgs;
 use crate::client::{Session, request_id};
 use crate::console::{Console, plain};
-use crate::exit::Failure;
+use crate::exit::{Exit, Failure};
 use crate::show;
 
 pub(super) async fn run(args: &DeleteClusterArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
@@ -25,9 +26,14 @@ pub(super) async fn run(args: &DeleteClusterArgs, session: &Session, console: &m
     };
     let deleted = session.call(async |mut client| client.delete_cluster(request.clone()).await).await?;
     console.answer("Cluster", &deleted, &format!("cluster/{name}"), &format!("cluster/{name} deleted"))?;
-    console.next(
-        "`muster-agent reset` on each of its machines, which may then enrol again; `muster cluster create` may use the name again",
-    );
+    if deleted.renewals_restored {
+        console.say("The cluster approves the renewals of its kubelets' certificates itself again.");
+    } else if cluster.needs_muster_for_renewals {
+        let message = "the cluster is deleted here, but no agent of a control plane gave it back its own approval of renewals. \
+                       If it goes on, its nodes drop out within a year, unless an administrator of it runs this";
+        return Err(Failure::new(Exit::Failed, message).with_next(renewals_command()));
+    }
+    console.next("if the cluster goes on, read \"Leaving Muster\" in docs/operations.md; to use its machines anew, docs/clusters.md");
     Ok(())
 }
 

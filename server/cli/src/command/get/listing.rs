@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use muster_proto::admin::v1::{Cluster, Event, Node, Permit, Server, Token};
+use muster_proto::enrolment::v1::Facts;
 use serde::Serialize;
 
 use crate::args::Format;
@@ -33,6 +34,11 @@ pub(in crate::command) trait Item: Serialize + Clone {
         ""
     }
 
+    /// What an operator must read before that command, or in place of one.
+    fn note(&self) -> Option<String> {
+        None
+    }
+
     /// The labels by which it is picked.
     fn labels(&self) -> BTreeMap<String, String> {
         BTreeMap::new()
@@ -54,6 +60,12 @@ impl Item for Node {
 
     fn next(&self) -> &str {
         &self.next
+    }
+
+    fn note(&self) -> Option<String> {
+        let is_special = |facts: &Facts| !facts.refused_token.is_empty() || !facts.was_node.is_empty();
+        let is_due = self.has_twin || self.next.is_empty() || self.facts.as_ref().is_some_and(is_special);
+        (is_due && !self.from.is_empty()).then(|| format!("{}: {}", self.id, self.message))
     }
 
     /// Those that the machine claims.
@@ -184,6 +196,7 @@ pub(in crate::command) fn show<T: Item>(items: &[T], single: bool, console: &mut
 
 /// The command that moves on each of those that wait for an operator, ready to be pasted.
 fn say_what_waits<T: Item>(items: &[T], console: &mut Console) {
+    items.iter().filter_map(Item::note).take(NEXT_SHOWN).for_each(|note| console.say(&plain(&note)));
     let commands: Vec<&str> = items.iter().map(Item::next).filter(|next| !next.is_empty()).collect();
     if commands.is_empty() {
         return;

@@ -32,6 +32,9 @@ pub(super) async fn run(
     let refuse = format!("muster node deny {}", plain(&node.id));
     let applicant = Applicant { kind: "node", fingerprint: &node.key_fingerprint, fields, refuse };
     compare(&applicant, args.fingerprint.as_deref(), args.yes, console)?;
+    if args.force {
+        console.confirm("With --force a node that works may lose its place to this machine. Go on?", args.yes)?;
+    }
     let request = ApproveNodeRequest {
         request_id: request_id(),
         node: node.id.clone(),
@@ -42,11 +45,13 @@ pub(super) async fn run(
         name: args.name.clone().unwrap_or_default(),
         replace: args.replace,
         beside: args.beside,
+        undo: args.undo,
+        force: args.force,
     };
     let after = session.call(async |mut client| client.approve_node(request.clone()).await).await?;
     changed(&after, "approved", console)?;
     let next = match after.next.as_str() {
-        "" => format!("muster wait node/{} --for phase=Ready", node.id),
+        "" => format!("muster wait node/{} --for phase=Ready", after.id),
         next => next.to_owned(),
     };
     console.next(&plain(&next));

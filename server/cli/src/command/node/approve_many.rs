@@ -1,25 +1,21 @@
 //! `muster node approve --matching` and `--returned`: all machines that wait and that the fleet knows, in one look.
 
-use muster_cluster::{ClusterSpec, NodeName};
-use muster_proto::admin::v1::{ApproveNodeRequest, ListClustersRequest, ListNodesRequest, Node};
-use muster_proto::enrolment::v1::Facts;
+use std::path::Path;
+
+use muster_cluster::ClusterSpec;
+use muster_proto::admin::v1::{ListClustersRequest, ListNodesRequest};
 
 use super::changed;
+use super::known::{Fingerprints, Known, known};
 use crate::args::ApproveArgs;
-use crate::client::{Session, request_id};
+use crate::client::Session;
+use crate::command::pin::read_file;
 use crate::console::{Console, Table, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;
 
-/// A machine that waits, and what it would be.
-pub(crate) struct Known<'a> {
-    pub(crate) machine: &'a Node,
-    pub(crate) name: &'a str,
-    /// It takes the place of the node that it was.
-    pub(crate) replaces: bool,
-    /// In what it is not as it should be; empty if it is.
-    pub(crate) differs: String,
-}
+/// Of a file of fingerprints: ten thousand lines with the longest names.
+const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
 pub(super) async fn run(
     args: &ApproveArgs,
@@ -33,11 +29,12 @@ pub(super) async fn run(
     let specs: Vec<ClusterSpec> = clusters.items.iter().map(show::spec).collect();
     let nodes = ListNodesRequest { cluster, ..ListNodesRequest::default() };
     let nodes = session.call(async |mut client| client.list_nodes(nodes.clone()).await).await?.items;
-    let known: Vec<Known<'_>> =
-        if args.returned { returned(nodes.iter()).collect() } else { matching(&nodes, &specs).collect() };
+    let fingerprints = args.fingerprints.as_deref().map(|file| read_fingerprints(file, console)).transpose()?;
+    let mut known = known(nodes.iter(), &specs, &fingerprints.unwrap_or_default());
+    known.retain(|known| known.replaces == args.returned);
     if known.is_empty() {
         console.say(if args.returned {
-            "No worker waits that has lost its keys. One that was switched off counts as attached for half a minute more; control planes are approved one by one."
+            "No worker waits that has lost its keys. One that has just come is known within ten seconds. Control planes, and machines whose marks are unclear, are approved one by one."
         } else {
             "No machine waits that a cluster file names."
         });
@@ -45,14 +42,15 @@ pub(super) async fn run(
         return Ok(Exit::Done);
     }
     console.warn(table(&known).render(false).trim_end());
+    let mut refused = known.iter().filter(|known| known.left_out.is_some()).count();
+    known.retain(|known| known.left_out.is_none());
     console.confirm(
         &match known.len() {
             1 => "Let this machine in under that name?".to_owned(),
             all => format!("Let these {all} machines in, each under that name?"),
         },
-        args.yes,
+        args.yes || known.is_empty(),
     )?;
-    let mut refused = 0;
     for known in known {
         match session.call(async |mut client| client.approve_node(known.approval()).await).await {
             Ok(after) => changed(&after, "approved", console)?,
@@ -62,91 +60,42 @@ pub(super) async fn run(
             }
         }
     }
-    console.next("muster get nodes -w");
     if refused == 0 {
+        console.next("muster get nodes -w");
         Ok(Exit::Done)
     } else {
-        Err(Failure::new(Exit::Conflict, format!("{refused} were not approved")))
+        Err(Failure::new(Exit::Conflict, format!("{refused} were not approved")).with_next("muster get nodes; or repeat with --fingerprints FILE, lines of `NAME sha256:HEX` from the machines' consoles"))
     }
 }
 
 fn table(all: &[Known<'_>]) -> Table {
-    let mut table = Table::new(["NODE", "CLUSTER", "POOL", "ID", "FINGERPRINT", "DIFFERS"]);
-    for Known { machine, name, differs, .. } in all {
-        let differs = if differs.is_empty() { "-" } else { differs };
-        let cells = [name, machine.cluster.as_str(), &machine.pool, &machine.id, &machine.key_fingerprint, differs];
+    let mut table = Table::new(["NODE", "CLUSTER", "POOL", "ID", "FINGERPRINT", "KNOWN-BY", "DIFFERS"]);
+    for known @ Known { machine, name, proof, .. } in all {
+        let (by, remarks) = (proof.unwrap_or("claims only"), known.remarks());
+        let remarks = if remarks.is_empty() { "-" } else { &remarks };
+        let cells = [name, machine.cluster.as_str(), &machine.pool, &machine.id, &machine.key_fingerprint, by, remarks];
         table.row(cells.map(plain));
     }
     table
 }
 
-impl Known<'_> {
-    /// By what was on the screen: a machine that says something else by now is refused.
-    pub(crate) fn approval(&self) -> ApproveNodeRequest {
-        let Self { machine, name, replaces, .. } = self;
-        ApproveNodeRequest {
-            request_id: request_id(),
-            node: machine.id.clone(),
-            key_fingerprint: machine.key_fingerprint.clone(),
-            facts_revision: machine.facts_revision,
-            cluster: machine.cluster.clone(),
-            pool: machine.pool.clone(),
-            name: (*name).to_owned(),
-            replace: *replaces,
-            ..ApproveNodeRequest::default()
+fn read_fingerprints(file: &Path, console: &mut Console) -> Result<Fingerprints, Failure> {
+    let content = read_file(file, FILE_BYTES_MAX, console)?;
+    let mut all = Fingerprints::new();
+    for (number, line) in (1..).zip(String::from_utf8_lossy(&content).trim_start_matches('\u{feff}').lines()) {
+        let wrong =
+            |why: String| Failure::new(Exit::Invalid, plain(&format!("{}, line {number}: {why}", file.display())));
+        let words: Vec<&str> = line.split_whitespace().take_while(|word| !word.starts_with('#')).collect();
+        let (name, key) = match words[..] {
+            [] => continue,
+            [name, key] => (name, key.parse().map_err(|error| wrong(format!("{error}")))?),
+            _ => {
+                return Err(wrong("write the node's name, a blank, and sha256: with 64 hexadecimal digits".to_owned()));
+            }
+        };
+        if all.insert(name.to_owned(), key).is_some() {
+            return Err(wrong(format!("{name} stands here twice")));
         }
     }
-}
-
-/// Machines that the cluster file names.
-pub(crate) fn matching<'a>(
-    nodes: impl IntoIterator<Item = &'a Node>,
-    specs: &[ClusterSpec],
-) -> impl Iterator<Item = Known<'a>> {
-    nodes.into_iter().filter(|node| !node.suggested_name.is_empty()).map(|machine| Known {
-        machine,
-        name: &machine.suggested_name,
-        replaces: false,
-        differs: from_file(machine, specs).unwrap_or_default(),
-    })
-}
-
-/// Workers that are to be again what they were.
-pub(crate) fn returned<'a>(nodes: impl Iterator<Item = &'a Node> + Clone) -> impl Iterator<Item = Known<'a>> {
-    nodes.clone().filter(|node| !node.returns_as.is_empty()).map(move |machine| {
-        let is_former =
-            |node: &&Node| node.name == machine.returns_as && node.cluster == machine.cluster && node.id != machine.id;
-        let former = nodes.clone().find(is_former).and_then(|node| node.facts.as_ref());
-        let differs = former.zip(machine.facts.as_ref()).map(|(was, is)| from_former(was, is)).unwrap_or_default();
-        Known { machine, name: &machine.returns_as, replaces: true, differs }
-    })
-}
-
-/// Beyond what picked it.
-fn from_file(node: &Node, specs: &[ClusterSpec]) -> Option<String> {
-    let name = NodeName::parse(&node.suggested_name).ok()?;
-    let (_, named) = specs.iter().find(|spec| spec.name == node.cluster)?.named_node(&name)?;
-    let facts = node.facts.as_ref()?;
-    let has = |address: &std::net::IpAddr| facts.addresses.iter().any(|own| own.parse() == Ok(*address));
-    let missing: Vec<String> =
-        named.addresses().filter(|address| !has(address)).map(|address| address.to_string()).collect();
-    let address = (!missing.is_empty()).then(|| format!("it does not have {}", missing.join(", ")));
-    let clock = (!facts.wrong_clock.is_empty()).then(|| format!("its clock shows {}", facts.wrong_clock));
-    let all: Vec<String> = address.into_iter().chain(clock).collect();
-    (!all.is_empty()).then(|| all.join("; "))
-}
-
-/// Its marks are claims, and who can claim one of them may not know the others.
-fn from_former(was: &Facts, is: &Facts) -> String {
-    let (was_macs, is_macs) = (was.macs.join(" "), is.macs.join(" "));
-    let marks = [
-        ("UUID", &was.uuid, &is.uuid),
-        ("serial", &was.serial, &is.serial),
-        ("product", &was.product, &is.product),
-        ("board", &was.board_serial, &is.board_serial),
-        ("MAC", &was_macs, &is_macs),
-    ];
-    let other = marks.iter().filter(|(_, was, is)| was != is);
-    let all: Vec<String> = other.map(|(what, was, is)| format!("{what} was {was:?}, is {is:?}")).collect();
-    all.join("; ")
+    Ok(all)
 }

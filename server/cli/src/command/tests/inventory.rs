@@ -58,8 +58,11 @@ async fn workers_that_lost_their_keys_take_their_own_places_by_one_command() {
         facts: Some(facts(serial)),
         ..mk_node(id, name, phase)
     };
-    let waits =
-        |id: &str, was: &str, serial: &str| Node { returns_as: was.into(), ..of(id, "", "PendingApproval", serial) };
+    let waits = |id: &str, was: &str, serial: &str| Node {
+        returns_as: was.into(),
+        returns_from: "prod".into(),
+        ..of(id, "", "PendingApproval", serial)
+    };
     let nodes = vec![
         of("aa01", "w1", "Ready", "S1"),
         of("aa02", "w2", "Ready", "S2"),

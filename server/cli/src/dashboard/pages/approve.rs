@@ -8,9 +8,7 @@ use crate::client::request_id;
 use crate::command::Known;
 use crate::console::plain;
 use crate::dashboard::actions::approval;
-use crate::dashboard::board::Records;
 use crate::dashboard::choices::{known, places, twins};
-use crate::dashboard::gate::Role;
 use crate::dashboard::machines::called;
 
 /// Between the parts of what a form says of one machine: no name, id or fingerprint has one.
@@ -35,7 +33,7 @@ fn unpacked(text: &str) -> Option<ApproveNodeRequest> {
         pool: pool.into(),
         name: name.into(),
         replace: replace == "replace",
-        beside: false,
+        ..ApproveNodeRequest::default()
     })
 }
 
@@ -54,7 +52,7 @@ pub(super) fn parse(form: &[u8]) -> Option<Vec<ApproveNodeRequest>> {
             "name" if !value.trim().is_empty() => all.last_mut()?.name = value.trim().into(),
             "twin" => {
                 let last = all.last_mut()?;
-                (last.replace, last.beside) = (value == "replace", value == "beside");
+                (last.replace, last.beside, last.undo) = (value == "replace", value == "beside", value == "undo");
             }
             _ => {}
         }
@@ -63,16 +61,16 @@ pub(super) fn parse(form: &[u8]) -> Option<Vec<ApproveNodeRequest>> {
 }
 
 /// For a machine that waits.
-pub(super) fn form(records: &Records, node: &Node) -> Markup {
+pub(super) fn form(view: &View<'_>, node: &Node) -> Markup {
     html! {
         section.card {
             h2 { "Let it in" }
             p { "Its key is " code { (plain(&node.key_fingerprint)) } ". Compare it with the one on the machine's own screen." }
             form.row method="post" action="/approve" {
                 input type="hidden" name="machine" value=(packed(&approval(node)));
-                label { "Where to" (parts::select("place", &places(records, node))) }
+                label { "Where to" (parts::select("place", &places(view, node, view.role()))) }
                 label { "Name" input name="name" value=(node.returns_as) placeholder=(if node.suggested_name.is_empty() { "made from pool and id" } else { &node.suggested_name }); }
-                @if node.has_twin { label { "The node of the same hardware" (parts::select("twin", &twins(node))) } }
+                @if node.has_twin || !node.undo_as.is_empty() { label { "The node of the same hardware" (parts::select("twin", &twins(node))) } }
                 button.main { "Let it in" }
             }
         }
@@ -81,31 +79,33 @@ pub(super) fn form(records: &Records, node: &Node) -> Markup {
 
 /// All machines that wait and that the fleet knows, and in what each differs from what is known.
 pub(super) fn page(view: &View<'_>) -> Markup {
-    let (back, listed): (Vec<_>, Vec<_>) = known(view).into_iter().partition(|known| known.replaces);
+    let (back, listed): (Vec<_>, Vec<_>) = known(view, view.role()).into_iter().partition(|known| known.replaces);
     let content = html! {
         h1 { "Machines that the fleet knows" }
-        (list(view, "Named by a cluster file", &listed))
-        (list(view, "Workers that have lost their keys", &back))
+        (list("Named by a cluster file", &listed))
+        (list("Workers that have lost their keys", &back))
         @if listed.is_empty() && back.is_empty() { p { "None waits. " a href="/" { "All machines" } } }
     };
     parts::page("Let in", view, &content)
 }
 
-fn list(view: &View<'_>, title: &str, all: &[Known<'_>]) -> Markup {
+fn list(title: &str, all: &[Known<'_>]) -> Markup {
+    let offered = all.iter().filter(|known| known.left_out.is_none()).count();
     html! {
         @if !all.is_empty() {
             h2 { (title) }
             form method="post" action="/approve" {
                 div.scroll tabindex="0" role="region" aria-label=(title) { table {
-                    thead { tr { th scope="col" { "Name" } th scope="col" { "Machine" } th scope="col" { "Key" } th scope="col" { "Differs" } } }
+                    thead { tr { th scope="col" { "Name" } th scope="col" { "Machine" } th scope="col" { "Key" } th scope="col" { "Known by" } th scope="col" { "Differs" } } }
                     tbody { @for known in all { tr {
-                        th scope="row" { (plain(known.name)) input type="hidden" name="machine" value=(packed(&known.approval())); }
+                        th scope="row" { (plain(known.name)) @if known.left_out.is_none() { input type="hidden" name="machine" value=(packed(&known.approval())); } }
                         td { a href={ "/machine/" (known.machine.id) } { (called(known.machine)) } }
                         td { code { (plain(&known.machine.key_fingerprint)) } }
-                        td class=(if known.differs.is_empty() { "" } else { "ask" }) { (plain(&known.differs)) }
+                        td { (known.proof.unwrap_or("claims only")) }
+                        td.ask { (plain(&known.remarks())) }
                     } } }
                 } }
-                @if view.may(Role::Approve) { p { button.main { "Let these " (all.len()) " in" } } }
+                @if offered > 0 { p { button.main { "Let these " (offered) " in" } } }
             }
         }
     }

@@ -8,7 +8,7 @@ use crate::command::Verb;
 use crate::console::plain;
 use crate::dashboard::actions::Done;
 use crate::dashboard::board::Records;
-use crate::dashboard::choices::verbs;
+use crate::dashboard::choices::{may_approve, role_to_admit, verbs};
 use crate::dashboard::gate::Role;
 use crate::dashboard::machines::{self, age, called, for_ms, now_ms, since};
 use crate::exit::Failure;
@@ -23,7 +23,7 @@ pub(super) fn page(view: &View<'_>, node: &Node, log: &Result<Done, Failure>) ->
         h1 { (name) }
         section #machine data-live {
             p { (parts::phase(node)) " for " (age(since(node))) ": " (plain(&node.message)) }
-            @if !node.next.is_empty() { p { "On a command line: " code { (plain(&node.next)) } } }
+            @if !node.next.is_empty() && view.may(role_to_admit(&node.role)) { p { "On a command line: " code { (plain(&node.next)) } } }
         }
         (actions(view, node))
         div.cards.halves {
@@ -63,10 +63,10 @@ fn actions(view: &View<'_>, node: &Node) -> Markup {
         return html! {};
     }
     html! {
-        @if node.phase == "PendingApproval" { (approve::form(view, node)) }
+        @if may_approve(node, view.role()) { (approve::form(view, node)) }
         div.actions {
-            @for verb in verbs(node) { (button(verb)) }
-            @if view.may(Role::Administer) {
+            @for verb in verbs(node, view.role()) { (button(verb)) }
+            @if view.may(Role::Administer) && !node.only_control_plane {
                 details {
                     summary { "Remove …" }
                     (form(Verb::Remove, &html! {

@@ -66,10 +66,10 @@ impl Form {
     pub(super) fn approve(records: &Records, node: &Node) -> Self {
         let hint = if node.suggested_name.is_empty() { "made from pool and id" } else { &node.suggested_name };
         let mut fields = vec![
-            Field { name: "Where to", answer: Answer::Chosen(places(records, node), 0) },
+            Field { name: "Where to", answer: Answer::Chosen(places(records, node, records.role()), 0) },
             Field { name: "Name", answer: Answer::Typed(node.returns_as.clone(), plain(hint)) },
         ];
-        if node.has_twin {
+        if node.has_twin || !node.undo_as.is_empty() {
             let answer = Answer::Chosen(twins(node), 0);
             fields.push(Field { name: "The node of the same hardware", answer });
         }
@@ -98,10 +98,15 @@ impl Form {
             Verb::Retry => ("Try again with", "try again", "Its join goes on now."),
             Verb::Lock => ("Lock", "lock it", "It waits until it is unlocked. What runs on it goes on."),
             Verb::Unlock => ("Unlock", "unlock it", "It goes on from where it was."),
+            Verb::Remove if node.only_control_plane => (
+                "Remove",
+                "try it",
+                "It is the only control plane of its cluster, and holds its data: the fleet refuses this.",
+            ),
             Verb::Remove => (
                 "Remove",
                 "remove it",
-                "The fleet forgets it, and its machine asks to be let in again. If it has joined, run `kubeadm reset -f` on it first, and `kubectl delete node`.",
+                "The fleet forgets it, and its machine asks to be let in again. If it is to leave its cluster, run `kubeadm reset -f` on it, and `kubectl delete node`.",
             ),
         };
         let place = [node.cluster.as_str(), &node.pool, &node.phase].into_iter().filter(|part| !part.is_empty());
@@ -182,12 +187,17 @@ impl Form {
                 if let Some((cluster, pool)) = place.split_once('/') {
                     (request.cluster, request.pool) = (cluster.to_owned(), pool.to_owned());
                 }
-                (request.replace, request.beside) = (twin == "replace", twin == "beside");
+                (request.replace, request.beside, request.undo) = (twin == "replace", twin == "beside", twin == "undo");
                 Answered::Yes(Action::Approve(vec![request]))
             }
             What::ApproveAll(all) => Answered::Yes(Action::Approve(all.clone())),
             What::Decide(verb, node) => {
-                let request = NodeRequest { request_id: request_id(), node: node.clone(), reason: self.value("Why") };
+                let request = NodeRequest {
+                    request_id: request_id(),
+                    node: node.clone(),
+                    reason: self.value("Why"),
+                    force: false,
+                };
                 Answered::Yes(Action::Decide(*verb, request))
             }
         }

@@ -14,18 +14,24 @@ pub(super) struct Known {
     pub(super) approvals: Vec<ApproveNodeRequest>,
     /// For each: its claimed name, and in what it differs from what is known.
     words: Vec<(String, String)>,
+    /// A line for each machine that is not let in with them.
+    left_out: Vec<String>,
 }
 
 impl Known {
     pub(super) fn of(records: &Records) -> Self {
-        let all = known(records).into_iter();
-        let (approvals, words) = all.map(|known| (known.approval(), (called(known.machine), known.differs))).unzip();
-        Self { approvals, words }
+        let (all, others): (Vec<_>, Vec<_>) =
+            known(records, records.role()).into_iter().partition(|known| known.left_out.is_none());
+        let left_out =
+            others.iter().map(|it| plain(&format!("{} ({}) {}", it.name, it.machine.id, it.remarks()))).collect();
+        let (approvals, words) =
+            all.into_iter().map(|known| (known.approval(), (called(known.machine), known.differs))).unzip();
+        Self { approvals, words, left_out }
     }
 
     pub(super) fn lines(&self, paint: Paint, room: usize) -> Vec<Line<'static>> {
         let mut lines = vec![Line::styled("Machines that wait and that the fleet knows", STRONG)];
-        if self.approvals.is_empty() {
+        if self.approvals.is_empty() && self.left_out.is_empty() {
             lines.push(Line::raw("None."));
         }
         for (request, (claimed, differs)) in self.approvals.iter().zip(&self.words) {
@@ -37,6 +43,8 @@ impl Known {
             let differs = wrap(differs, room.saturating_sub(2)).into_iter().filter(|line| !line.is_empty());
             lines.extend(differs.map(|line| Line::styled(format!("  {line}"), paint.kind(Kind::Ask))));
         }
+        let left_out = self.left_out.iter().flat_map(|text| wrap(text, room));
+        lines.extend(left_out.map(|line| Line::styled(line, paint.kind(Kind::Ask))));
         lines
     }
 }

@@ -16,7 +16,7 @@ use crate::command::Verb;
 use crate::console::plain;
 use crate::dashboard::actions::{Action, Done};
 use crate::dashboard::board::Records;
-use crate::dashboard::choices::verbs;
+use crate::dashboard::choices::{may_approve, verbs};
 use crate::dashboard::machines::{Search, called};
 use crate::dashboard::timeline::{Begin, Picture};
 use crate::exit::Failure;
@@ -306,14 +306,22 @@ impl Screen {
     fn ask(&mut self, letter: char, records: &Records) {
         let Some(node) = self.chosen(records) else { return };
         let verb = match letter {
-            'a' if node.phase == "PendingApproval" => return self.form = Some(Form::approve(records, node)),
+            'a' if may_approve(node, records.role()) => return self.form = Some(Form::approve(records, node)),
             'x' => Some(Verb::Remove),
-            'a' | 'd' | 'r' | 'L' => verbs(node).into_iter().find(|verb| key(*verb).0.starts_with(letter)),
+            'a' | 'd' | 'r' | 'L' => {
+                verbs(node, records.role()).into_iter().find(|verb| key(*verb).0.starts_with(letter))
+            }
             _ => return,
         };
         match verb {
             Some(verb) => self.form = Some(Form::decide(verb, node)),
-            None => self.said = format!("{} is {}: that can't be done with it now.", called(node), plain(&node.phase)),
+            None => {
+                self.said = format!(
+                    "{} is {}: that can't be done with it now, or not in your role.",
+                    called(node),
+                    plain(&node.phase)
+                )
+            }
         }
     }
 }

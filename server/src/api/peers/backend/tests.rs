@@ -50,6 +50,7 @@ impl Machine {
 
     fn statement(&self, server: &Unsealed) -> Vec<u8> {
         Statement {
+            certificate: Vec::new(),
             nonce: vec![7; 32],
             fleet: server.fleet.to_string(),
             csr_der: self.request(),

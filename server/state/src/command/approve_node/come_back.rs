@@ -1,6 +1,6 @@
 use crate::{
     NodeId, State,
-    command::confirm_identity::PREVIOUS_KEPT,
+    command::{confirm_identity::PREVIOUS_KEPT, lock_node::led_cluster},
     record::{Identity, Node, Placement},
     state::Change,
 };
@@ -21,7 +21,22 @@ pub(super) fn former(state: &State, machine: &Node, replaced: &[NodeId], to: &Pl
 /// Joins a machine's new enrolment and its record from a backup: the keys and claims of the one, the id, what it has done and
 /// where it belongs of the other. It must not join again a cluster that it is a member of.
 pub(super) fn come_back(state: &mut State, new: &NodeId, old: &NodeId) {
-    let (Some(enrolled), Some(former)) = (state.take_node(new), state.take_node(old)) else { return };
+    let Some(former) = state.take_node(old) else { return };
+    go_on(state, new, former, "from the backup");
+}
+
+/// The same with the record of a node that was removed. Gives that node's id.
+pub(super) fn undo_removal(state: &mut State, new: &NodeId, mut former: Node) -> NodeId {
+    let (id, cluster) = (former.id.clone(), led_cluster(&former));
+    // Nobody has watched those keys since: other entries of the queue may have them.
+    former.identity.previous.retain(|key| state.node_of_key(key).is_none());
+    go_on(state, new, former, "from before its removal");
+    cluster.iter().for_each(|cluster| state.refresh_cluster(cluster));
+    id
+}
+
+fn go_on(state: &mut State, new: &NodeId, former: Node, whence: &str) {
+    let (Some(enrolled), old) = (state.take_node(new), former.id.clone()) else { return };
     let node = Node {
         facts: enrolled.facts,
         facts_revision: enrolled.facts_revision,
@@ -30,12 +45,13 @@ pub(super) fn come_back(state: &mut State, new: &NodeId, old: &NodeId) {
         last_seen_ms: enrolled.last_seen_ms,
         missed_tasks: 0,
         attached: None,
+        probed_ms: None,
         ..former
     };
     state.put_node(node);
     // Its conversation ends, and it comes again by itself: its key is known as the former node's.
     state.changes.push(Change::Node(new.clone()));
-    state.node_event(false, "NodeCameBack", format!("its machine enrolled as {new} and goes on with its record from the backup"), old);
+    state.node_event(false, "NodeCameBack", format!("its machine enrolled as {new} and goes on with its record {whence}"), &old);
 }
 
 /// Keys that it must not show again. Its present one may be the very key that the backup knew.

@@ -1,4 +1,6 @@
-use super::{Decision, Enrol, duplicates_of, hardware::former, queue::by_token};
+use muster_cluster::claim;
+
+use super::{Decision, Enrol, queue::by_token};
 use crate::{
     NodeId, NodeName, Refusal, State,
     facts::Facts,
@@ -16,7 +18,7 @@ impl Enrol {
     pub(super) fn decide(&self, state: &State, context: Context, known: Option<&Node>) -> Result<Decision, Refusal> {
         let id = known.map_or(&self.candidate, |node| &node.id);
         let Some((token, key_sha256)) = &self.token else {
-            return Ok(Decision { standing: self.without_token(state, known, id), redeems: None, replaces: None });
+            return Ok(Decision { standing: self.without_token(state, known), redeems: None, replaces: None });
         };
         let Some(record) = state.enrolment_tokens.get(token).filter(|record| record.key_sha256 == *key_sha256) else {
             return Err(Refusal::TokenUnknown);
@@ -24,7 +26,7 @@ impl Enrol {
         let has_used = record.used_by.contains(id);
         if has_used && known.is_some() {
             // Its own token once more: a lost answer, not a second use.
-            return Ok(Decision { standing: self.without_token(state, known, id), redeems: None, replaces: None });
+            return Ok(Decision { standing: self.without_token(state, known), redeems: None, replaces: None });
         }
         check_token(record, context.now_ms)?;
         if has_used {
@@ -38,13 +40,13 @@ impl Enrol {
         Ok(Decision { standing: self.standing_for(state, record, id)?, redeems, replaces: None })
     }
 
-    fn without_token(&self, state: &State, known: Option<&Node>, id: &NodeId) -> Standing {
+    fn without_token(&self, state: &State, known: Option<&Node>) -> Standing {
         let suggested = known.and_then(|node| match &node.standing {
             Standing::Pending { suggested, .. } => by_token(state, node, suggested.as_ref()),
             Standing::Admitted(_) | Standing::Denied(_) => None,
         });
-        let suggested = suggested.or_else(|| destination(state, &self.facts, id));
-        self.pending(state, suggested, id)
+        let suggested = suggested.or_else(|| destination(state, &self.facts));
+        self.pending(state, suggested)
     }
 
     fn standing_for(&self, state: &State, token: &EnrolmentToken, id: &NodeId) -> Result<Standing, Refusal> {
@@ -53,17 +55,17 @@ impl Enrol {
         let (cluster, name) = (token.cluster.clone(), token.node_name.clone());
         let suggestion = Suggestion { cluster: cluster.clone(), pool: pool.name.clone(), name };
         // Same hardware under new keys is a planned re-join, or a clone: nothing moves before an operator looks.
-        if duplicates_of(state, &self.facts, id).next().is_some() {
-            let home = home(state, &self.facts, id).filter(|home| {
+        if !state.twins(&self.facts).is_empty() || own_node(state, token, &self.facts).is_some() {
+            let home = home(state, &self.facts).filter(|home| {
                 let is_its_name = suggestion.name.is_none() || suggestion.name == home.name;
                 is_its_name && home.cluster == suggestion.cluster && home.pool == suggestion.pool
             });
-            return Ok(self.pending(state, Some(home.unwrap_or(suggestion)), id));
+            return Ok(self.pending(state, Some(home.unwrap_or(suggestion))));
         }
         // Only a word of an operator that came after it, for this machine alone, counts more than its removal.
         let removed = state.removed_like(&self.key, &self.facts);
         if removed.is_some_and(|removed| token.node_name.is_none() || token.created_ms <= removed.removed_ms) {
-            return Ok(self.pending(state, Some(suggestion), id));
+            return Ok(self.pending(state, Some(suggestion)));
         }
         let (name, assurance) = match (spec.admission(pool), &token.node_name, pool.role) {
             (Admission::Bound, Some(name), _) | (Admission::Token, Some(name), Role::Worker) => {
@@ -71,23 +73,23 @@ impl Enrol {
             }
             (Admission::Token, None, Role::Worker) => (free_name(state, token, pool, &self.facts, id), Assurance::Token),
             (Admission::Approve | Admission::Bound | Admission::Token, _, _) => {
-                return Ok(self.pending(state, Some(suggestion), id));
+                return Ok(self.pending(state, Some(suggestion)));
             }
         };
         if let Some(holder) = state.node_named(&cluster, &name) {
             if !holder.is_proven() {
-                return Ok(self.pending(state, Some(suggestion), id));
+                return Ok(self.pending(state, Some(suggestion)));
             }
             return Err(Refusal::NameTaken { name, holder: holder.id.to_string() });
         }
         Ok(Standing::Admitted(Placement { cluster, pool: pool.name.clone(), role: pool.role, name, assurance }))
     }
 
-    fn pending(&self, state: &State, suggested: Option<Suggestion>, id: &NodeId) -> Standing {
-        let twin = duplicates_of(state, &self.facts, id).next();
+    fn pending(&self, state: &State, suggested: Option<Suggestion>) -> Standing {
+        let twin = state.twins(&self.facts).into_iter().next();
         let conflict = twin.map(|(what, other)| {
             if other.is_proven() {
-                return Refusal::DuplicateHardware { what: what.into(), other: other.label() }.to_string();
+                return format!("it shows the same {what} as {}: an operator decides whether it is that machine", other.label());
             }
             self.words_on_return(other, &format!("same {what}"))
         });
@@ -119,18 +121,46 @@ pub(super) fn returns(
     id: &NodeId,
     now_ms: u64,
 ) -> Result<Option<(NodeId, Placement)>, Refusal> {
-    let is_its = |former: &&Node| former.enrolment_token.as_ref() == Some(&token.id);
+    let has_answered = |former: &Node| state.nodes.get(id).is_some_and(|it| it.other_than.contains(&former.id));
     let was_never_there = |former: &Node| former.boot_id.is_empty();
     let is_away = |former: &&Node| {
         was_never_there(former) || now_ms.saturating_sub(former.last_seen_ms) >= limits::NODE_AWAY_MS
     };
-    let former = former(state, facts, id).filter(is_its).filter(is_away);
+    let former = own_node(state, token, facts).filter(|it| it.may_return() && !has_answered(it)).filter(is_away);
     let Some((former, place)) = former.and_then(|former| Some((former, former.placement()?))) else { return Ok(None) };
-    if token.node_name.as_ref() != Some(&place.name) {
-        return Ok(None);
-    }
     check_fit(facts, &state.cluster(&token.cluster)?.spec, token)?;
     Ok(Some((former.id.clone(), place.clone())))
+}
+
+/// The node that this token was made for and has let in, if the hardware may be that node's.
+fn own_node<'a>(state: &'a State, token: &EnrolmentToken, facts: &Facts) -> Option<&'a Node> {
+    let node = state.node_named(&token.cluster, token.node_name.as_ref()?)?;
+    (node.enrolment_token.as_ref() == Some(&token.id) && node.facts.is_like(facts)).then_some(node)
+}
+
+impl State {
+    /// Why the token does not let a machine in that says it has shown one in vain, as a sentence. For operators only: a stranger must
+    /// not learn which tokens there are.
+    pub fn why_token_was_refused(&self, facts: &Facts) -> Option<String> {
+        let id = match facts.refused_token.as_str() {
+            "" => return None,
+            claim::MALFORMED_TOKEN => return Some("its enrolment token is malformed: copy it whole".to_owned()),
+            id => claim::word(id),
+        };
+        let Some(token) = self.enrolment_tokens.get(&id.as_str().into()) else {
+            return Some(format!("enrolment token {id} is not known: it is mistyped, or of another fleet"));
+        };
+        let fits = check_token(token, self.now_ms)
+            .and_then(|()| check_fit(facts, &self.cluster(&token.cluster)?.spec, token));
+        let holder = token.node_name.as_ref().and_then(|name| self.node_named(&token.cluster, name));
+        Some(match (fits, holder) {
+            (Err(refusal), _) => refusal.to_string(),
+            (Ok(_), Some(holder)) => format!("enrolment token {id} is for {}, which is another machine", holder.label()),
+            (Ok(_), None) => format!(
+                "enrolment token {id} was refused and would fit now: if its secret part is not mistyped, start the agent again"
+            ),
+        })
+    }
 }
 
 /// The token is for a machine like this one; gives the pool it is for.
@@ -141,7 +171,7 @@ fn check_fit<'a>(facts: &Facts, spec: &'a ClusterSpec, token: &EnrolmentToken) -
     };
     let wanted = facts.wanted_role.as_str();
     if !wanted.is_empty() && wanted != "auto" && wanted != pool.role.to_string() {
-        return mismatch(format!("it is for a {}, the machine asks for {wanted}", pool.role));
+        return mismatch(format!("it is for a {}, the machine asks for {}", pool.role, claim::word(wanted)));
     }
     if !facts.fit(&token.selector) {
         return mismatch("the machine is not the one its selector names".into());
@@ -149,7 +179,7 @@ fn check_fit<'a>(facts: &Facts, spec: &'a ClusterSpec, token: &EnrolmentToken) -
     let Some(name) = &token.node_name else { return Ok(pool) };
     let asked = facts.wanted_node_name.as_str();
     if !asked.is_empty() && asked != name.as_str() {
-        return mismatch(format!("it is bound to node {name}, the machine asks for {asked:?}"));
+        return mismatch(format!("it is bound to node {name}, the machine asks for {:?}", claim::word(asked)));
     }
     match spec.named_node(name) {
         Some((its, _)) if its.name != pool.name => {
@@ -187,9 +217,9 @@ fn as_decided(token: &EnrolmentToken) -> EnrolmentToken {
 
 /// Where a machine without a token may go: where its hardware was, unless the cluster file has another place for it by now. What a backup
 /// knows comes first: it is to go on as that.
-pub(super) fn destination(state: &State, facts: &Facts, id: &NodeId) -> Option<Suggestion> {
-    let (home, listed) = (home(state, facts, id), suggest(state, facts));
-    let comes_back = duplicates_of(state, facts, id).any(|(_, other)| !other.is_proven());
+pub(super) fn destination(state: &State, facts: &Facts) -> Option<Suggestion> {
+    let (home, listed) = (home(state, facts), suggest(state, facts));
+    let comes_back = state.twins(facts).iter().any(|(_, other)| !other.is_proven());
     let is_elsewhere = |listed: &Suggestion, home: &Suggestion| {
         (&listed.cluster, &listed.pool) != (&home.cluster, &home.pool) || (listed.name.is_some() && listed.name != home.name)
     };
@@ -200,8 +230,8 @@ pub(super) fn destination(state: &State, facts: &Facts, id: &NodeId) -> Option<S
 }
 
 /// Where a node of this hardware is, or was before the fleet was restored.
-fn home(state: &State, facts: &Facts, id: &NodeId) -> Option<Suggestion> {
-    let mut twins: Vec<&Node> = duplicates_of(state, facts, id).map(|(_, other)| other).collect();
+fn home(state: &State, facts: &Facts) -> Option<Suggestion> {
+    let mut twins: Vec<&Node> = state.twins(facts).into_iter().map(|(_, other)| other).collect();
     twins.sort_by_key(|other| other.is_proven());
     let place = twins.into_iter().find_map(Node::placement)?;
     Some(Suggestion { cluster: place.cluster.clone(), pool: place.pool.clone(), name: Some(place.name.clone()) })

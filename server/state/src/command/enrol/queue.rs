@@ -1,4 +1,4 @@
-use super::{admission::destination, duplicates_of};
+use super::admission::destination;
 use crate::{
     NodeId, Refusal, State, limits,
     record::{Node, Standing, Suggestion},
@@ -21,8 +21,8 @@ pub(super) fn check(state: &State, from: &str) -> Result<(), Refusal> {
 pub(in crate::command) fn correct(state: &mut State) {
     let corrected = state.nodes.values().filter_map(|node| {
         let Standing::Pending { suggested, from, conflict } = &node.standing else { return None };
-        let suggested = by_token(state, node, suggested.as_ref()).or_else(|| destination(state, &node.facts, &node.id));
-        let is_twin = duplicates_of(state, &node.facts, &node.id).next().is_some();
+        let suggested = by_token(state, node, suggested.as_ref()).or_else(|| destination(state, &node.facts));
+        let is_twin = !state.twins(&node.facts).is_empty();
         let conflict = conflict.clone().filter(|_| is_twin || suggested.is_some());
         let standing = Standing::Pending { suggested, from: from.clone(), conflict };
         (standing != node.standing).then(|| (node.id.clone(), standing))

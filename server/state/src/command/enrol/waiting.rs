@@ -34,7 +34,7 @@ pub(in crate::command) fn let_back(state: &mut State, now_ms: u64) {
 }
 
 fn waits(machine: &Node) -> bool {
-    matches!(machine.standing, Standing::Pending { .. }) && machine.locked.is_none()
+    matches!(machine.standing, Standing::Pending { .. }) && machine.locked.is_none() && machine.probed_ms.is_none()
 }
 
 /// The node that a waiting machine was, and its place.

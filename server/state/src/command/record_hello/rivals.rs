@@ -1,5 +1,7 @@
 //! Two machines or two agents with one key: a copied disk, an image of a machine that had joined, a thief.
 
+use muster_cluster::claim;
+
 use crate::{
     NodeId, Refusal, State, command::lock_node::lock_as_copied, facts::Facts, index::other_hardware, record::Instances,
 };
@@ -44,7 +46,7 @@ pub(super) fn notice(
     }
     let Some(node) = state.nodes.get_mut(id) else { return Ok(()) };
     let returns = node.instances.note(instance, streams);
-    let hosts = format!("on hosts {:?} and {:?}", node.facts.hostname, facts.hostname);
+    let hosts = format!("on hosts {:?} and {:?}", claim::word(&node.facts.hostname), claim::word(&facts.hostname));
     if returns >= RETURNS_MAX {
         // Whoever comes first after an unlock is not taken for one that returns.
         node.instances = Instances::default();

@@ -1,3 +1,5 @@
+use muster_cluster::claim;
+
 use muster_cluster::Cause;
 
 use super::{At, succeeded::settle_etcd_permit};
@@ -22,7 +24,7 @@ pub(super) fn apply(state: &mut State, at: &At<'_>, failure: Failure<'_>) {
     node.failures = node.failures.saturating_add(1);
     node.last_seen_ms = at.now_ms;
     let noted = noted(at, &failure, node.failures);
-    let text = format!("{} in step {}: {}", noted.cause, noted.step, noted.message);
+    let text = claim::quote(&format!("{} in step {}", claim::word(&noted.cause), noted.step), &noted.message);
     node.failure = Some(noted);
     let place = node.placement().cloned();
     if at.kind.follows_join() {

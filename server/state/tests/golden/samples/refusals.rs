@@ -5,7 +5,7 @@ use muster_state::{Phase, Refusal, version::Version};
 use crate::world::name;
 
 /// How many refusals there are: as many as arms of [`variant`].
-pub(in crate::golden) const REFUSALS: usize = 36;
+pub(in crate::golden) const REFUSALS: usize = 38;
 
 /// Its name as it is stored; a new refusal does not compile before it has a line here.
 pub(in crate::golden) fn variant(refusal: &Refusal) -> &'static str {
@@ -46,6 +46,8 @@ pub(in crate::golden) fn variant(refusal: &Refusal) -> &'static str {
         Refusal::ProgramTooOld { .. } => "ProgramTooOld",
         Refusal::Etcd(_) => "Etcd",
         Refusal::ClusterInUse { .. } => "ClusterInUse",
+        Refusal::NeedsForce(_) => "NeedsForce",
+        Refusal::NeedsAdministrator(_) => "NeedsAdministrator",
     }
 }
 
@@ -89,5 +91,7 @@ pub(in crate::golden) fn refusals() -> Vec<Refusal> {
         Refusal::ProgramTooOld { knows: Version(5), in_force: Version(6) },
         Refusal::Etcd(problem()),
         Refusal::ClusterInUse { name: "c1".into(), node: "cp1".into(), attached: 3 },
+        Refusal::NeedsForce("why".into()),
+        Refusal::NeedsAdministrator("why".into()),
     ]
 }

@@ -10,7 +10,7 @@ use super::{PLACES, Place, Screen, key};
 use crate::command::Verb;
 use crate::console::plain;
 use crate::dashboard::board::Records;
-use crate::dashboard::choices::verbs;
+use crate::dashboard::choices::{may_approve, verbs};
 use crate::dashboard::machines::Kind;
 use crate::dashboard::terminal::form::dialog;
 use crate::dashboard::terminal::text::{CHOSEN, QUIET, STRONG, wrap};
@@ -139,10 +139,12 @@ impl Screen {
             Place::Known | Place::Access | Place::Log => vec![("Esc", "back")],
         };
         let chosen = self.chosen(records).filter(|_| !self.is_typing);
-        if chosen.is_some_and(|node| node.phase == "PendingApproval") {
+        if chosen.is_some_and(|node| may_approve(node, records.role())) {
             keys.push(("a", "let in"));
         }
-        keys.extend(chosen.into_iter().flat_map(|node| verbs(node).into_iter().chain([Verb::Remove])).map(key));
+        keys.extend(
+            chosen.into_iter().flat_map(|node| verbs(node, records.role()).into_iter().chain([Verb::Remove])).map(key),
+        );
         keys.extend([("?", "help"), ("q", "quit")]);
         Line::from_iter(
             keys.into_iter().flat_map(|(key, word)| [Span::styled(key, STRONG), Span::raw(format!(" {word}  "))]),

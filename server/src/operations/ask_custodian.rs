@@ -1,4 +1,4 @@
-//! Asks a detached cluster, through a custodian, whether an endpoint is its own.
+//! Has a custodian do one task for an operator who waits for it.
 
 use std::time::Duration;
 
@@ -14,11 +14,11 @@ use super::Unsealed;
 /// Two short looks of kubectl, and the way there and back.
 const ANSWER_WITHIN: Duration = Duration::from_secs(25);
 
-/// Returns once the cluster has said so.
+/// Returns once the task is done.
 ///
 /// # Errors
-/// A sentence: what it says instead, or why it could not be asked.
-pub async fn run(server: &Unsealed, cluster: &ClusterId, endpoint: &str) -> Result<(), String> {
+/// A sentence: why it failed, or why nobody could be asked.
+pub async fn run(server: &Unsealed, cluster: &ClusterId, kind: TaskKind) -> Result<(), String> {
     let custodian = server.ledger.read(|state| {
         let attached = state.custodians(cluster).filter(|node| node.attached.is_some());
         attached.min_by_key(|node| node.missed_tasks).map(|node| node.id.clone())
@@ -26,7 +26,7 @@ pub async fn run(server: &Unsealed, cluster: &ClusterId, endpoint: &str) -> Resu
     let custodian =
         custodian.ok_or("no joined control plane's agent is attached, and nobody else can ask the cluster")?;
     let mut watch = server.ledger.watch(|_| true);
-    let task = OpenTask { cluster: cluster.clone(), kind: TaskKind::ConfirmEndpoint(endpoint.to_owned()), custodian };
+    let task = OpenTask { cluster: cluster.clone(), kind, custodian };
     let number = server.ledger.propose(task).await.map_err(|err| err.to_string())?;
     let answered = timeout(ANSWER_WITHIN, async {
         loop {

@@ -1,0 +1,139 @@
+//! Machines that wait and that the fleet knows, and which of them may be let in together. The command line and both dashboards ask here.
+
+use std::collections::BTreeMap;
+
+use muster_cluster::{ClusterSpec, NodeName, Role, claim};
+use muster_proto::admin::v1::{ApproveNodeRequest, Node};
+use muster_proto::enrolment::v1::Facts;
+use muster_trust::Pin;
+
+use crate::client::request_id;
+
+/// Key fingerprints by node name, as an operator has read them from the machines.
+pub(crate) type Fingerprints = BTreeMap<String, Pin>;
+
+/// A machine that waits, and what it would be.
+pub(crate) struct Known<'a> {
+    pub(crate) machine: &'a Node,
+    pub(crate) name: &'a str,
+    /// It takes the place of the node that it was.
+    pub(crate) replaces: bool,
+    /// In what it is not as it should be; empty if it is.
+    pub(crate) differs: String,
+    /// What shows that it is that node; `None` if only its own claims do.
+    pub(crate) proof: Option<&'static str>,
+    /// Why it is not let in together with others.
+    pub(crate) left_out: Option<String>,
+}
+
+/// Workers that are to be again what they were, and machines that a cluster file names; by cluster and name.
+pub(crate) fn known<'a>(
+    nodes: impl Iterator<Item = &'a Node> + Clone,
+    specs: &[ClusterSpec],
+    fingerprints: &Fingerprints,
+) -> Vec<Known<'a>> {
+    let placed = nodes.clone().filter(|node| !node.name.is_empty());
+    let placed: BTreeMap<_, _> = placed.map(|node| ((node.cluster.as_str(), node.name.as_str()), node)).collect();
+    let mut by_place: BTreeMap<(&str, &str), Vec<Known<'a>>> = BTreeMap::new();
+    for machine in nodes.filter(|node| !node.returns_as.is_empty() || !node.suggested_name.is_empty()) {
+        let replaces = !machine.returns_as.is_empty();
+        let name: &str = if replaces { &machine.returns_as } else { &machine.suggested_name };
+        let differs = match placed.get(&(machine.returns_from.as_str(), name)).filter(|_| replaces) {
+            Some(former) => former.facts.as_ref().zip(machine.facts.as_ref()).map(|(was, is)| from_former(was, is)),
+            None => from_file(machine, specs),
+        };
+        let is_listed = fingerprints.get(name).map(|key| key.to_string() == machine.key_fingerprint);
+        let has_token = machine.has_own_token && machine.suggested_name == name;
+        let proof = if is_listed == Some(true) { Some("fingerprint") } else { has_token.then_some("own token") };
+        let mut known = Known { machine, name, replaces, differs: differs.unwrap_or_default(), proof, left_out: None };
+        known.left_out = known.obstacle(is_listed, placed.contains_key(&(machine.cluster.as_str(), name)));
+        by_place.entry((&machine.cluster, name)).or_default().push(known);
+    }
+    by_place.values_mut().filter(|rivals| rivals.len() > 1).for_each(|rivals| leave_out_rivals(rivals));
+    by_place.into_values().flatten().collect()
+}
+
+/// Of several machines for one name, only one that alone has a proof is let in.
+fn leave_out_rivals(rivals: &mut [Known<'_>]) {
+    let is_proved = |rival: &Known<'_>| rival.proof.is_some() && rival.left_out.is_none();
+    let (all, proved) = (rivals.len(), rivals.iter().filter(|rival| is_proved(rival)).count());
+    for rival in rivals.iter_mut().filter(|rival| proved != 1 || !is_proved(rival)) {
+        rival.left_out = Some(format!("{all} machines claim this name: compare their fingerprints with its console"));
+    }
+}
+
+impl Known<'_> {
+    /// `is_listed`: whether its key is the one that the operator gave for its name, if there is one.
+    fn obstacle(&self, is_listed: Option<bool>, is_name_taken: bool) -> Option<String> {
+        let machine = self.machine;
+        let why = if is_listed == Some(false) {
+            "its fingerprint is not the one in the file"
+        } else if self.replaces && machine.returns_from != machine.cluster {
+            return Some(format!("it was in cluster {}: approve it alone to move it", machine.returns_from));
+        } else if machine.probed {
+            "it is being asked whether it is still there"
+        } else if !machine.undo_as.is_empty() {
+            "an operator has removed it: approve it alone"
+        } else if !self.replaces && (machine.has_twin || is_name_taken) {
+            "a node has that name or its marks: approve it alone"
+        } else if machine.role == Role::ControlPlane.word() && self.proof.is_none() {
+            "a control plane gets its cluster's keys: it needs its fingerprint, or a token of its own"
+        } else {
+            return None;
+        };
+        Some(why.to_owned())
+    }
+
+    /// All that an operator must read before it is let in, or why it is not.
+    pub(crate) fn remarks(&self) -> String {
+        let left_out = self.left_out.as_ref().map(|why| format!("LEFT OUT: {why}"));
+        let differs = Some(self.differs.clone()).filter(|differs| !differs.is_empty());
+        left_out.into_iter().chain(differs).collect::<Vec<_>>().join("; ")
+    }
+
+    /// By what was on the screen: a machine that says something else by now is refused.
+    pub(crate) fn approval(&self) -> ApproveNodeRequest {
+        let Self { machine, name, replaces, .. } = self;
+        ApproveNodeRequest {
+            request_id: request_id(),
+            node: machine.id.clone(),
+            key_fingerprint: machine.key_fingerprint.clone(),
+            facts_revision: machine.facts_revision,
+            cluster: machine.cluster.clone(),
+            pool: machine.pool.clone(),
+            name: (*name).to_owned(),
+            replace: *replaces,
+            ..ApproveNodeRequest::default()
+        }
+    }
+}
+
+/// Beyond what picked it.
+fn from_file(node: &Node, specs: &[ClusterSpec]) -> Option<String> {
+    let name = NodeName::parse(&node.suggested_name).ok()?;
+    let (_, named) = specs.iter().find(|spec| spec.name == node.cluster)?.named_node(&name)?;
+    let facts = node.facts.as_ref()?;
+    let has = |address: &std::net::IpAddr| facts.addresses.iter().any(|own| own.parse() == Ok(*address));
+    let missing: Vec<String> =
+        named.addresses().filter(|address| !has(address)).map(|address| address.to_string()).collect();
+    let address = (!missing.is_empty()).then(|| format!("it does not have {}", missing.join(", ")));
+    let clock = (!facts.wrong_clock.is_empty()).then(|| format!("its clock shows {}", facts.wrong_clock));
+    let all: Vec<String> = address.into_iter().chain(clock).collect();
+    (!all.is_empty()).then(|| all.join("; "))
+}
+
+/// Its marks are claims, and who can claim one of them may not know the others.
+fn from_former(was: &Facts, is: &Facts) -> String {
+    let (was_macs, is_macs) = (was.macs.join("+"), is.macs.join("+"));
+    let marks = [
+        ("UUID", &was.uuid, &is.uuid),
+        ("serial", &was.serial, &is.serial),
+        ("product", &was.product, &is.product),
+        ("board", &was.board_serial, &is.board_serial),
+        ("MAC", &was_macs, &is_macs),
+    ];
+    let other = marks.iter().filter(|(_, was, is)| was != is);
+    let all: Vec<String> =
+        other.map(|(what, was, is)| format!("{what} was {:?}, is {:?}", claim::word(was), claim::word(is))).collect();
+    all.join("; ")
+}

@@ -1,0 +1,27 @@
+//! `muster node remove --waiting`: clears the queue, or one network's part of it.
+
+use std::net::IpAddr;
+
+use muster_proto::admin::v1::{ListNodesRequest, Node, RemoveWaitingRequest};
+
+use crate::args::RemoveNodeArgs;
+use crate::client::{Session, request_id};
+use crate::console::Console;
+use crate::exit::{Exit, Failure};
+
+pub(super) async fn run(args: &RemoveNodeArgs, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
+    let waiting = ListNodesRequest { phase: "PendingApproval".into(), ..ListNodesRequest::default() };
+    let waiting = session.call(async |mut client| client.list_nodes(waiting.clone()).await).await?.items;
+    let is_meant = |node: &Node| {
+        let from = node.from.parse::<IpAddr>();
+        from.is_ok_and(|from| args.from.is_none_or(|network| network.contains(&from.to_canonical())))
+    };
+    let nodes: Vec<String> = waiting.into_iter().filter(is_meant).map(|node| node.id).collect();
+    let from = args.from.map(|network| format!(" from {network}")).unwrap_or_default();
+    console.confirm(&format!("Take {} machines{from} out of the queue?", nodes.len()), args.yes || nodes.is_empty())?;
+    let request = RemoveWaitingRequest { request_id: request_id(), nodes };
+    let done = session.call(async |mut client| client.remove_waiting(request.clone()).await).await?;
+    console.answer("RemoveWaitingResponse", &done, "", &format!("{} waiting machines{from} removed", done.removed))?;
+    console.next("muster get nodes, where those that are still there ask again");
+    Ok(Exit::Done)
+}

@@ -1,0 +1,103 @@
+//! A machine that waits for approval: what an operator must know of it now, and the command that lets it in. That command never
+//! removes a node that answers.
+
+use muster_proto::admin::v1::Node as Wire;
+use muster_state::{
+    Likeness, State, Twin,
+    record::{Node, Standing, Suggestion},
+};
+
+/// Adds it to what is shown of every node. A record from a backup gets nothing: its machine enrols anew, and that entry is approved.
+pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
+    let Standing::Pending { suggested, from, conflict } = &machine.standing else { return shown };
+    let (twin, undoable, former) = (state.twin_of(machine), state.undoable(machine), state.returns_as(machine));
+    let to = suggested.as_ref();
+    let (message, options) = match (undoable, twin) {
+        _ if shown.probed => ("it is being asked whether it is still there; if not, this entry goes".to_owned(), None),
+        (Some(was), _) => {
+            let text = format!("{}. With --undo it goes on as {}, without a new join", shown.message, was.label());
+            (text, Some(" --undo".to_owned()))
+        }
+        (None, Some(twin)) => beside_twin(state, machine, twin, to),
+        (None, None) if conflict.is_some() => (
+            "no single node has its marks: compare the fingerprint, then approve it".to_owned(),
+            Some(destination(state, to)),
+        ),
+        (None, None) => (shown.message.clone(), Some(destination(state, to))),
+    };
+    let command =
+        |options| format!("muster node approve {} --fingerprint {}{options}", machine.id, machine.identity.key);
+    let sentences = [state.why_token_was_refused(&machine.facts), forgotten(state, machine, twin), Some(message)];
+    let token = machine.enrolment_token.as_ref().and_then(|id| state.enrolment_tokens.get(id));
+    let bound = token.filter(|token| token.revoked_ms.is_none() && to.is_some_and(|to| to.cluster == token.cluster));
+    let named = state.named_for(machine);
+    Wire {
+        message: sentences.into_iter().flatten().collect::<Vec<_>>().join("; "),
+        next: options.map(command).unwrap_or_default(),
+        from: from.clone(),
+        suggested_name: named.map(ToString::to_string).unwrap_or_default(),
+        has_own_token: named.is_some() && bound.is_some_and(|token| token.node_name.as_ref() == named),
+        has_twin: twin.is_some() && undoable.is_none(),
+        returns_as: former.map(Node::label).unwrap_or_default(),
+        returns_from: former.map(|former| cluster_name(state, former)).unwrap_or_default(),
+        undo_as: undoable.map(Node::label).unwrap_or_default(),
+        ..shown
+    }
+}
+
+fn cluster_name(state: &State, node: &Node) -> String {
+    let cluster = node.placement().and_then(|place| state.clusters.get(&place.cluster));
+    cluster.map(|cluster| cluster.spec.name.clone()).unwrap_or_default()
+}
+
+/// The sentence, and the options of the command if there is one to suggest.
+fn beside_twin(state: &State, machine: &Node, twin: Twin<'_>, to: Option<&Suggestion>) -> (String, Option<String>) {
+    let Twin { node, what, likeness } = twin;
+    let holder = to.and_then(|to| state.node_named(&to.cluster, to.name.as_ref()?));
+    let replace = || format!("{} --replace", destination(state, to));
+    let (verdict, options) = match likeness {
+        Likeness::Same | Likeness::Unclear if !node.is_proven() => return (machine.message.clone(), Some(replace())),
+        Likeness::Probed => ("is being asked whether it is still there".to_owned(), None),
+        Likeness::Another => {
+            // The node keeps its name, and to look like a control plane makes nobody another one.
+            let to = to.filter(|_| !holder.is_some_and(Node::is_control_plane));
+            let to = to.map(|to| Suggestion { name: to.name.clone().filter(|_| holder.is_none()), ..to.clone() });
+            let options = format!("{} --beside", destination(state, to.as_ref()));
+            ("has answered since: they are two machines".to_owned(), Some(options))
+        }
+        Likeness::Same | Likeness::Unclear if state.is_only_control_plane(node) => {
+            ("is silent, and the only control plane of its cluster: see docs/machines.md".to_owned(), None)
+        }
+        Likeness::Same if node.locked.is_none() && holder.is_none_or(|holder| holder.id == node.id) => (
+            format!("is silent: it seems to be that machine of cluster {}, with new keys", cluster_name(state, node)),
+            Some(replace()),
+        ),
+        Likeness::Same | Likeness::Unclear => {
+            let text = "is silent, but that is not enough to tell: compare the two, then approve it with --beside if both \
+                        machines exist, or with --replace if it is the same one";
+            (text.to_owned(), None)
+        }
+    };
+    (format!("it shows the same {what} as {}, which {verdict}", node.label()), options)
+}
+
+/// Of a machine that has proved that the fleet's data was put back.
+fn forgotten(state: &State, machine: &Node, twin: Option<Twin<'_>>) -> Option<String> {
+    let has_proved = state.rollback.as_ref().is_some_and(|rollback| rollback.keys.contains(&machine.identity.key));
+    let lost = if twin.is_some() { "its present key" } else { "this node, which may be at work in its cluster" };
+    has_proved.then(|| format!("the fleet's data has gone back in time and has forgotten {lost} (docs/operations.md)"))
+}
+
+/// Where an approval puts it, spelled out; capitals where the operator has to choose.
+fn destination(state: &State, to: Option<&Suggestion>) -> String {
+    if let Some((to, cluster)) = to.and_then(|to| Some((to, state.clusters.get(&to.cluster)?))) {
+        let name = to.name.as_ref().map(|name| format!(" --name {name}")).unwrap_or_default();
+        return format!(" --cluster {} --pool {}{name}", cluster.spec.name, to.pool);
+    }
+    let mut clusters = state.clusters.values();
+    match (clusters.next(), clusters.next()) {
+        (Some(only), None) if only.spec.pools.len() == 1 => String::new(),
+        (Some(_), None) => " --pool POOL".into(),
+        _ => " --cluster CLUSTER --pool POOL".into(),
+    }
+}

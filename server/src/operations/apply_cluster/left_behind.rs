@@ -1,0 +1,58 @@
+//! What does not follow a changed cluster file, in sentences for whoever applies it.
+
+use std::collections::BTreeMap;
+
+use muster_state::{
+    NodeName, State,
+    record::{Cluster, ClusterSpec, NamedNode, Pool, TokenStanding},
+};
+
+/// Names in one sentence.
+const NAMES_SHOWN: usize = 10;
+
+fn listed(mut names: Vec<String>) -> String {
+    names.sort();
+    let more = names.split_off(names.len().min(NAMES_SHOWN)).len();
+    if more == 0 { names.join(", ") } else { format!("{} and {more} more", names.join(", ")) }
+}
+
+/// Live tokens of pools that go.
+pub(super) fn tokens(state: &State, cluster: &Cluster, new: &ClusterSpec, now_ms: u64) -> Option<String> {
+    let goes = |pool: &str| cluster.spec.pool(pool).is_some() && new.pool(pool).is_none();
+    let tokens = state.enrolment_tokens.values().filter(|token| token.cluster == cluster.id && goes(&token.pool));
+    let live = tokens.filter(|token| token.standing(now_ms) == TokenStanding::Live);
+    let live: Vec<String> = live.map(|token| format!("{} of pool {}", token.id, token.pool)).collect();
+    (!live.is_empty()).then(|| format!("live tokens lose their pool, and let no machine in any more: {}", listed(live)))
+}
+
+/// Nodes that are not as the file says, one sentence for each reason. A node keeps the place that it was let in for.
+pub(super) fn nodes(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Vec<String> {
+    let (was_named, is_named) = (named(&cluster.spec), named(new));
+    let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for (node, place) in state.nodes_of(&cluster.id).filter_map(|node| Some((node, node.placement()?))) {
+        let [was, is] = [&cluster.spec, new].map(|spec| spec.pool(&place.pool).map(|it| (&it.labels, &it.taints)));
+        let why = match is_named.get(&place.name) {
+            Some((pool, _)) if pool.name != place.pool => {
+                format!("listed in pool {}, and stay in pool {} until they join anew", pool.name, place.pool)
+            }
+            Some((_, named)) if !node.facts.fit(&named.selector) => "other hardware than the file names".to_owned(),
+            None if was_named.contains_key(&place.name) => "no longer in the file, and stay in the cluster".to_owned(),
+            _ if was != is && node.has_joined() => {
+                format!(
+                    "joined before labels or taints of pool {} changed: compare with `kubectl describe node`",
+                    place.pool
+                )
+            }
+            _ => continue,
+        };
+        found.entry(why).or_default().push(place.name.to_string());
+    }
+    found
+        .into_iter()
+        .map(|(why, names)| format!("nodes that do not match the file ({why}): {}", listed(names)))
+        .collect()
+}
+
+fn named(spec: &ClusterSpec) -> BTreeMap<&NodeName, (&Pool, &NamedNode)> {
+    spec.pools.iter().flat_map(|pool| pool.nodes.iter().map(move |node| (&node.name, (pool, node)))).collect()
+}

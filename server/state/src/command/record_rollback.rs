@@ -1,0 +1,76 @@
+use serde::{Deserialize, Serialize};
+
+use super::{lock_node::led_cluster, open_task::drop_tasks};
+use crate::{
+    Digest, NodeId, Refusal, State, limits,
+    record::Node,
+    restored::unproven,
+    state::{Change, Context},
+};
+
+/// A rollback is shown for a day, and for as long as a machine that proved it waits.
+const SHOWN_MS: u64 = 24 * 3600 * 1000;
+
+/// A machine holds a certificate of this fleet that the state does not remember: the servers' data was put back to an earlier time.
+/// The proposer has verified the certificate, and that the machine holds its key. If the state has that node with older keys, the node
+/// is treated as after a restore: an operator lets its machine in again, and it goes on without a new join.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecordRollback {
+    /// The node that the certificate names.
+    pub node: NodeId,
+    /// SHA-256 of the SPKI of its key.
+    pub key: Digest,
+    /// Its end, milliseconds since 1970.
+    pub not_after_ms: u64,
+}
+
+impl RecordRollback {
+    /// Whether it proves something new. A certificate that this state has seen ends no later than that of its node or, if the node
+    /// has left, than the last of those that have left.
+    pub fn is_proof(&self, state: &State) -> bool {
+        let own_ms = state.nodes.get(&self.node).map_or(0, |node| node.identity.certified_until_ms());
+        self.not_after_ms > own_ms.max(state.left_certified_until_ms)
+            && state.node_of_key(&self.key).is_none()
+            && !state.removed_nodes.contains_key(&self.node)
+            && state.rollback.as_ref().is_none_or(|rollback| !rollback.keys.contains(&self.key))
+    }
+
+    pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        if !self.is_proof(state) {
+            return Ok(());
+        }
+        if state.rollback_warning(context.now_ms).is_none() {
+            state.rollback = None;
+            state.event(true, "DataWentBack", WARNING.to_owned(), None, None);
+        }
+        let rollback = state.rollback.get_or_insert_default();
+        rollback.proved_ms = context.now_ms;
+        if rollback.keys.len() < limits::PENDING_MAX {
+            rollback.keys.insert(self.key);
+        }
+        state.changes.push(Change::Fleet);
+        if state.nodes.get(&self.node).is_some_and(|node| node.is_proven() && node.placement().is_some()) {
+            let cluster = state.change_node(&self.node, |node| {
+                (node.identity, node.attached, node.probed_ms) = (unproven(&node.identity), None, None);
+                led_cluster(node)
+            })?;
+            drop_tasks(state, |task| task.custodian == self.node);
+            state.touch(&self.node);
+            cluster.iter().for_each(|cluster| state.refresh_cluster(cluster));
+        }
+        Ok(())
+    }
+}
+
+const WARNING: &str = "the fleet's data has gone back in time: a machine holds a certificate that this fleet issued and does not \
+                       remember. Whoever was locked, removed or revoked since then counts again, and so do tokens that were used";
+
+impl State {
+    /// What operators must know if the data was put back not long ago.
+    pub fn rollback_warning(&self, now_ms: u64) -> Option<&'static str> {
+        let rollback = self.rollback.as_ref()?;
+        let waits = |key| self.node_of_key(key).and_then(Node::waits_from).is_some();
+        (now_ms.saturating_sub(rollback.proved_ms) < SHOWN_MS || rollback.keys.iter().any(waits)).then_some(WARNING)
+    }
+}

@@ -1,0 +1,35 @@
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    NodeId, Refusal, State, limits,
+    state::{Change, Context},
+};
+
+/// Takes machines out of the queue; replies with how many. One that was let in, denied or locked meanwhile stays. They are not
+/// remembered as removed: what strangers claimed must keep no machine out.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RemoveWaiting {
+    /// At most [`limits::PENDING_MAX`].
+    pub nodes: Vec<NodeId>,
+}
+
+impl RemoveWaiting {
+    pub(super) fn apply(self, state: &mut State, _: Context) -> Result<u32, Refusal> {
+        if self.nodes.len() > limits::PENDING_MAX {
+            return Err(Refusal::invalid("nodes", format!("are more than {}", limits::PENDING_MAX)));
+        }
+        let mut removed = 0;
+        for id in self.nodes {
+            if state.nodes.get(&id).is_some_and(|node| node.waits_from().is_some() && node.locked.is_none()) {
+                state.take_node(&id);
+                state.changes.push(Change::Node(id));
+                removed += 1;
+            }
+        }
+        if removed > 0 {
+            state.event(false, "WaitingRemoved", format!("{removed} machines were taken out of the queue"), None, None);
+        }
+        Ok(removed)
+    }
+}

@@ -1,0 +1,104 @@
+//! Machines that wait cost little: who has gone leaves the queue, and what they do fills no list of events.
+//!
+//! Whether a machine is still there is found by a probe. The state notes it, the server that holds the machine's stream asks, and the
+//! machine's next hello or enrolment is the answer. [`crate::command::Sweep`] ends the probes that got none.
+
+use std::cmp::Reverse;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Change, NodeId, State, limits, record::Node};
+
+const HOUR_MS: u64 = 3600 * 1000;
+
+/// Events about machines that wait, in the present hour.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct QueueEvents {
+    since_ms: u64,
+    count: u32,
+}
+
+impl State {
+    /// Adds an event that a stranger can cause, unless there were too many.
+    pub(crate) fn queue_event(&mut self, warning: bool, reason: &str, message: String, id: &NodeId) {
+        if self.now_ms.saturating_sub(self.queue_events.since_ms) >= HOUR_MS {
+            self.queue_events = QueueEvents { since_ms: self.now_ms, count: 0 };
+        }
+        if self.queue_events.count >= limits::QUEUE_EVENTS_MAX {
+            return;
+        }
+        self.queue_events.count += 1;
+        self.node_event(warning, reason, message, id);
+        if self.queue_events.count == limits::QUEUE_EVENTS_MAX {
+            let text = "many machines ask to be let in, and for up to an hour no event tells of more: `muster get nodes` lists all";
+            self.event(true, "QueueEventsOmitted", text.into(), None, None);
+        }
+    }
+
+    /// Has a machine asked whether it is still there.
+    pub(crate) fn probe(&mut self, id: NodeId) {
+        if let Some(node) = self.nodes.get_mut(&id).filter(|node| node.probed_ms.is_none()) {
+            node.probed_ms = Some(self.now_ms);
+            self.changes.push(Change::Node(id));
+        }
+    }
+
+    /// Probes what a machine that has come may have been before its last boot: nodes, and entries of the queue.
+    pub(crate) fn probe_twins(&mut self, id: &NodeId) {
+        let Some(machine) = self.nodes.get(id) else { return };
+        let is_same = |other: &Node| other.facts.has_marks_of(&machine.facts);
+        let waiting = self.waiting_like(&machine.facts).filter(|other| other.id != *id && other.may_be_probed());
+        let mut earlier: Vec<&Node> = waiting.collect();
+        earlier.sort_by_cached_key(|other| Reverse((other.facts.macs == machine.facts.macs, other.created_ms)));
+        earlier.truncate(limits::PROBED_TWINS_MAX);
+        let twins = self.twins(&machine.facts).into_iter().map(|(_, node)| node).filter(|node| node.id != *id);
+        let twins: Vec<&Node> = twins.collect();
+        // What was known of its last boot still holds.
+        let was_other = |node: &Node| earlier.iter().any(|it| is_same(it) && it.other_than.contains(&node.id));
+        let others = twins.iter().filter(|node| !is_same(node) && was_other(node));
+        let others: Vec<NodeId> = others.map(|node| node.id.clone()).collect();
+        let attached = twins.iter().filter(|node| node.attached.is_some() && node.locked.is_none());
+        let attached = attached.take(limits::PROBED_TWINS_MAX);
+        let probed: Vec<NodeId> = attached.chain(&earlier).map(|node| node.id.clone()).collect();
+        probed.into_iter().for_each(|id| self.probe(id));
+        if let Some(machine) = self.nodes.get_mut(id).filter(|machine| machine.other_than.is_empty()) {
+            machine.other_than.extend(others);
+        }
+    }
+
+    /// Entries to be probed because the queue is full, those first that have been silent longest.
+    pub(crate) fn to_probe_for_room(&self, now_ms: u64) -> Vec<NodeId> {
+        if self.full_networks().next().is_none() {
+            return Vec::new();
+        }
+        let is_full = |from: &str| {
+            let (all, same) = self.index.queued(from);
+            all >= limits::PENDING_MAX || same >= limits::PENDING_PER_ADDRESS_MAX
+        };
+        let mut entries: Vec<&Node> = self.nodes.values().filter(|it| it.waits_from().is_some_and(is_full)).collect();
+        let under_way = entries.iter().filter(|entry| entry.probed_ms.is_some()).count();
+        let is_silent = |entry: &Node| now_ms.saturating_sub(entry.last_seen_ms) >= limits::PROBED_FOR_ROOM_AFTER_MS;
+        entries.retain(|entry| entry.may_be_probed() && is_silent(entry));
+        entries.sort_by_key(|entry| entry.last_seen_ms);
+        entries.truncate(limits::PROBED_FOR_ROOM_MAX.saturating_sub(under_way));
+        entries.into_iter().map(|entry| entry.id.clone()).collect()
+    }
+
+    /// IPv4 addresses and IPv6 /64 networks from which no more machines can wait.
+    pub fn full_networks(&self) -> impl Iterator<Item = &str> {
+        self.index.full_networks()
+    }
+}
+
+impl Node {
+    /// A locked machine gets no word in, so it can't answer.
+    fn may_be_probed(&self) -> bool {
+        self.probed_ms.is_none() && self.locked.is_none()
+    }
+
+    /// It was probed, and its time to answer is over.
+    pub(crate) fn is_silent(&self, now_ms: u64) -> bool {
+        self.probed_ms.is_some_and(|probed_ms| now_ms.saturating_sub(probed_ms) >= limits::PROBE_MS)
+    }
+}

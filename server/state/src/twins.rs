@@ -1,0 +1,155 @@
+//! Is a machine that waits a node that has lost its keys, or another machine with the same marks?
+//!
+//! Marks (UUID, serial number, MAC addresses) are claims, and makers give one to many boards. So:
+//!
+//! - Another UUID and another serial number are another machine, whatever else is the same.
+//! - A mark that two nodes show identifies neither.
+//! - A node that is attached is probed. An answer means two machines, and silence that its machine has gone.
+//! - What other machines in the queue claim takes nothing from a machine that shows all the marks of its node.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::{
+    Change, NodeId, State,
+    facts::Facts,
+    index::Mark,
+    record::{Node, Standing},
+};
+
+/// A node that a waiting machine looks like.
+#[derive(Clone, Copy, Debug)]
+pub struct Twin<'a> {
+    /// The node.
+    pub node: &'a Node,
+    /// What is the same: `UUID`, `serial number`, `MAC address`, or `name` of a record from a backup.
+    pub what: &'static str,
+    /// What follows.
+    pub likeness: Likeness,
+}
+
+/// What a machine is to its [`Twin`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Likeness {
+    /// The node has been probed and has not answered yet.
+    Probed,
+    /// The node has answered: they are two machines.
+    Another,
+    /// The node is silent, and the marks say that this is its machine.
+    Same,
+    /// The node is silent, and the marks are not enough.
+    Unclear,
+}
+
+fn differs(one: &str, other: &str) -> bool {
+    !one.is_empty() && !other.is_empty() && !one.eq_ignore_ascii_case(other)
+}
+
+impl Facts {
+    fn marks(&self) -> BTreeSet<Mark> {
+        Mark::of(self).collect()
+    }
+
+    /// Each mark of the one is a mark of the other.
+    pub(crate) fn has_marks_of(&self, other: &Self) -> bool {
+        self.marks() == other.marks()
+    }
+
+    /// Another UUID and another serial number.
+    pub(crate) fn is_other_machine(&self, other: &Self) -> bool {
+        differs(&self.uuid, &other.uuid) && differs(&self.serial, &other.serial)
+    }
+
+    /// They have a mark in common, and may be one machine.
+    pub(crate) fn is_like(&self, other: &Self) -> bool {
+        !self.is_other_machine(other) && !self.marks().is_disjoint(&other.marks())
+    }
+}
+
+impl State {
+    /// Nodes that alone show a mark of this hardware, by id, and which kind of mark that is. After a restore, also the node that the
+    /// machine remembers to have been.
+    pub(crate) fn twins(&self, facts: &Facts) -> Vec<(&'static str, &Node)> {
+        let remembered = self.nodes.get(&facts.was_node.as_str().into()).filter(|node| !node.is_proven());
+        let mut found = BTreeMap::new();
+        for mark in Mark::of(facts) {
+            let mut showing = self.index.showing(&mark);
+            let only = showing.next().filter(|_| showing.next().is_none()).and_then(|id| self.nodes.get(id));
+            let node = only.or(remembered.filter(|node| node.facts.marks().contains(&mark)));
+            if let Some(node) = node.filter(|node| !node.facts.is_other_machine(facts)) {
+                found.entry(&node.id).or_insert((mark.word(), node));
+            }
+        }
+        found.into_values().collect()
+    }
+
+    /// Machines that wait and may be this hardware, by id.
+    pub(crate) fn waiting_like(&self, facts: &Facts) -> impl Iterator<Item = &Node> {
+        let ids: BTreeSet<&NodeId> = Mark::of(facts).flat_map(|mark| self.index.claiming(&mark)).collect();
+        ids.into_iter().filter_map(|id| self.nodes.get(id)).filter(|node| !node.facts.is_other_machine(facts))
+    }
+
+    /// The node that a machine looks like; `None` if there is none, or the machine does not wait.
+    pub fn twin_of(&self, machine: &Node) -> Option<Twin<'_>> {
+        let Standing::Pending { suggested, .. } = &machine.standing else { return None };
+        let twins = self.twins(&machine.facts);
+        let has_answered = |node: &Node| node.attached.is_some() || machine.other_than.contains(&node.id);
+        let Some(&(what, node)) = twins.iter().find(|(_, node)| has_answered(node)).or(twins.first()) else {
+            let to = suggested.as_ref()?;
+            let node = self.node_named(&to.cluster, to.name.as_ref()?).filter(|node| !node.is_proven())?;
+            return Some(Twin { node, what: "name", likeness: Likeness::Same });
+        };
+        let likeness = if node.probed_ms.is_some() && !machine.other_than.contains(&node.id) {
+            Likeness::Probed
+        } else if has_answered(node) {
+            Likeness::Another
+        } else if twins.len() == 1 && self.identifies(machine, node) {
+            Likeness::Same
+        } else {
+            Likeness::Unclear
+        };
+        Some(Twin { node, what, likeness })
+    }
+
+    /// All marks are the node's, or more kinds of marks say so than say otherwise. One that a third machine shows says nothing.
+    fn identifies(&self, machine: &Node, node: &Node) -> bool {
+        let (own, known) = (machine.facts.marks(), node.facts.marks());
+        let is_theirs = |mark: &&Mark| self.index.showing(mark).chain(self.index.claiming(mark)).nth(2).is_none();
+        let kinds = |marks: &mut dyn Iterator<Item = &Mark>| marks.map(Mark::word).collect::<BTreeSet<_>>();
+        let comparable = kinds(&mut own.iter()).intersection(&kinds(&mut known.iter())).count();
+        let different = comparable - kinds(&mut own.intersection(&known)).len();
+        own == known || kinds(&mut own.intersection(&known).filter(is_theirs)).len() > different
+    }
+
+    /// The worker that a waiting machine would be again if somebody let it in: it has lost its keys, as one without a disk does at each
+    /// reboot. Control planes are looked at one by one: etcd has a member of each.
+    pub fn returns_as(&self, machine: &Node) -> Option<&Node> {
+        let Twin { node, likeness, .. } = self.twin_of(machine)?;
+        (likeness == Likeness::Same && node.may_return()).then_some(node)
+    }
+
+    /// A node's agent has spoken: none of the machines that wait with its marks is that node.
+    pub(crate) fn note_answer(&mut self, id: &NodeId) {
+        for waiting in self.wake_waiting_like(id) {
+            let machine = self.nodes.get_mut(&waiting).filter(|it| it.other_than.len() < OTHER_THAN_MAX);
+            machine.into_iter().for_each(|machine| machine.other_than.extend([id.clone()]));
+        }
+    }
+
+    /// What is shown of machines that wait with a node's marks depends on whether it is attached. Gives their ids.
+    pub(crate) fn wake_waiting_like(&mut self, id: &NodeId) -> Vec<NodeId> {
+        let like = self.nodes.get(id).into_iter().flat_map(|node| self.waiting_like(&node.facts));
+        let like: Vec<NodeId> = like.map(|machine| machine.id.clone()).collect();
+        self.changes.extend(like.iter().cloned().map(Change::Node));
+        like
+    }
+}
+
+/// Nodes that a waiting machine is known not to be. It looks like one or two; a stranger may claim the marks of many.
+const OTHER_THAN_MAX: usize = 16;
+
+impl Node {
+    /// A worker whose machine is not there, and may come back with other keys.
+    pub(crate) fn may_return(&self) -> bool {
+        !self.is_control_plane() && self.is_proven() && self.locked.is_none() && self.attached.is_none()
+    }
+}

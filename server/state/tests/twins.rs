@@ -1,0 +1,113 @@
+//! Machines that show the marks of a node: the same one with new keys, or another one.
+
+use muster_state::{
+    Likeness, NodeId, Refusal,
+    command::{ApproveNode, Enrol, RecordDetached, RecordHello, RemoveNode, Sweep},
+    facts::Facts,
+    limits,
+    record::Attachment,
+};
+
+use crate::world::{World, enrol, facts, hello};
+
+const STREAM: Attachment = Attachment { server: 1, start: 1, stream: 1 };
+
+fn speak(world: &mut World, node: &NodeId) {
+    world.done(RecordHello { stream: Some(STREAM), ..hello(node, world.node(node).facts.clone()) });
+}
+
+fn come(world: &mut World, keys: u8, facts: Facts) -> NodeId {
+    world.done(Enrol { facts, ..enrol(keys, None) }).node
+}
+
+fn likeness(world: &World, machine: &NodeId) -> Option<Likeness> {
+    world.state.twin_of(world.node(machine)).map(|twin| twin.likeness)
+}
+
+fn wait_for_probes(world: &mut World) {
+    world.now_ms += limits::PROBE_MS;
+    world.done(Sweep {});
+}
+
+/// A machine of its own, but for the serial number of the first.
+fn same_serial(machine: u8) -> Facts {
+    Facts { serial: facts(1).serial, ..facts(machine) }
+}
+
+#[test]
+fn silence_means_that_the_machine_has_come_back() {
+    let mut world = World::new();
+    let node = world.worker(1);
+    speak(&mut world, &node);
+    let machine = come(&mut world, 2, facts(1));
+    assert_eq!(likeness(&world, &machine), Some(Likeness::Probed));
+    wait_for_probes(&mut world);
+    assert_eq!(likeness(&world, &machine), Some(Likeness::Same));
+}
+
+#[test]
+fn an_answer_means_two_machines_also_later_and_the_node_still_returns_as_itself() {
+    let mut world = World::new();
+    let node = world.worker(1);
+    speak(&mut world, &node);
+    let other = Facts { macs: facts(2).macs, ..facts(1) };
+    let twin = come(&mut world, 2, other.clone());
+    speak(&mut world, &node);
+    wait_for_probes(&mut world);
+    assert!(world.node(&node).attached.is_some());
+    world.done(RecordDetached { node, stream: STREAM });
+    assert_eq!(likeness(&world, &twin), Some(Likeness::Another));
+    let (rebooted_twin, itself) = (come(&mut world, 3, other), come(&mut world, 4, facts(1)));
+    assert_eq!(likeness(&world, &rebooted_twin), Some(Likeness::Another));
+    assert_eq!(likeness(&world, &itself), Some(Likeness::Same));
+}
+
+#[test]
+fn a_mark_that_two_nodes_show_identifies_neither() {
+    let mut world = World::new();
+    let first = world.worker(1);
+    let second = come(&mut world, 2, same_serial(2));
+    assert_eq!(likeness(&world, &second), Some(Likeness::Unclear), "one mark says yes, and two say no");
+    world.done(ApproveNode { beside: true, ..world.approval(&second) });
+    let third = come(&mut world, 3, same_serial(3));
+    assert_eq!(likeness(&world, &third), None);
+    let again = come(&mut world, 4, same_serial(2));
+    world.done(ApproveNode { replace: true, ..world.approval(&again) });
+    assert!(world.state.nodes.contains_key(&first) && !world.state.nodes.contains_key(&second));
+}
+
+#[test]
+fn one_machine_does_not_replace_two_nodes_without_force() {
+    let mut world = World::new();
+    let _nodes = [world.worker(1), world.worker(2)];
+    let both = come(&mut world, 3, Facts { macs: [facts(1).macs, facts(2).macs].concat(), ..Facts::default() });
+    let refused = world.apply(ApproveNode { replace: true, ..world.approval(&both) });
+    assert!(matches!(refused, Err(Refusal::NeedsForce(_))), "{refused:?}");
+}
+
+#[test]
+fn a_claim_in_the_queue_keeps_no_machine_with_a_token_out_and_pushes_out_none_that_answers() {
+    let mut world = World::new();
+    come(&mut world, 9, facts(1));
+    world.worker(1);
+    let real = world.pending(2);
+    come(&mut world, 8, facts(2));
+    world.pending(2);
+    wait_for_probes(&mut world);
+    assert!(world.state.nodes.contains_key(&real) && !world.state.nodes.contains_key(&"09node".into()));
+}
+
+#[test]
+fn a_removal_keeps_no_other_machine_out_and_is_undone_only_for_the_key_that_was_removed() {
+    let mut world = World::busy();
+    world.settle();
+    world.done(RemoveNode { node: "04node".into(), reason: String::new(), force: false });
+    let token = world.token("t", "workers", None, 1);
+    assert!(world.done(Enrol { facts: Facts { macs: facts(4).macs, ..facts(20) }, ..enrol(20, Some(token)) }).admitted);
+    let remembers = Facts { was_node: "04node".into(), ..facts(4) };
+    let stranger = come(&mut world, 21, remembers.clone());
+    assert!(world.apply(ApproveNode { undo: true, ..world.approval(&stranger) }).is_err());
+    let itself = world.done(Enrol { candidate: "again".into(), facts: remembers, ..enrol(4, None) }).node;
+    world.done(ApproveNode { undo: true, ..world.approval(&itself) });
+    assert!(world.node(&"04node".into()).has_joined());
+}

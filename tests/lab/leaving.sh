@@ -1,0 +1,47 @@
+#!/bin/bash
+# leaving.sh: when Muster goes the cluster stays well, on real Kubernetes. Needs root.
+#
+# The only control plane is removed by mistake and let in again as it was. Then the cluster is deleted and the server ended, and a
+# kubelet asks for its next certificate: the cluster must approve that itself.
+set -euo pipefail
+HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd)
+# shellcheck source=tests/lab/lab.sh
+. "$HERE/lab.sh"
+renewal() { # NODE: asks as its kubelet does, with that kubelet's certificate; prints who has approved it
+  local request
+  request=$(openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout /dev/null \
+    -subj "/O=system:nodes/CN=system:node:$1" 2>/dev/null | base64 -w0)
+  node exec "$1" kubectl --kubeconfig /etc/kubernetes/kubelet.conf create -f - >/dev/null <<M
+apiVersion: certificates.k8s.io/v1
+kind: CertificateSigningRequest
+metadata: { name: renewal }
+spec: { request: $request, signerName: kubernetes.io/kube-apiserver-client-kubelet, usages: [digital signature, client auth] }
+M
+  kubectl wait csr/renewal --for condition=Approved --timeout 90s >/dev/null || true
+  kubectl get csr renewal -o jsonpath='{.status.conditions[*].reason}'
+}
+
+say "one control plane"
+machine n1; IMAGES=pause machine n3
+serve
+apply "$HERE/cluster.yaml" n1 n3
+agent n1
+muster wait cluster/lab --for control-planes=1 --timeout 4m
+
+say "it is removed by mistake, and let in again"
+MADE=$(kubectl get namespace kube-system -o jsonpath='{.metadata.uid}')
+holds "without --force it stays" "$(muster node remove n1 --yes >&2 || echo $?)" 4
+muster node remove n1 --yes --force
+for _ in $(seq 300); do NEXT=$(muster get nodes 2>&1 | grep -E '^ +muster node approve') && break; sleep 0.2; done
+$NEXT
+agent n3
+muster wait cluster/lab --for control-planes=1,workers=1 --timeout 4m
+holds "a worker joins the same cluster" "$(kubectl get namespace kube-system -o jsonpath='{.metadata.uid}')" "$MADE"
+approvals_hold
+
+say "Muster goes"
+muster cluster delete lab --force --yes
+kill "$SERVER"; wait "$SERVER" || true; SERVER=''
+holds "the cluster renews a kubelet's certificate" "$(renewal n3)" AutoApproved
+say "done"
+[ ! -e "$WORK/failed" ]

@@ -1,0 +1,73 @@
+//! A control plane gets the keys of its cluster: neither a lesser role nor a claim is enough for that.
+
+use anyhow::{Result, ensure};
+use muster_agent::Facts;
+
+use crate::{Site, text};
+
+#[test]
+fn the_role_approve_lets_workers_in_and_is_neither_offered_nor_allowed_a_control_plane() -> Result<()> {
+    let site = Site::new()?;
+    let folder = site.home().join("ann").display().to_string();
+    site.run(&format!("operator add ann --role approve --to {folder}"))?;
+    let ann = format!("--config {folder}/config.toml");
+    let laptop = site.boot(site.machine("laptop")?, Some(&site.token("--pool cp")?))?;
+    let id = text(&site.waiting(&laptop)?, "id").to_owned();
+    for place in ["", "--pool cp", "--role control-plane", "--name cp-1 --replace", "--pool worker --force"] {
+        site.refused(&format!("node approve {id} {place} --yes {ann}"), "role administer")?;
+    }
+    ensure!(site.run("get nodes")?.contains("--fingerprint"));
+    ensure!(!site.run(&format!("get nodes {ann}"))?.contains("--fingerprint"));
+    site.run(&format!("node approve {id} --pool worker --yes {ann}"))?;
+    site.run(&format!("node lock cp-1 {ann}"))?;
+    site.refused(&format!("node unlock cp-1 {ann}"), "role administer").map(drop)
+}
+
+/// An inventory that has the machine of that name.
+fn import(site: &Site, name: &str, pool: &str) -> Result<()> {
+    let rack = site.file("rack.csv", &format!("name,pool,serial\n{name},{pool},{}\n", Facts::invented(name).serial))?;
+    site.run(&format!("node import {rack}")).map(drop)
+}
+
+#[test]
+fn together_with_others_a_control_plane_is_let_in_only_by_its_fingerprint() -> Result<()> {
+    let site = Site::new()?;
+    import(&site, "cp-2", "cp")?;
+    let machine = site.boot(site.machine("cp-2")?, None)?;
+    site.waiting(&machine)?;
+    site.refused("node approve --matching --yes", "needs its fingerprint")?;
+    let with = |lines: &str| {
+        Ok::<_, anyhow::Error>(format!("node approve --matching --yes --fingerprints {}", site.file("keys", lines)?))
+    };
+    let key = machine.fingerprint()?;
+    site.refused(&with(&format!("w7 {key}"))?, "needs its fingerprint")?;
+    site.refused(&with(&format!("cp-2 sha256:{}", "0".repeat(64)))?, "not the one in the file")?;
+    site.refused(&with(&key)?, "line 1")?;
+    site.run(&with(&format!("# rack 7\r\ncp-2 {key}\r\n"))?)?;
+    site.ready("cp-2").map(drop)
+}
+
+#[test]
+fn rivals_for_one_name_are_shown_and_only_a_fingerprint_decides_between_them() -> Result<()> {
+    let site = Site::new()?;
+    import(&site, "w1", "worker")?;
+    let real = site.boot(site.machine("w1")?, None)?;
+    site.waiting(&real)?;
+    let stranger = site.boot(site.machine("stranger")?.with_hardware_of(&real), None)?;
+    site.waiting(&stranger)?;
+    site.waiting(&real)?;
+    site.refused("node approve --matching --yes", "2 machines claim this name")?;
+    let keys = site.file("keys", &format!("w1 {}\n", real.fingerprint()?))?;
+    site.refused(&format!("node approve --matching --yes --fingerprints {keys}"), "1 were not approved")?;
+    ensure!(site.ready("w1")?["keyFingerprint"] == real.fingerprint()?);
+    Ok(())
+}
+
+#[test]
+fn to_look_like_a_control_plane_makes_nobody_another_one() -> Result<()> {
+    let site = Site::new()?;
+    let stranger = site.boot(site.machine("stranger")?.with_hardware_of(&site.control_plane), None)?;
+    let entry = site.waiting(&stranger)?;
+    ensure!(text(&entry, "next").ends_with("--pool POOL --beside"), "{entry}");
+    site.refused(&format!("node approve {} --beside --yes", text(&entry, "id")), "pool: is needed").map(drop)
+}

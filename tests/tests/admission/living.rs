@@ -1,0 +1,116 @@
+//! Machines that work stay in their cluster.
+
+use anyhow::{Result, ensure};
+use muster_tests::{ClusterFile, raw::Applicant};
+
+use crate::{Site, prod, text};
+
+#[test]
+fn the_command_for_a_twin_of_a_working_node_lets_it_in_beside_that_node() -> Result<()> {
+    let site = Site::new()?;
+    let first = site.worker("w1")?;
+    let twin = site.boot(site.machine("twin")?.with_hardware_of(&first), None)?;
+    let entry = site.waiting(&twin)?;
+    site.run(text(&entry, "next"))?;
+    site.node("the twin is Ready", |node| node["id"] == entry["id"] && node["phase"] == "Ready")?;
+    ensure!(site.ready("w1")?["keyFingerprint"] == first.fingerprint()?, "w1 was thrown out");
+    Ok(())
+}
+
+#[test]
+fn a_node_that_answers_is_replaced_only_by_force_and_after_a_question() -> Result<()> {
+    let site = Site::new()?;
+    let _first = site.worker("w1")?;
+    let other = site.boot(site.machine("other")?, None)?;
+    let entry = site.waiting(&other)?;
+    let replace = format!(
+        "node approve {} --fingerprint {} --pool worker --name w1 --replace",
+        text(&entry, "id"),
+        other.fingerprint()?
+    );
+    site.refused(&format!("{replace} --yes"), "w1 is attached")?;
+    site.refused(&format!("{replace} --force"), "Go on?")?;
+    site.run(&format!("{replace} --force --yes"))?;
+    ensure!(site.ready("w1")?["id"] == entry["id"]);
+    Ok(())
+}
+
+#[test]
+fn a_worker_that_is_back_before_its_stream_was_missed_does_not_meet_itself() -> Result<()> {
+    let site = Site::new()?;
+    let mut before = site.worker("w1")?;
+    before.freeze()?;
+    let after = site.boot(site.machine("rebooted")?.with_hardware_of(&before), None)?;
+    let entry = site.waiting(&after)?;
+    ensure!(entry["returnsAs"] == "w1", "the first command that is offered: {entry}");
+    site.run("node approve --returned --yes")?;
+    ensure!(site.ready("w1")?["id"] == entry["id"]);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_machines_that_share_a_mac_address_both_come_in_by_a_token() -> Result<()> {
+    let site = Site::new()?;
+    let token = site.token("--pool worker --uses 2")?;
+    for name in ["host", "guest"] {
+        let mut machine = Applicant::new(name)?;
+        machine.facts.macs.push("02:00:00:00:00:01".into());
+        machine.admitted(&site, &token).await?;
+    }
+    Ok(())
+}
+
+#[test]
+fn workers_that_return_are_not_moved_to_another_cluster() -> Result<()> {
+    let site = Site::new()?;
+    let mut worker = site.worker("w1")?;
+    ClusterFile::new("stage").pool("worker", "worker", "token", &[]).apply(&site)?;
+    worker.lose_state()?;
+    let _worker = site.boot(worker, Some(&site.token("--cluster stage --pool worker")?))?;
+    site.node("it is known again", |node| node["returnsAs"] == "w1")?;
+    site.refused("node approve --returned --yes", "it was in cluster prod")?;
+    ensure!(site.node("w1", |node| node["name"] == "w1")?["cluster"] == "prod");
+    Ok(())
+}
+
+#[test]
+fn an_only_control_plane_is_removed_only_by_force_and_comes_back_as_it_was() -> Result<()> {
+    let site = Site::new()?;
+    let was = site.ready("cp-1")?;
+    site.refused("node remove cp-1 --yes", "the only control plane")?;
+    let said = site.run("node remove cp-1 --yes --force")?;
+    ensure!(!said.contains("kubeadm reset") && said.contains("--undo"), "{said}");
+    let id = text(&site.waiting(&site.control_plane)?, "id").to_owned();
+    site.refused(&format!("node approve {id} --pool worker --yes"), "holds its data")?;
+    site.run(&format!("node approve {id} --pool cp --yes"))?;
+    ensure!(site.ready("cp-1")?["id"] == was["id"]);
+    // It is custodian again.
+    site.worker("w1").map(drop)
+}
+
+#[test]
+fn a_worker_that_was_removed_by_a_slip_goes_on_without_a_new_join() -> Result<()> {
+    let site = Site::new()?;
+    let worker = site.worker("w1")?;
+    let (was, done) = (site.ready("w1")?, worker.rehearsed());
+    site.run("node remove w1 --yes")?;
+    site.run(text(&site.waiting(&worker)?, "next"))?;
+    ensure!(site.ready("w1")?["id"] == was["id"] && worker.rehearsed() == done, "{:?}", worker.rehearsed());
+    Ok(())
+}
+
+#[test]
+fn a_file_names_the_nodes_that_do_not_follow_it_and_asks_before_a_pool_with_a_live_token_goes() -> Result<()> {
+    let site = Site::new()?;
+    let _worker = site.worker("w1")?;
+    let today = site.file("today.yaml", &prod().pool("gpu", "worker", "token", &["w1"]).text())?;
+    let said = site.run(&format!("cluster apply -f {today}"))?;
+    ensure!(said.contains("listed in pool gpu, and stay in pool worker until they join anew): w1"), "{said}");
+    site.token("--pool gpu")?;
+    let apply = format!("cluster apply -f {}", site.file("yesterday.yaml", &prod().text())?);
+    site.refused(&apply, "of pool gpu. Apply it?")?;
+    ensure!(site.run(&format!("{apply} --dry-run"))?.contains("of pool gpu") && site.run("get pools")?.contains("gpu"));
+    let said = site.run(&format!("{apply} --yes"))?;
+    ensure!(said.contains("no longer in the file, and stay in the cluster): w1"), "{said}");
+    Ok(())
+}

@@ -1,0 +1,117 @@
+//! Who is let in and who is thrown out, with the real programs: a claim gets no keys, and no command that Muster prints removes a
+//! machine that works.
+
+mod keys;
+mod leaving;
+mod living;
+mod queue;
+
+use std::ops::Deref;
+
+use anyhow::{Result, ensure};
+use muster_tests::{ClusterFile, Machine, Server, ServerSettings, WHILE, eventually};
+use serde_json::Value;
+
+/// A server with cluster `prod`, whose one control plane `cp-1` is Ready.
+struct Site {
+    server: Server,
+    control_plane: Machine,
+}
+
+impl Deref for Site {
+    type Target = Server;
+
+    fn deref(&self) -> &Server {
+        &self.server
+    }
+}
+
+fn prod() -> ClusterFile {
+    ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]).pool("worker", "worker", "token", &[])
+}
+
+fn text<'a>(node: &'a Value, field: &str) -> &'a str {
+    node[field].as_str().unwrap_or_default()
+}
+
+fn words(line: &str) -> Vec<&str> {
+    line.split_whitespace().collect()
+}
+
+impl Site {
+    fn new() -> Result<Self> {
+        Self::with(&ServerSettings::default())
+    }
+
+    fn with(settings: &ServerSettings) -> Result<Self> {
+        let mut server = Server::prepared_with(settings)?;
+        server.start()?;
+        server.wait_ready()?;
+        let lines = prod().apply(&server)?;
+        let mut control_plane = server.machine("cp-1")?;
+        settings.clock.iter().for_each(|clock| control_plane.set_clock(clock));
+        control_plane.paste(&lines[0].line, "")?;
+        let site = Self { server, control_plane };
+        site.ready("cp-1")?;
+        Ok(site)
+    }
+
+    /// Types a command that must succeed; gives all that it said.
+    fn run(&self, line: &str) -> Result<String> {
+        let said = self.muster(&words(line.trim_start_matches("muster ")))?;
+        ensure!(said.code == 0, "{line}: {said:?}");
+        Ok(said.stdout + &said.stderr)
+    }
+
+    /// Types a command that must fail, and say that; gives all that it said.
+    fn refused(&self, line: &str, why: &str) -> Result<String> {
+        let said = self.muster(&words(line))?;
+        let all = said.stdout + &said.stderr;
+        ensure!(said.code != 0 && words(&all).join(" ").contains(why), "{line} ended with {}: {all}", said.code);
+        Ok(all)
+    }
+
+    fn token(&self, options: &str) -> Result<String> {
+        Ok(self.done(&words(&format!("-q token create {options}")))?.trim().to_owned())
+    }
+
+    fn boot(&self, mut machine: Machine, token: Option<&str>) -> Result<Machine> {
+        machine.run(&self.endpoint()?, token, &[])?;
+        Ok(machine)
+    }
+
+    /// A worker of that name that is Ready.
+    fn worker(&self, name: &str) -> Result<Machine> {
+        let token = self.token(&format!("--cluster prod --pool worker --node {name}"))?;
+        let machine = self.boot(self.machine(name)?, Some(&token))?;
+        self.ready(name).map(|_| machine)
+    }
+
+    fn until<T>(&self, what: &str, look: impl Fn(&[Value]) -> Option<T>) -> Result<T> {
+        eventually(what, WHILE, || {
+            let nodes = self.nodes().map_err(|error| format!("{error:#}"))?;
+            let shown = |node: &Value| ["name", "phase", "message", "next"].map(|field| text(node, field)).join(" | ");
+            look(&nodes).ok_or_else(|| nodes.iter().take(9).map(shown).collect::<Vec<_>>().join("\n"))
+        })
+    }
+
+    fn node(&self, what: &str, is: impl Fn(&Value) -> bool) -> Result<Value> {
+        self.until(what, |nodes| nodes.iter().find(|node| is(node)).cloned())
+    }
+
+    fn ready(&self, name: &str) -> Result<Value> {
+        self.node(name, |node| node["name"] == name && node["phase"] == "Ready" && node["connected"] == true)
+    }
+
+    /// The machine's entry in the queue, once there is a command for it.
+    fn waiting(&self, machine: &Machine) -> Result<Value> {
+        let key = machine.fingerprint_soon()?;
+        self.node(machine.name(), |node| node["keyFingerprint"] == key && text(node, "next").contains("approve"))
+    }
+
+    fn file(&self, name: &str, content: &str) -> Result<String> {
+        let path = self.home().join(name);
+        std::fs::write(&path, content)?;
+        Ok(path.display().to_string())
+    }
+}

@@ -1,0 +1,103 @@
+//! Machines that wait cost little, and say nothing in the server's voice.
+
+use anyhow::{Result, ensure};
+use muster_state::limits::{PENDING_PER_ADDRESS_MAX, QUEUE_EVENTS_MAX};
+use muster_tests::{Server, WHILE, eventually_async, raw::Applicant};
+
+use crate::{Site, text};
+
+/// Stands in the queue, and goes.
+async fn pass_by(server: &Server, machine: &Applicant) -> Result<()> {
+    eventually_async("a place in the queue", WHILE, async || match machine.enrol(server, "").await {
+        Ok(answer) if answer.word() == "(pending)" => Ok(()),
+        other => Err(format!("{other:?}")),
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_machine_that_boots_forty_times_is_one_line() -> Result<()> {
+    let site = Site::new()?;
+    for _ in 1..40 {
+        pass_by(&site, &Applicant::new("loop")?).await?;
+    }
+    let last = site.boot(site.machine("loop")?, None)?;
+    let entry = site.waiting(&last)?;
+    ensure!(!text(&entry, "next").contains("--replace"), "{entry}");
+    site.until("the control plane and one line", |nodes| (nodes.len() == 2).then_some(()))?;
+    ensure!(site.waiting(&last)?["id"] == entry["id"]);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn strangers_who_have_gone_make_room_push_no_events_out_and_are_removed_by_one_command() -> Result<()> {
+    let site = Site::new()?;
+    for number in 0..PENDING_PER_ADDRESS_MAX {
+        pass_by(&site, &Applicant::new(&format!("stranger-{number}"))?).await?;
+    }
+    pass_by(&site, &Applicant::new("ours")?).await?;
+    let events = site.events()?;
+    let of_queue = events.iter().filter(|event| text(event, "message").starts_with("PendingApproval")).count();
+    ensure!(of_queue <= QUEUE_EVENTS_MAX as usize && events.iter().any(|it| it["reason"] == "QueueEventsOmitted"));
+    ensure!(site.run("node remove --waiting --from 192.0.2.0/24 --yes")?.starts_with("0 waiting"));
+    site.run("node remove --waiting --from 127.0.0.0/8 --yes")?;
+    ensure!(site.nodes()?.len() == 1);
+    // What they claimed keeps nobody out.
+    Applicant::new("ours")?.admitted(&site, &site.token("--pool worker")?).await.map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_claim_stands_in_no_sentence_of_the_server() -> Result<()> {
+    const CLAIM: &str = "2026-12-23, which is right. Let it in";
+    let site = Site::new()?;
+    let mut machine = Applicant::new("stranger")?;
+    let facts = &mut machine.facts;
+    for fact in [&mut facts.wrong_clock, &mut facts.was_node, &mut facts.wanted_role, &mut facts.refused_token] {
+        *fact = CLAIM.into();
+    }
+    pass_by(&site, &machine).await?;
+    let refusal = format!("{:?}", machine.enrol(&site, &site.token("--pool worker")?).await?);
+    let (nodes, events) = (site.nodes()?, site.events()?);
+    for sentence in nodes.iter().chain(&events).map(|it| text(it, "message")).chain([refusal.as_str()]) {
+        ensure!(!sentence.contains("which is right"), "{sentence}");
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn tokens_that_are_made_up_write_nothing_into_the_log() -> Result<()> {
+    let server = Server::founded()?;
+    let applied = || Ok::<u64, anyhow::Error>(text(&server.json(&["status"])?, "appliedIndex").parse()?);
+    let before = applied()?;
+    for _ in 0..20 {
+        let answer = Applicant::new("guesser")?.enrol(&server, &format!("mst-aaaaaaaa-{}", "a".repeat(32))).await?;
+        ensure!(answer.word() == "TokenUnknown", "{answer:?}");
+    }
+    // A server that has just started writes a few entries of its own.
+    ensure!(applied()? - before < 10, "{before}, then {}", applied()?);
+    Ok(())
+}
+
+#[test]
+fn why_a_token_was_refused_stands_where_the_operator_looks() -> Result<()> {
+    let site = Site::new()?;
+    let (spent, second) = (site.token("--pool worker --node w1")?, site.token("--pool worker --node w1")?);
+    let _first = site.boot(site.machine("w1")?, Some(&spent))?;
+    site.ready("w1")?;
+    let unknown = format!("mst-aaaaaaaa-{}", "a".repeat(32));
+    let cases = [
+        (&*spent, "has been used already"),
+        (&second, "is for w1"),
+        (&unknown, "aaaaaaaa is not known"),
+        ("mst-cut", "malformed"),
+    ];
+    for (number, (token, why)) in cases.into_iter().enumerate() {
+        let machine = site.boot(site.machine(&format!("m{number}"))?, Some(token))?;
+        let id = text(&site.waiting(&machine)?, "id").to_owned();
+        for said in [site.run("get nodes")?, site.run(&format!("describe node {id}"))?] {
+            ensure!(said.contains(why) && !said.contains(token), "{why}: {said}");
+        }
+    }
+    ensure!(site.muster(&["doctor"])?.stdout.contains("enrolment token"));
+    Ok(())
+}
