@@ -64,7 +64,7 @@ say "a voter is destroyed, and its machine installed anew: same hardware, other 
 MAC=$(mac n2); node down n2
 await "etcd is seen without it" "muster etcd list lab | grep -i 'n2.*no'"
 up n2 "$MAC"; token n2; agent n2
-await "it waits for an operator" "muster get nodes | grep PendingApproval"
+await "it waits for an operator" "muster get nodes 2>&1 | grep 'is silent'"
 muster get nodes
 ID=$(muster get nodes -o json | python3 -c 'import json,sys
 print(next(n["id"] for n in json.load(sys.stdin)["items"] if n.get("phase")=="PendingApproval"))')

@@ -7,7 +7,8 @@
 #   sudo tests/lab/try.sh desk [COMMAND…]      where you are the operator: muster, kubectl, and `machine n1 [COMMAND…]`
 #   sudo tests/lab/try.sh end                  ends it, and nothing is left but what was fetched, in target/lab
 #
-# The machines are namespaces (node.sh), in a network of their own. Nothing is installed on this computer, and none of its settings is changed.
+# The machines are namespaces (node.sh), in a network of their own. Nothing is installed on this computer. Kernel modules for containers stay
+# loaded, and controllers of control groups switched on, until its next boot.
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd)
 DESK=$TOP/target/lab/desk ME="sudo ${0#"$PWD/"}"

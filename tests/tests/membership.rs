@@ -85,7 +85,12 @@ fn any_server_answers_for_the_leader_and_a_removal_that_would_cost_the_majority_
         Ok(servers) if states(&servers).iter().all(|(id, _)| *id != "1") => Ok(()),
         other => Err(format!("{other:?}")),
     })?;
-    let refused = fleet.muster(&["server", "remove", "2", "--yes"])?;
+    // The scenario's own context may be that of server 2 by now, and nobody removes their own access.
+    let bob = fleet.servers[1].home().join("bob").display().to_string();
+    eventually("another administrator", SOON, || {
+        fleet.done(&["operator", "add", "bob", "--role", "administer", "--to", &bob]).map_err(|error| error.to_string())
+    })?;
+    let refused = fleet.muster(&["server", "remove", "2", "--yes", "--config", &format!("{bob}/config.toml")])?;
     assert_eq!(refused.code, 0, "one voter that has the keys is left: {refused:?}");
     Ok(())
 }

@@ -52,7 +52,8 @@ fn a_lab_is_torn_down_and_built_again_with_the_same_name_and_machines() -> Resul
     worker.lose_state()?;
     let deleted =
         eventually("nobody is attached", SOON, || match server.muster(&["cluster", "delete", "lab", "--yes"]) {
-            Ok(deleted) if deleted.code == 0 => Ok(deleted),
+            // No agent is left that could give the cluster its renewals back.
+            Ok(deleted) if deleted.code == 1 && deleted.stdout.contains("deleted") => Ok(deleted),
             other => Err(format!("{other:?}")),
         })?;
     ensure!(deleted.stderr.contains("only a backup of the fleet"), "{deleted:?}");

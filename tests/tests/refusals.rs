@@ -184,7 +184,7 @@ fn a_second_machine_of_the_same_hardware_waits_and_takes_the_place_only_when_tol
     let fingerprint = clone.fingerprint()?;
     let refused = server.muster(&["node", "approve", id, "--fingerprint", &fingerprint])?;
     assert_eq!(refused.code, CONFLICT, "{refused:?}");
-    assert!(refused.stderr.contains("--replace"), "{refused:?}");
+    assert!(refused.stderr.contains("--beside"), "{refused:?}");
     server.done(&["node", "deny", id, "--reason", "a clone", "--yes"])?;
 
     // The first box itself, with a new disk.
@@ -259,7 +259,7 @@ fn a_locked_node_is_told_nothing_until_it_is_unlocked_and_a_removed_one_never_ag
     machine.run(&endpoint, None, &["--once"])?;
     assert_eq!(machine.wait_end(SOON)?, 0, "{}", machine.log());
 
-    server.done(&["node", "remove", "cp-1", "--yes"])?;
+    server.done(&["node", "remove", "cp-1", "--yes", "--force"])?;
     machine.run(&endpoint, None, &["--once"])?;
     machine.wait_log(SOON, &["waiting for approval"])?;
     Ok(())

@@ -142,3 +142,29 @@ fn a_machine_that_founded_a_fleet_by_mistake_is_told_so_and_joins_the_real_one()
     joined.forget_process();
     fleet.start_learner(1)
 }
+
+#[test]
+fn an_only_voter_that_was_put_back_to_a_snapshot_hears_it_from_its_relay() -> Result<()> {
+    let mut fleet = Fleet::of(1)?;
+    let relay = fleet.add_learner(&ServerSettings::default())?;
+    let (data, snapshot) = (fleet.servers[0].data_dir(), fleet.servers[0].home().join("snapshot"));
+    fleet.servers[0].pause()?;
+    assert!(std::process::Command::new("cp").arg("-a").args([&data, &snapshot]).status()?.success());
+    fleet.servers[0].go_on()?;
+    (0..20).try_for_each(|_| is_changed(&fleet))?;
+    fleet.settle()?;
+    fleet.servers[0].kill()?;
+    fs::remove_dir_all(&data)?;
+    fs::rename(snapshot, data)?;
+    fleet.servers[0].start()?;
+    assert_eq!(fleet.servers[0].wait_end(SOON)?, 1);
+    let log = fleet.servers[0].log();
+    assert!(log.contains("has lost what it acknowledged") && log.contains("keep its data"), "{log}");
+
+    // The way on with the old data.
+    fleet.servers[0].forget_process();
+    fleet.servers[relay].kill()?;
+    fleet.servers[0].start()?;
+    fleet.servers[0].wait_ready()?;
+    fleet.done(&["server", "remove", "2", "--yes"]).map(drop)
+}

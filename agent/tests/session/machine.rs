@@ -71,6 +71,7 @@ impl Host for MachineInMemory {
     async fn run(&self, call: Call, _: OnLine<'_>) -> io::Result<Output> {
         let argument = call.arguments.first().map(String::as_str);
         let line = match (call.program, argument) {
+            ("kubeadm", _) if call.arguments.iter().any(|word| word == "--help") => "",
             ("kubeadm", Some("join")) => {
                 *self.joins.lock().unwrap() += 1;
                 self.lay(KUBELET_CONF, 0o600, b"")?;

@@ -244,6 +244,15 @@ impl<M: Machine> PeerHandle<M> {
         Ok((self.raft.metrics().borrow().last_log_index, vote))
     }
 
+    /// Index of the last entry that this server has applied, if `voter` is the only one that votes: then that entry was on its disk.
+    #[must_use]
+    pub fn committed_alone_by(&self, voter: ServerId) -> Option<u64> {
+        let metrics = self.raft.metrics();
+        let now = metrics.borrow();
+        let is_alone = now.membership_config.membership().voter_ids().eq([voter]);
+        now.last_applied.filter(|_| is_alone).map(|entry| entry.index)
+    }
+
     /// The group as this server's log has it: where each member is reached, and whether it votes.
     #[must_use]
     pub fn members(&self) -> BTreeMap<ServerId, Member> {

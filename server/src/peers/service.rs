@@ -243,6 +243,11 @@ impl<M: Machine> PeerServer<M> {
             if let Ok(false) = self.client.confirm_start(from, &before, (announcement.start, place)).await {
                 return StartAnswer::Refused(Refused::Running { address: before.address });
             }
+            // An only voter acknowledges nothing to anybody, but its relays have what it has committed.
+            let ends_at = announcement.last_index.unwrap_or(0);
+            if let Some(acknowledged) = self.consensus.committed_alone_by(from).filter(|index| *index > ends_at) {
+                return StartAnswer::Refused(Refused::LostLog { ends_at, acknowledged });
+            }
         }
         let judged = self.memory.judged(from, announcement, self.backend.standing(from));
         if judged == StartAnswer::Accepted {

@@ -124,7 +124,10 @@ impl Refused {
             }
             Self::Removed => format!("an id is never used again: {again}"),
             Self::LostLog { .. } | Self::LostVote { .. } | Self::StaleGeneration { .. } => {
-                format!("on another server run `muster server remove {id}`, then {again}")
+                format!(
+                    "if it is the only voter, keep its data and read \"The data went back in time\" in docs/operations.md; otherwise \
+                     on another server run `muster server remove {id}`, then {again}"
+                )
             }
         }
     }

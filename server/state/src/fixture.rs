@@ -176,19 +176,23 @@ pub fn worker(state: &mut State, id: &str) -> NodeId {
 /// A control plane that an operator approved under a name.
 pub fn control_plane(state: &mut State, id: &str, name: &str) -> NodeId {
     let node = pending(state, id);
-    let approve = ApproveNode {
+    state.apply_verb(NOW_MS, mk_approval(state, &node, "cp", name)).unwrap();
+    node
+}
+
+/// An administrator's word for a machine that waits.
+pub fn mk_approval(state: &State, node: &NodeId, pool: &str, name: &str) -> ApproveNode {
+    ApproveNode {
         node: node.clone(),
-        key: key_of(id),
-        facts_revision: state.nodes[&node].facts_revision,
+        key: key_of(node.as_str()),
+        facts_revision: state.nodes[node].facts_revision,
         cluster: Some(ClusterId::from(CLUSTER)),
-        pool: Some("cp".into()),
+        pool: Some(pool.into()),
         name: Some(NodeName::parse(name).unwrap()),
         replace: false,
         beside: false,
         undo: false,
         force: false,
         workers_only: false,
-    };
-    state.apply_verb(NOW_MS, approve).unwrap();
-    node
+    }
 }

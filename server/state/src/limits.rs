@@ -16,7 +16,7 @@ pub const PENDING_PER_ADDRESS_MAX: usize = 512;
 /// How long a node must be away before a machine that waits with its token takes its place: 2 minutes. An agent that looks for another server
 /// pauses for 30 seconds at most.
 pub const NODE_AWAY_MS: u64 = 2 * 60 * 1000;
-/// How long a machine has to answer a probe. An agent does so at once; one that is taken for gone by mistake only connects again.
+/// How long a machine has to answer a probe. An agent does so at once.
 pub const PROBE_MS: u64 = 5_000;
 /// Earlier entries of the queue with its marks that are probed when a machine comes. Each probe costs an entry of the log, and a
 /// whole series of boards may have one UUID.

@@ -97,8 +97,10 @@ impl Node {
         self.probed_ms.is_none() && self.locked.is_none()
     }
 
-    /// It was probed, and its time to answer is over.
+    /// It was probed, and its time to answer is over. A node's silence is told by the server that holds its stream. If that server
+    /// is silent itself, the agent gets the time to find another one.
     pub(crate) fn is_silent(&self, now_ms: u64) -> bool {
-        self.probed_ms.is_some_and(|probed_ms| now_ms.saturating_sub(probed_ms) >= limits::PROBE_MS)
+        let within_ms = if self.placement().is_some() { limits::NODE_AWAY_MS } else { limits::PROBE_MS };
+        self.probed_ms.is_some_and(|probed_ms| now_ms.saturating_sub(probed_ms) >= within_ms)
     }
 }

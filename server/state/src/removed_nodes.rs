@@ -55,12 +55,12 @@ impl State {
 
     /// The machine that was removed or denied and had that key, or hardware with the same mark.
     pub fn removed_like(&self, key: &Digest, facts: &Facts) -> Option<&RemovedNode> {
-        self.find_removed(key, facts).map(|(_, removed)| removed)
+        self.find_removed(key, facts).next().map(|(_, removed)| removed)
     }
 
-    fn find_removed(&self, key: &Digest, facts: &Facts) -> Option<(&NodeId, &RemovedNode)> {
-        let mut like = self.index.removed_like(key, facts).filter_map(|id| self.removed_nodes.get_key_value(id));
-        like.find(|(_, removed)| removed.keys.contains(key) || !removed.hardware.is_other_machine(facts))
+    fn find_removed(&self, key: &Digest, facts: &Facts) -> impl Iterator<Item = (&NodeId, &RemovedNode)> {
+        let like = self.index.removed_like(key, facts).filter_map(|id| self.removed_nodes.get_key_value(id));
+        like.filter(|(_, removed)| removed.keys.contains(key) || !removed.hardware.is_other_machine(facts))
     }
 
     /// Keeps the record of a node that was just removed, so that the removal can be taken back.
@@ -99,9 +99,11 @@ impl State {
 
     /// An operator lets a machine in by name: that it was removed before does not count any more.
     pub(crate) fn readmit(&mut self, key: &Digest, facts: &Facts) {
-        while let Some(id) = self.find_removed(key, facts).map(|(id, _)| id.clone()) {
-            self.forget_removed(&id);
-        }
+        // Marks alone do not take from a removed node the way back that its key has.
+        let is_it = |removed: &RemovedNode| removed.record.is_none() || removed.keys.contains(key);
+        let found = self.find_removed(key, facts).filter(|(_, removed)| is_it(removed));
+        let found: Vec<NodeId> = found.map(|(id, _)| id.clone()).collect();
+        found.iter().for_each(|id| self.forget_removed(id));
     }
 
     /// The removed machine that still goes by that name in its cluster.

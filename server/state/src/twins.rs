@@ -92,7 +92,9 @@ impl State {
     pub fn twin_of(&self, machine: &Node) -> Option<Twin<'_>> {
         let Standing::Pending { suggested, .. } = &machine.standing else { return None };
         let twins = self.twins(&machine.facts);
-        let has_answered = |node: &Node| node.attached.is_some() || machine.other_than.contains(&node.id);
+        // A locked node is not probed.
+        let has_answered =
+            |node: &Node| (node.attached.is_some() && node.locked.is_none()) || machine.other_than.contains(&node.id);
         let Some(&(what, node)) = twins.iter().find(|(_, node)| has_answered(node)).or(twins.first()) else {
             let to = suggested.as_ref()?;
             let node = self.node_named(&to.cluster, to.name.as_ref()?).filter(|node| !node.is_proven())?;

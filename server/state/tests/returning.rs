@@ -107,9 +107,9 @@ fn attach(world: &mut World, node: &NodeId) {
 #[test]
 fn who_is_back_before_its_old_stream_was_missed_is_let_in_once_its_node_has_been_away() {
     let (mut world, node, machine) = mk_back_early();
+    assert!(!Sweep::is_due(&world.state, world.now_ms), "the node may still answer");
     world.now_ms += limits::NODE_AWAY_MS;
-    assert!(!Sweep::is_due(&world.state, world.now_ms), "the node is attached");
-    world.done(RecordDetached { node: node.clone(), stream: STREAM });
+    world.done(Sweep {});
     assert!(!Sweep::is_due(&world.state, world.now_ms), "it may only be changing servers");
     world.now_ms += limits::NODE_AWAY_MS;
     assert!(Sweep::is_due(&world.state, world.now_ms));

@@ -94,7 +94,7 @@ fn a_node_whose_machine_was_reset_is_not_shown_as_ready() {
     world.done(after);
     assert_eq!(
         (world.node(&node).phase, world.node(&node).message.as_str()),
-        (Phase::WaitingForNodeReady, "remove its node")
+        (Phase::WaitingForNodeReady, "WasReset. The machine says: remove its node")
     );
 }
 

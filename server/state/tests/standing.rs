@@ -192,6 +192,10 @@ fn a_control_plane_that_may_hold_an_etcd_member_is_not_replaced() {
     again.facts = facts(1);
     let node = world.done(again).node;
     let seen = ApproveNode { pool: Some("control".into()), replace: true, ..approval(&world, &node) };
+    let refused = world.apply(seen.clone()).unwrap_err();
+    assert!(refused.to_string().contains("the only control plane"), "{refused}");
+    world.control_plane(3, "cp3");
+    world.settle();
     let refused = world.apply(seen).unwrap_err();
     assert!(refused.to_string().contains("etcd member"), "{refused}");
     assert!(world.state.nodes.contains_key(&old));

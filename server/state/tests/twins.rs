@@ -42,6 +42,8 @@ fn silence_means_that_the_machine_has_come_back() {
     let machine = come(&mut world, 2, facts(1));
     assert_eq!(likeness(&world, &machine), Some(Likeness::Probed));
     wait_for_probes(&mut world);
+    assert_eq!(likeness(&world, &machine), Some(Likeness::Probed), "it may be its server that is silent");
+    world.done(RecordDetached { node, stream: STREAM });
     assert_eq!(likeness(&world, &machine), Some(Likeness::Same));
 }
 
@@ -107,6 +109,7 @@ fn a_removal_keeps_no_other_machine_out_and_is_undone_only_for_the_key_that_was_
     let remembers = Facts { was_node: "04node".into(), ..facts(4) };
     let stranger = come(&mut world, 21, remembers.clone());
     assert!(world.apply(ApproveNode { undo: true, ..world.approval(&stranger) }).is_err());
+    world.done(ApproveNode { pool: Some("workers".into()), ..world.approval(&stranger) });
     let itself = world.done(Enrol { candidate: "again".into(), facts: remembers, ..enrol(4, None) }).node;
     world.done(ApproveNode { undo: true, ..world.approval(&itself) });
     assert!(world.node(&"04node".into()).has_joined());

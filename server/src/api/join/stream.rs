@@ -1,5 +1,7 @@
 //! One node's stream: the latest instruction down, reports up.
 
+use std::time::Duration;
+
 use muster_proto::join::v1::{
     AgentMessage, Hello, LogLines, Probe, Report, ReportAck, ServerMessage, SignedInstruction as WireSigned, Welcome,
     agent_message::Message as FromAgent, server_message::Message as ToAgent,
@@ -7,10 +9,13 @@ use muster_proto::join::v1::{
 use muster_state::{
     Bytes, Refusal,
     command::{CompleteTask, RecordDetached, RecordHello},
-    limits::{CLAIM_MAX, clip_to},
+    limits::{CLAIM_MAX, PROBE_MS, clip_to},
     record::{Attachment, CustodianTask},
 };
-use tokio::sync::{mpsc, oneshot};
+use tokio::{
+    sync::{mpsc, oneshot},
+    time::{Instant, sleep_until},
+};
 use tonic::{Status, Streaming};
 
 use super::instruction;
@@ -111,10 +116,10 @@ pub(super) async fn run(stream: NodeStream, hello: Hello, from_agent: Streaming<
 async fn serve(stream: &NodeStream, mut from_agent: Streaming<AgentMessage>) {
     let NodeStream { server, node, session, out, .. } = stream;
     let mut watch = server.ledger.watch_node(&node.id);
-    let (mut told, mut sent, mut probed_ms) = (None, None, None);
+    let (mut told, mut sent, mut probe) = (None, None, SentProbe::default());
     loop {
         let up_to_date = async {
-            probe(stream, &mut probed_ms).await?;
+            probe.pass_on(stream).await?;
             stay_attached(stream).await?;
             welcome(stream, &mut told).await?;
             instruct(stream, &mut sent).await
@@ -134,9 +139,14 @@ async fn serve(stream: &NodeStream, mut from_agent: Streaming<AgentMessage>) {
                 let _ = out.send(Box::new(Err(status::taken_over("stream")))).await;
                 return;
             }
+            () = probe.unanswered() => {
+                let _ = out.try_send(Box::new(Err(Status::unavailable("a probe got no answer: attach again"))));
+                return;
+            }
             changed = watch.changed() => if changed.is_err() { return },
             message = from_agent.message() => match message {
                 Ok(Some(AgentMessage { message: Some(message) })) => {
+                    probe.deadline.take_if(|_| matches!(message, FromAgent::Probe(_)));
                     if let Err(status) = take(stream, message).await {
                         let _ = out.send(Box::new(Err(status))).await;
                         return;
@@ -149,15 +159,31 @@ async fn serve(stream: &NodeStream, mut from_agent: Streaming<AgentMessage>) {
     }
 }
 
-/// Passes a probe on to the agent, once. Ends the stream if the fleet has given up waiting for the answer.
-async fn probe(stream: &NodeStream, sent_ms: &mut Option<u64>) -> Result<(), Status> {
-    let node =
-        stream.server.ledger.read(|state| state.nodes.get(&stream.node.id).map(|it| (it.probed_ms, it.attached)));
-    let Some((probed_ms, attached)) = node else { return Ok(()) };
-    match (std::mem::replace(sent_ms, probed_ms), probed_ms) {
-        (Some(_), None) if attached.is_none() => Err(Status::unavailable("a probe got no answer: attach again")),
-        (sent, Some(_)) if sent != probed_ms => stream.send(ToAgent::Probe(Probe {})).await,
-        _ => Ok(()),
+/// The probe that was passed on to the agent last.
+#[derive(Default)]
+struct SentProbe {
+    probed_ms: Option<u64>,
+    /// Until when the agent may answer; `None` once it has.
+    deadline: Option<Instant>,
+}
+
+impl SentProbe {
+    /// Passes the fleet's probe on to the agent, once.
+    async fn pass_on(&mut self, stream: &NodeStream) -> Result<(), Status> {
+        let probed_ms = stream.server.ledger.read(|state| state.nodes.get(&stream.node.id)?.probed_ms);
+        if std::mem::replace(&mut self.probed_ms, probed_ms) == probed_ms || probed_ms.is_none() {
+            return Ok(());
+        }
+        self.deadline = Some(Instant::now() + Duration::from_millis(PROBE_MS));
+        stream.send(ToAgent::Probe(Probe {})).await
+    }
+
+    /// Returns when the time for an answer is over.
+    async fn unanswered(&self) {
+        match self.deadline {
+            Some(deadline) => sleep_until(deadline).await,
+            None => std::future::pending().await,
+        }
     }
 }
 

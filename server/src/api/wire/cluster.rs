@@ -19,7 +19,17 @@ const LINKED: &str = "Linked";
 pub fn parse_spec(wire: Option<WireSpec>) -> Result<ClusterSpec, OperationError> {
     let json = wire.map(|spec| spec.json).filter(|json| !json.is_empty());
     let json = json.ok_or_else(|| OperationError::invalid("spec", "is needed"))?;
-    ClusterSpec::from_json(&json).map_err(|fault| OperationError::invalid(fault.field, fault.problem))
+    let spec = ClusterSpec::from_json(&json).map_err(|fault| OperationError::invalid(fault.field, fault.problem))?;
+    // What an imported cluster says of itself is written into these before the spec is checked.
+    for (field, value) in [("", &spec.kubeadm.cluster), (".featureGates", &spec.kubeadm.cluster["featureGates"])] {
+        if !value.is_null() && !value.is_object() {
+            return Err(OperationError::invalid(
+                format!("spec.kubeadm.cluster{field}"),
+                "must be a mapping of names to values",
+            ));
+        }
+    }
+    Ok(spec)
 }
 
 /// A cluster as it is shown: never a key, sealed or not.

@@ -7,12 +7,11 @@ use std::{
 
 use muster_kubeadm::certificate_key::CertificateKey;
 use muster_secrets::pki::{ClusterPki, KeyAlgorithm, kubeconfig::Kubeconfig};
-use muster_state::fixture::{CLUSTER, key_of, mk_enrol, mk_hello, mk_spec};
+use muster_state::fixture::{CLUSTER, key_of, mk_approval, mk_enrol, mk_hello, mk_spec};
 use muster_state::{
-    ClusterId, NodeId, NodeName, NodeTokens, State, TokenId,
+    ClusterId, NodeId, NodeTokens, State, TokenId,
     command::{
-        ApproveNode, ConfirmIdentity, CreateCluster, GrantPermit, Instruct, IssueCertificate, JudgePreflight, Report,
-        StepOutcome,
+        ConfirmIdentity, CreateCluster, GrantPermit, Instruct, IssueCertificate, JudgePreflight, Report, StepOutcome,
     },
     facts::Facts,
     record::{
@@ -299,19 +298,7 @@ async fn first_control_plane(server: &Unsealed, address: &str) {
 async fn admit(server: &Unsealed, id: &str, pool: &str, name: &str, address: &str) -> NodeId {
     let (ledger, key) = (&server.ledger, key_of(id));
     let node = ledger.propose(mk_enrol(id, None)).await.unwrap().node;
-    let approve = ApproveNode {
-        node: node.clone(),
-        key,
-        facts_revision: ledger.read(|state| state.nodes[&node].facts_revision),
-        cluster: Some(ClusterId::from(CLUSTER)),
-        pool: Some(pool.into()),
-        name: Some(NodeName::parse(name).unwrap()),
-        replace: false,
-        beside: false,
-        undo: false,
-        force: false,
-        workers_only: false,
-    };
+    let approve = ledger.read(|state| mk_approval(state, &node, pool, name));
     ledger.propose(approve).await.unwrap();
     let certificate = Certificate { chain: Vec::new(), not_after_ms: u64::MAX };
     ledger.propose(IssueCertificate { node: node.clone(), key, certificate }).await.unwrap();

@@ -30,7 +30,9 @@ async fn whoever_deletes_a_cluster_is_told_what_goes_with_it_and_asked() {
     let ran = run("cluster delete prod --yes --reason rebuilt", world()).await;
     assert_eq!((ran.outcome.is_ok(), ran.out.as_str()), (true, "cluster/prod deleted\n"));
     assert!(
-        ran.err.contains("the keys of its authorities") && ran.err.contains("Next: `muster-agent reset`"),
+        ran.err.contains("the keys of its authorities")
+            && ran.err.contains("Leaving Muster")
+            && !ran.err.contains("reset"),
         "{}",
         ran.err
     );

@@ -21,6 +21,8 @@ fn read(state: &State, filter: &Filter, mut after: u64) -> Vec<u64> {
 fn mk_busy(nodes: usize) -> State {
     let mut state = mk_state();
     for n in 0..nodes {
+        // An hour for each: events of machines that wait are limited.
+        state.now_ms += 3_600_000;
         pending(&mut state, &format!("6e0f3a51-0000-4000-8000-{n:012}"));
     }
     state

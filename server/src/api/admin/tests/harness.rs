@@ -10,9 +10,10 @@ use muster_proto::admin::v1::{
 use muster_secrets::pki::LeafTerms;
 use muster_state::fixture::{mk_enrol, mk_hello, mk_spec};
 use muster_state::{
-    NodeId,
+    Digest, NodeId,
+    command::AddOperator,
     facts::Facts,
-    record::{Attachment, ClusterSpec},
+    record::{Attachment, ClusterSpec, OperatorRole},
 };
 use muster_trust::Peer;
 use tokio_stream::StreamExt as _;
@@ -39,6 +40,7 @@ const SOON: Duration = Duration::from_secs(20);
 pub(super) struct Served {
     pub(super) admin: Admin,
     founded: Founded,
+    operator: Peer,
 }
 
 impl Served {
@@ -49,7 +51,11 @@ impl Served {
         });
         let founded = founded.await;
         let server = founded.server.clone();
-        Self { admin: Admin { server }, founded }
+        let identity = server.keys().unwrap().pki.issue(&LeafTerms::operator("first"), now_ms()).unwrap();
+        let operator = Peer::of_certificate(&identity.certified.chain[0]).unwrap();
+        let (key, role) = (Digest(*operator.spki_fingerprint.as_bytes()), OperatorRole::Administer);
+        server.ledger.propose(AddOperator { name: "first".into(), key, role, server: None }).await.unwrap();
+        Self { admin: Admin { server }, founded, operator }
     }
 
     /// Another server of the fleet, one that does not vote: it belongs to no group yet.
@@ -74,11 +80,9 @@ impl Served {
 
     /// A call by an operator.
     pub(super) fn ask<T>(&self, body: T) -> Request<T> {
-        let identity = self.server().keys().unwrap().pki.issue(&LeafTerms::operator("first"), now_ms()).unwrap();
-        let peer = Peer::of_certificate(&identity.certified.chain[0]).unwrap();
         let mut request = Request::new(body);
         let remote = SocketAddr::from(([192, 0, 2, 9], 40_000));
-        request.extensions_mut().insert(Connection::new(remote, Some(peer)));
+        request.extensions_mut().insert(Connection::new(remote, Some(self.operator.clone())));
         request
     }
 

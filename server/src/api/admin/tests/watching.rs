@@ -23,8 +23,14 @@ async fn events_come_once_in_order_and_a_watch_resumes_after_the_last() {
     let served = Served::start().await;
     let mut stream = watch_events(&served, 0).await;
     let writer = async {
-        for n in 0..300 {
-            served.enrol(&format!("6e0f3a51-0000-4000-8000-{n:012}")).await;
+        for n in 0..150 {
+            let node = served.enrol(&format!("6e0f3a51-0000-4000-8000-{n:012}")).await;
+            served
+                .server()
+                .ledger
+                .propose(muster_state::command::DenyNode { node, reason: String::new() })
+                .await
+                .unwrap();
         }
         served.server().ledger.read(|state| state.last_event)
     };

@@ -82,3 +82,12 @@ fn done(verb: muster_state::record::StepKind) -> muster_state::record::Step {
     let waiting = muster_state::record::Step::waiting(verb);
     muster_state::record::Step { state: muster_state::record::StepState::Done, ..waiting }
 }
+
+#[test]
+fn fields_of_kubeadm_that_are_no_mapping_are_refused_before_anything_is_written_into_them() {
+    for fields in [serde_json::json!("text"), serde_json::json!({ "featureGates": [] })] {
+        let mut spec = muster_state::fixture::mk_spec();
+        spec.kubeadm.cluster = fields;
+        assert!(parse_spec(Some((&spec).into())).unwrap_err().to_string().starts_with("spec.kubeadm.cluster"));
+    }
+}

@@ -31,13 +31,13 @@ fn a_suggestion_is_spelled_out_but_its_name_is_not_the_nodes_yet() {
     let node = state.nodes.get_mut(&ID.into()).unwrap();
     let name = Some(muster_state::NodeName::parse("cp-1").unwrap());
     let suggested = Some(Suggestion { cluster: CLUSTER.into(), pool: "cp".into(), name });
-    node.standing = Standing::Pending { suggested, from: String::new(), conflict: Some("the same UUID".into()) };
+    node.standing = Standing::Pending { suggested, from: String::new(), conflict: None };
     let shown = view(&state, ID);
     assert_eq!(
         (shown.name.as_str(), shown.cluster.as_str(), shown.pool.as_str(), shown.role.as_str()),
         ("", "prod", "cp", "control-plane")
     );
-    assert!(shown.next.ends_with(" --cluster prod --pool cp --name cp-1 --replace"), "{}", shown.next);
+    assert!(shown.next.ends_with(" --cluster prod --pool cp --name cp-1"), "{}", shown.next);
     assert_eq!(cluster_of(&state.nodes[&ID.into()]), Some(&CLUSTER.into()));
 }
 

@@ -15,7 +15,11 @@ pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
     let (message, options) = match (undoable, twin) {
         _ if shown.probed => ("it is being asked whether it is still there; if not, this entry goes".to_owned(), None),
         (Some(was), _) => {
-            let text = format!("{}. With --undo it goes on as {}, without a new join", shown.message, was.label());
+            let why = state.removed_nodes.get(&was.id).map_or("", |removed| &removed.reason);
+            let text = format!(
+                "it was removed as {} ({why}); if that was a mistake and it is unchanged, --undo lets it go on as that",
+                was.label()
+            );
             (text, Some(" --undo".to_owned()))
         }
         (None, Some(twin)) => beside_twin(state, machine, twin, to),
