@@ -51,7 +51,8 @@ enter_group() { # NAME [PROCESS]: that process, or this one
   if one_tree; then
     echo "$process" >"$GROUPS_AT/$OURS/$1/init/cgroup.procs"
   else
-    while read -r tree _; do echo "$process" >"$tree/$OURS/$1/cgroup.procs"; done < <(trees)
+    # Not < <(trees): nobody waits for that child, and node.sh would take it for the machine's first process.
+    while read -r tree _; do echo "$process" >"$tree/$OURS/$1/cgroup.procs"; done <<<"$(trees)"
   fi
 }
 
