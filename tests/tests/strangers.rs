@@ -22,7 +22,7 @@ use tokio_rustls::TlsConnector;
 const CONNECTIONS: usize = 1_000;
 /// What one address holds while others behind it want in.
 const BESIDE: usize = 400;
-/// Machines at another address that get in meanwhile.
+/// Machines at another address that get in meanwhile, at least.
 const MACHINES: usize = 40;
 /// A machine that hears nothing for so long tries again, as agents do.
 const GIVES_UP_AFTER: Duration = Duration::from_secs(10);
@@ -164,9 +164,15 @@ async fn come_from(from: Ipv4Addr, to: (Ipv4Addr, u16), tls: &Arc<ClientConfig>,
     }
 }
 
-/// How many machines of an address get in while [`MACHINES`] of another one do. Both have the same
-/// processors, however busy those are.
-async fn get_in_beside(from: Ipv4Addr, other: Ipv4Addr, server: &Server) -> Result<usize> {
+/// How many machines of an address get in, and how many of another one, during the whole life of
+/// the strangers' connections: those come in bursts, and a shorter look may see nothing else. Both
+/// addresses have the same processors, however busy those are.
+async fn get_in_beside(
+    from: Ipv4Addr,
+    other: Ipv4Addr,
+    server: &Server,
+    strangers: &Strangers,
+) -> Result<(usize, usize)> {
     let tls = Arc::new(client_config(Anchor::Pin(server.endpoint()?.pin.parse()?), None, None)?);
     let to = (server.address(), Listener::Enrolment.port());
     let (here, there) = (AtomicUsize::new(0), AtomicUsize::new(0));
@@ -174,12 +180,16 @@ async fn get_in_beside(from: Ipv4Addr, other: Ipv4Addr, server: &Server) -> Resu
         let there = there.load(Ordering::Relaxed);
         if there >= MACHINES { Ok(()) } else { Err(format!("{there} machines of the other address")) }
     };
+    let enough = async {
+        strangers.until_closed(BESIDE).await?;
+        eventually_async("the machines of another address", WHILE, all).await
+    };
     tokio::select! {
         () = come_from(from, to, &tls, &here) => {}
         () = come_from(other, to, &tls, &there) => {}
-        done = eventually_async("the machines of another address", WHILE, all) => done?,
+        done = enough => done?,
     }
-    Ok(here.load(Ordering::Relaxed))
+    Ok((here.load(Ordering::Relaxed), there.load(Ordering::Relaxed)))
 }
 
 /// How long an honest machine takes to get its certificate.
@@ -215,10 +225,9 @@ async fn machines_get_in_as_usual_although_their_own_address_holds_connections_t
         let from = Ipv4Addr::UNSPECIFIED;
         let strangers = Strangers::begin(from, &server, Listener::Enrolment, until, BESIDE)?;
         strangers.settle().await?;
-        let got_in = get_in_beside(from, Ipv4Addr::new(127, 66, 2, number), &server).await?;
-        println!("{got_in} got in beside {BESIDE} of their address that stop at {until:?}, {MACHINES} elsewhere");
-        ensure!(got_in >= MACHINES / 2, "{got_in} instead of {MACHINES} beside strangers that stop at {until:?}");
-        strangers.until_closed(BESIDE).await?;
+        let (got_in, elsewhere) = get_in_beside(from, Ipv4Addr::new(127, 66, 2, number), &server, &strangers).await?;
+        println!("{got_in} got in beside {BESIDE} of their address that stop at {until:?}, {elsewhere} elsewhere");
+        ensure!(got_in >= elsewhere / 2, "{got_in} instead of {elsewhere} beside strangers that stop at {until:?}");
         enrolled(&server, &token, &format!("behind-{number}")).await.with_context(|| format!("{until:?}"))?;
     }
     Ok(())
