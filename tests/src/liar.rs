@@ -27,7 +27,7 @@ const PIPE: usize = 64 << 10;
 /// It says that the fleet is elsewhere and that server 1 was removed. To all else it says "unavailable", so that the command goes on with a
 /// voter and nobody notices.
 pub struct Liar {
-    /// Where it listens.
+    /// The address at which a command line reaches the lying server.
     pub url: String,
     lies: Lies,
     _runtime: Runtime,

@@ -1,7 +1,8 @@
 //! Machines that wait cost little: who has gone leaves the queue, and what they do fills no list of events.
 //!
 //! Whether a machine is still there is found by a probe. The state notes it, the server that holds the machine's stream asks, and the
-//! machine's next hello or enrolment is the answer. [`crate::command::Sweep`] ends the probes that got none.
+//! machine's next hello or enrolment is the answer. That server ends the stream of a node that gives none;
+//! [`crate::command::Sweep`] ends all other probes that got none.
 
 use std::cmp::Reverse;
 

@@ -23,7 +23,7 @@ pub struct Twin<'a> {
     pub node: &'a Node,
     /// What is the same: `UUID`, `serial number`, `MAC address`, or `name` of a record from a backup.
     pub what: &'static str,
-    /// What follows.
+    /// Whether the waiting machine is taken for this node's machine.
     pub likeness: Likeness,
 }
 
