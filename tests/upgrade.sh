@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Upgrades a fleet of three servers and its machines from the programs of an earlier revision to those of this work tree, one after the
-# other, as tests/tests/upgrade.rs says. `tests/upgrade.sh REVISION`; leaves nothing but what cargo built.
+# other, as tests/tests/scenarios/upgrade.rs says. `tests/upgrade.sh REVISION`; leaves nothing but what cargo built.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 revision=${1:?which earlier revision? a commit, a branch or a tag}
@@ -19,4 +19,4 @@ git worktree add --quiet --detach "$earlier/source" "$revision"
     cp "$target/debug/muster" "$target/debug/muster-agent" "$earlier"
 )
 "$earlier/muster" --version
-MUSTER_EARLIER="$earlier" cargo test --workspace --test upgrade -- --nocapture
+MUSTER_EARLIER="$earlier" cargo test --workspace --test scenarios upgrade:: -- --nocapture

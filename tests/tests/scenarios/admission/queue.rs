@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use muster_state::limits::{PENDING_PER_ADDRESS_MAX, QUEUE_EVENTS_MAX};
 use muster_tests::{Server, WHILE, eventually_async, raw::Applicant};
 
-use crate::{Site, text};
+use super::{Site, text};
 
 /// Stands in the queue, and goes.
 async fn pass_by(server: &Server, machine: &Applicant) -> Result<()> {

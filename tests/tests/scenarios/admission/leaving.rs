@@ -6,7 +6,7 @@ use std::process::Command;
 use anyhow::{Result, ensure};
 use muster_tests::{Clock, ServerSettings, WHILE};
 
-use crate::{Site, text};
+use super::{Site, text};
 
 #[test]
 fn a_deleted_cluster_approves_renewals_itself_again_and_its_machines_prove_no_rollback() -> Result<()> {

@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use muster_agent::Facts;
 
-use crate::{Site, text};
+use super::{Site, text};
 
 #[test]
 fn the_role_approve_lets_workers_in_and_is_neither_offered_nor_allowed_a_control_plane() -> Result<()> {

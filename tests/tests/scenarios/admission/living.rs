@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use muster_tests::{ClusterFile, raw::Applicant};
 
-use crate::{Site, prod, text};
+use super::{Site, prod, text};
 
 #[test]
 fn the_command_for_a_twin_of_a_working_node_lets_it_in_beside_that_node() -> Result<()> {
