@@ -61,14 +61,14 @@ enum Command {
     /// Print what this machine claims to be, and which values of its firmware were dropped as placeholders.
     Identify {
         #[command(flatten)]
-        place: Place,
+        place: Folders,
         #[arg(short, value_enum, default_value = "text")]
         output: OutputFormat,
     },
     /// Look this machine over for what kubeadm will need; change nothing.
     Preflight {
         #[command(flatten)]
-        place: Place,
+        place: Folders,
         #[arg(short, value_enum, default_value = "text")]
         output: OutputFormat,
     },
@@ -80,18 +80,18 @@ enum Command {
     /// Show on this terminal what this machine is, its key, and what it waits for.
     Console {
         #[command(flatten)]
-        place: Place,
+        place: Folders,
     },
     /// Exit with 0 if this machine was told where its fleet is: by kernel command line, credential, firmware or file. For units.
     #[command(hide = true)]
     Configured {
         #[command(flatten)]
-        place: Place,
+        place: Folders,
     },
     /// Run `kubeadm reset -f` and forget keys, certificate and journal.
     Reset {
         #[command(flatten)]
-        place: Place,
+        place: Folders,
         /// Do not ask.
         #[arg(long)]
         yes: bool,
@@ -107,7 +107,7 @@ enum Command {
 
 /// Folders of the agent on this machine.
 #[derive(Debug, Clone, Args)]
-struct Place {
+struct Folders {
     /// Keys and journal.
     #[arg(long, default_value = "/var/lib/muster-agent", env = "MUSTER_AGENT_STATE_DIR")]
     state_dir: PathBuf,
@@ -149,7 +149,7 @@ struct ToldArgs {
 #[derive(Debug, Clone, Args)]
 struct RunArgs {
     #[command(flatten)]
-    place: Place,
+    place: Folders,
     #[command(flatten)]
     told: ToldArgs,
     /// End when the server has recorded that the node is Ready.

@@ -90,7 +90,7 @@ pub struct Journal {
 
 /// JSON has no keys of two parts.
 #[derive(Serialize, Deserialize)]
-struct Stored {
+struct StoredJournal {
     format: u32,
     node: String,
     attempt: u32,
@@ -112,7 +112,7 @@ struct StoredEntry {
 impl Journal {
     /// The bytes on disk.
     pub fn to_json(&self) -> Vec<u8> {
-        let stored = Stored {
+        let stored = StoredJournal {
             format: FORMAT,
             node: self.node.clone(),
             attempt: self.attempt,
@@ -153,7 +153,7 @@ impl Journal {
     /// # Errors
     /// If it is not a journal of a format that this agent knows.
     pub fn from_json(bytes: &[u8]) -> Result<Self, JournalError> {
-        let stored: Stored = serde_json::from_slice(bytes).map_err(JournalError::Unreadable)?;
+        let stored: StoredJournal = serde_json::from_slice(bytes).map_err(JournalError::Unreadable)?;
         if stored.format != FORMAT {
             return Err(JournalError::Format { found: stored.format });
         }

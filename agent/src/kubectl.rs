@@ -14,7 +14,7 @@ use crate::executor::{Feed, Job};
 use crate::host::{Call, Exit, Host, OnLine, Output};
 use crate::instruction::{ObjectName, Payload};
 use crate::kubeadm::{Cause, Scrubber, diagnose};
-use crate::phase::Answer;
+use crate::phase::Tristate;
 use crate::report::{Ended, Failure, NodeObservation, Progress, Seen};
 
 const ADMIN: &str = "/etc/kubernetes/admin.conf";
@@ -130,26 +130,28 @@ async fn look(host: &dyn Host, kubeconfig: &str, arguments: &[&str]) -> Option<O
 }
 
 /// Yes if it succeeded, no if the API server said no, else unknown.
-fn answer(output: Option<&Output>) -> Answer {
+fn answer(output: Option<&Output>) -> Tristate {
     match output {
-        Some(output) if output.succeeded() => Answer::Yes,
-        Some(output) if output.lines.iter().any(|line| line.starts_with("Error from server (NotFound)")) => Answer::No,
-        _ => Answer::Unknown,
+        Some(output) if output.succeeded() => Tristate::Yes,
+        Some(output) if output.lines.iter().any(|line| line.starts_with("Error from server (NotFound)")) => {
+            Tristate::No
+        }
+        _ => Tristate::Unknown,
     }
 }
 
 /// Whether the API server says that it is ready, asked as administrator.
-pub async fn api_ready(host: &dyn Host) -> Answer {
+pub async fn api_ready(host: &dyn Host) -> Tristate {
     answer(look(host, ADMIN, &["get", "--raw", "/readyz"]).await.as_ref())
 }
 
 /// Whether init came as far as uploading its configuration.
-pub async fn kubeadm_config_exists(host: &dyn Host) -> Answer {
+pub async fn kubeadm_config_exists(host: &dyn Host) -> Tristate {
     answer(look(host, ADMIN, &["get", "configmap", "kubeadm-config", "-n", "kube-system", "-o", "name"]).await.as_ref())
 }
 
 /// Whether the own Node exists, asked as the kubelet.
-pub async fn node_exists(host: &dyn Host, name: &str) -> Answer {
+pub async fn node_exists(host: &dyn Host, name: &str) -> Tristate {
     answer(look(host, KUBELET, &["get", "node", name, "-o", "name"]).await.as_ref())
 }
 
@@ -157,11 +159,11 @@ pub async fn node_exists(host: &dyn Host, name: &str) -> Answer {
 pub async fn observe_node(host: &dyn Host, name: &str) -> Option<NodeObservation> {
     let output = look(host, KUBELET, &["get", "node", name, "-o", "json"]).await?;
     match answer(Some(&output)) {
-        Answer::Yes => parse_node(&output.stdout.concat()),
-        Answer::No => {
+        Tristate::Yes => parse_node(&output.stdout.concat()),
+        Tristate::No => {
             Some(NodeObservation { message: format!("there is no Node {name} yet"), ..NodeObservation::default() })
         }
-        Answer::Unknown => None,
+        Tristate::Unknown => None,
     }
 }
 
@@ -294,8 +296,8 @@ mod tests {
     fn only_the_servers_own_not_found_is_a_no() {
         let output =
             |line: &str| Output { exit: Exit::Code(Some(1)), stdout: Vec::new(), lines: vec![line.to_owned()] };
-        assert_eq!(answer(Some(&output("Error from server (NotFound): nodes \"a\" not found"))), Answer::No);
-        assert_eq!(answer(Some(&output("The connection to the server was refused"))), Answer::Unknown);
-        assert_eq!(answer(None), Answer::Unknown);
+        assert_eq!(answer(Some(&output("Error from server (NotFound): nodes \"a\" not found"))), Tristate::No);
+        assert_eq!(answer(Some(&output("The connection to the server was refused"))), Tristate::Unknown);
+        assert_eq!(answer(None), Tristate::Unknown);
     }
 }

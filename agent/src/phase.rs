@@ -1,6 +1,6 @@
 //! Every decision of the agent: what is run, probed, reported and forgotten, and when. Pure: no clock, disk or network.
 //!
-//! [`Phase::on`] takes the phase and one thing that happened and gives the next phase and what to do, in order. A
+//! [`Decider::on`] takes the phase and one thing that happened and gives the next phase and what to do, in order. A
 //! [`Action::Save`] comes before every action that could not be repeated; the session executes actions strictly in order.
 
 mod event;
@@ -14,7 +14,7 @@ use crate::journal::{Entry, Journal, State};
 use crate::report::{Ended, Failure, Outcome, Progress, Seen};
 
 pub use event::{Action, Input, Mode};
-pub use probe::{Answer, Evidence, Membership, Verdict, judge};
+pub use probe::{Evidence, Membership, Tristate, Verdict, judge};
 
 /// How often an interrupted call is asked about before lacking answers count as no. With the session's five seconds between
 /// them that is four minutes, the time that kubeadm itself gives a control plane to come up.
@@ -38,7 +38,7 @@ impl Busy {
 
 /// Where the agent stands.
 #[derive(Debug, Clone, Default)]
-pub struct Phase {
+pub struct Decider {
     journal: Journal,
     instruction: Option<Instruction>,
     attached: bool,
@@ -48,12 +48,12 @@ pub struct Phase {
     /// Said again on this stream although it was acknowledged once.
     repeated: BTreeSet<Key>,
     busy: Option<Busy>,
-    watching: Option<Key>,
+    watching: Option<(Key, StepKind)>,
     /// Latest news of running calls, for a new stream.
     latest: BTreeMap<Key, (Progress, u64)>,
 }
 
-impl Phase {
+impl Decider {
     /// The phase of a new life with the journal of the last.
     pub fn new(journal: Journal) -> Self {
         Self { journal, ..Self::default() }
@@ -130,7 +130,7 @@ impl Phase {
         self.journal.entries.retain(|key, _| key.attempt >= instruction.attempt || Some(key) == kept.as_ref());
         self.latest.retain(|key, _| Some(key) == kept.as_ref());
         actions.push(Action::Save);
-        if let Some(key) = self.watching.take() {
+        if let Some((key, _)) = self.watching.take() {
             actions.push(Action::Cancel(key));
         }
         if kept.is_none() {
@@ -183,7 +183,7 @@ impl Phase {
             && self.watching.is_none()
         {
             let key = instruction.key(step);
-            self.watching = Some(key.clone());
+            self.watching = Some((key.clone(), step.kind));
             self.run(key, step.kind, Mode::Fresh, actions);
         }
         if self.is_idle()
@@ -323,9 +323,7 @@ impl Phase {
                 None
             }
         };
-        let kind = kind.or_else(|| {
-            (self.watching.as_ref() == Some(&key)).then(|| self.watching.take()).map(|_| StepKind::WaitReady)
-        });
+        let kind = kind.or_else(|| self.watching.take_if(|(watched, _)| *watched == key).map(|(_, kind)| kind));
         let Some(kind) = kind else { return };
         self.latest.remove(&key);
         if ended == Ended::Stopped {

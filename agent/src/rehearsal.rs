@@ -16,7 +16,7 @@ use tokio::time::sleep;
 use crate::executor::{Feed, Job};
 use crate::instruction::{Key, StepKind};
 use crate::kubeadm::Cause;
-use crate::phase::{Answer, Evidence, Membership, Mode};
+use crate::phase::{Evidence, Membership, Mode, Tristate};
 use crate::preflight::Preflight;
 use crate::report::{Ended, EtcdMember, EtcdMembers, Failure, NodeObservation, Progress, Seen};
 
@@ -94,7 +94,7 @@ impl Rehearsal {
     pub(crate) fn evidence(&self, key: &Key, kind: StepKind, state_dir: &Path) -> Evidence {
         let done = is_logged(state_dir, &line_of(key));
         let prepared = done || matches!(kind, StepKind::JoinEtcd | StepKind::JoinFinish);
-        let answer = if done { Answer::Yes } else { Answer::No };
+        let answer = if done { Tristate::Yes } else { Tristate::No };
         Evidence {
             admin_conf: prepared,
             kubelet_conf: done,

@@ -25,14 +25,14 @@ use crate::executor::{NEWS_WAITING, News};
 use crate::identity::Identity;
 use crate::instruction::{Key, Payload};
 use crate::journal::JournalFile;
-use crate::phase::{Input, Phase};
+use crate::phase::{Decider, Input};
 use crate::preflight::Preflight;
 use crate::report::Ended;
 use crate::wire;
 
 use backoff::random_share;
 use life::Agent;
-use link::{Dialled, Heard, Link};
+use link::{Dialled, Incoming, Link};
 
 pub use life::run;
 pub(crate) use link::first_instruction;
@@ -62,7 +62,7 @@ struct Session {
     agent: Agent,
     sealing: SealingPrivateKey,
     identity: Identity,
-    phase: Phase,
+    phase: Decider,
     journal: JournalFile,
     preflight: Preflight,
     link: Option<Link>,
@@ -91,7 +91,7 @@ struct Clocks {
 impl Session {
     fn new(agent: Agent, identity: Identity) -> Result<Self, Error> {
         let journal = JournalFile::in_dir(&agent.settings.state_dir);
-        let phase = Phase::new(agent.journal_of(&journal, &identity)?);
+        let phase = Decider::new(agent.journal_of(&journal, &identity)?);
         let renew = renew::Schedule::of(&identity, 0)?;
         Ok(Self {
             sealing: agent.keyring.sealing()?,
@@ -205,9 +205,9 @@ impl Session {
         self.step(Input::Detached)
     }
 
-    fn on_heard(&mut self, heard: Heard) -> Result<(), Error> {
+    fn on_heard(&mut self, heard: Incoming) -> Result<(), Error> {
         match heard {
-            Heard::Welcome { node_urls, enrolment_urls, offset_ms, root_pin } => {
+            Incoming::Welcome { node_urls, enrolment_urls, offset_ms, root_pin } => {
                 // What is true of it, the next connection proves.
                 let is_news = !root_pin.is_empty() && self.identity.pin()?.to_string() != root_pin;
                 self.clocks.look_at =
@@ -220,8 +220,8 @@ impl Session {
                 self.agent.keyring.drop_older(self.identity.key);
                 self.learn_urls(node_urls, enrolment_urls)
             }
-            Heard::Ack(sequence) => self.step(Input::Acknowledged(sequence)),
-            Heard::Instruction(message) => {
+            Incoming::Ack(sequence) => self.step(Input::Acknowledged(sequence)),
+            Incoming::Instruction(message) => {
                 self.learn_removed(&message.removed_servers)?;
                 match wire::instruction(message) {
                     Ok(instruction) => {
@@ -333,7 +333,7 @@ fn end_by(error: &LinkError) -> Option<End> {
     }
 }
 
-async fn next_heard(link: &mut Option<Link>) -> Result<Heard, LinkError> {
+async fn next_heard(link: &mut Option<Link>) -> Result<Incoming, LinkError> {
     match link {
         Some(link) => link.next().await,
         None => pending().await,

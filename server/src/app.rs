@@ -33,9 +33,9 @@ use crate::{
     history::{self, History},
     kubernetes, membership,
     operations::{
-        Unsealed, audit_log, found_fleet,
+        Server, audit_log, found_fleet,
         keyring::Keyring,
-        urls::{BootPlace, DiscoveryPlace, Places, Urls},
+        urls::{BootPlace, DiscoveryPlace, UrlSettings, Urls},
     },
     releases::Releases,
     sessions::Sessions,
@@ -67,7 +67,7 @@ pub trait Progress: Send + Sync {
     /// The server is sealed, and why.
     fn sealed(&self, why: &str);
     /// The server serves.
-    fn serving(&self, server: &Unsealed);
+    fn serving(&self, server: &Server);
     /// A voter keeps this host's operator able to reach the fleet: called when it serves, and again and again after that.
     fn operator(&self, context: &FirstContext<'_>);
 }
@@ -135,7 +135,7 @@ async fn own_place(
     unlocked: Unlocked,
     sessions: Sessions,
     shutdown: &CancellationToken,
-) -> anyhow::Result<(Own, Unsealed)> {
+) -> anyhow::Result<(Own, Server)> {
     let Unlocked { identity, private } = unlocked;
     let keyring = Keyring::new(id, Arc::new(private.own));
     let own = match identity.membership() {
@@ -148,7 +148,7 @@ async fn own_place(
         }
     };
     let membership = own.membership()?;
-    let server = Unsealed {
+    let server = Server {
         spiffe: SpiffeId::new(&membership.fleet, Role::Server, &id.to_string())?.to_string(),
         identity: own.cell(),
         anchors: CurrentAnchors::new(membership.anchors()?),
@@ -182,11 +182,11 @@ async fn found(group: &Group, config: &Config, keyring: &Keyring, id: u64) -> an
     ledger.read(|state| state.fleet.clone()).context("the fleet was not founded")
 }
 
-fn places(config: &Config) -> Places {
+fn places(config: &Config) -> UrlSettings {
     let written = |authorities: &[String]| authorities.iter().map(|authority| format!("https://{authority}")).collect();
     let server = &config.server;
     let (enrolment, nodes, operators) = (server.enrolment_urls(), server.node_urls(), server.operator_urls());
-    Places {
+    UrlSettings {
         own: Urls { enrolment, nodes, operators },
         written: Urls {
             enrolment: written(&server.enrolment_urls),
@@ -221,7 +221,7 @@ struct Running {
     config: Config,
     id: u64,
     group: Group,
-    server: Unsealed,
+    server: Server,
     own: Own,
     stage: Stage,
     stop_reason: StopReason,

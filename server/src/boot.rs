@@ -17,22 +17,22 @@ use http::{StatusCode, header};
 use tower::ServiceExt as _;
 use tower_http::services::ServeFile;
 
-use crate::operations::Unsealed;
+use crate::operations::Server;
 use crate::releases::Release;
 use crate::web::connection::Download;
 
-use script::{Asked, Script};
+use script::{Script, ScriptQuery};
 
 /// Bytes that are read of a file at once: a machine takes them in a few packets, and a thousand machines at once need 128 MiB at most.
 pub(crate) const CHUNK_BYTES: usize = 128 * 1024;
 
 /// The pages. They are there before the server knows its fleet, and say so.
 #[derive(Clone, Default)]
-pub struct BootPages(Arc<OnceLock<Unsealed>>);
+pub struct BootPages(Arc<OnceLock<Server>>);
 
 impl BootPages {
     /// From now on there are scripts and, once they have been looked at, files: those of this release in `brought`, earlier ones in `kept`.
-    pub fn open(&self, server: &Unsealed, brought: &std::path::Path, kept: &std::path::Path) {
+    pub fn open(&self, server: &Server, brought: &std::path::Path, kept: &std::path::Path) {
         // Told once.
         let _ = self.0.set(server.clone());
         let (releases, brought, kept) = (server.releases.clone(), brought.to_owned(), kept.to_owned());
@@ -88,7 +88,7 @@ async fn list(State(pages): State<BootPages>) -> Response {
 const NO_FILES: &str = "this server has no files for machines that boot: its package brings them, or deploy/boot/build.sh makes them; [boot] in \
                         server.toml names their folder";
 
-async fn ipxe(State(pages): State<BootPages>, Query(asked): Query<Asked>) -> Response {
+async fn ipxe(State(pages): State<BootPages>, Query(asked): Query<ScriptQuery>) -> Response {
     let Some(server) = pages.0.get() else {
         return refused(StatusCode::SERVICE_UNAVAILABLE, "this server does not serve yet; another one may");
     };

@@ -36,8 +36,8 @@ use tonic::transport::Channel;
 
 use crate::{
     api::{inside::Inside, middleware::until_revoked},
-    operations::Unsealed,
-    sign_in::{Kept, NoRandomness, Refused, SignIn},
+    operations::Server,
+    sign_in::{ExpiringMap, NoRandomness, Refused, SignIn},
     web::{
         connection::{self, Download, Remote},
         metrics::{self, AuthenticationFailure},
@@ -56,7 +56,7 @@ const EVENTS: &str = "text/event-stream";
 pub struct Desk(Arc<Inner>);
 
 struct Inner {
-    server: Unsealed,
+    server: Server,
     sign_in: Arc<SignIn>,
     inside: Inside,
     /// This server's own name in what people read.
@@ -69,7 +69,7 @@ struct Inner {
 }
 
 struct SignedIn {
-    browsers: Kept<Browser>,
+    browsers: ExpiringMap<Browser>,
     board: Weak<OpenBoard>,
 }
 
@@ -117,7 +117,7 @@ async fn hold(request: Request, next: Next) -> Response {
 impl Desk {
     /// For the pages of that server, to which `sign_in` leads. Operators are served by `inside`.
     #[must_use]
-    pub fn new(server: Unsealed, sign_in: Arc<SignIn>, inside: Inside) -> Self {
+    pub fn new(server: Server, sign_in: Arc<SignIn>, inside: Inside) -> Self {
         let url = server.places.own.operators.first().and_then(|url| url.parse().ok());
         Self(Arc::new(Inner {
             url: url.unwrap_or_default(),
@@ -133,7 +133,7 @@ impl Desk {
                 command: "muster dashboard --link",
             },
             thread: LocalPoolHandle::new(1),
-            signed_in: Mutex::new(SignedIn { browsers: Kept::new(SESSIONS_MAX), board: Weak::new() }),
+            signed_in: Mutex::new(SignedIn { browsers: ExpiringMap::new(SESSIONS_MAX), board: Weak::new() }),
         }))
     }
 

@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     app::{self, FirstContext, Progress, Sockets},
     config::Config,
-    operations::Unsealed,
+    operations::Server,
 };
 
 /// Name of the context that a first start writes.
@@ -66,7 +66,7 @@ impl Progress for Words {
         eprintln!("This server is sealed and serves nobody: {why}");
     }
 
-    fn serving(&self, server: &Unsealed) {
+    fn serving(&self, server: &Server) {
         tracing::info!(fleet = %server.fleet, enrolment = server.urls().enrolment.join(","), "serving");
     }
 

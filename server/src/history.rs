@@ -37,10 +37,10 @@ const CACHE_BYTES: u64 = 1024 * 1024;
 ///
 /// A value holds some that follow each other, and its key is the sequence of the last one.
 #[derive(Clone, Debug, Default)]
-pub struct History(Option<Arc<Kept>>);
+pub struct History(Option<Arc<HistoryStore>>);
 
 #[derive(Debug)]
-struct Kept {
+struct HistoryStore {
     directory: PathBuf,
     /// None after an error of the disk, until they are opened anew.
     files: Mutex<Option<Files>>,
@@ -90,13 +90,13 @@ impl History {
         if let Err(error) = &opened {
             tracing::error!(%error, "events and the audit log are not kept on this disk for now");
         }
-        Self(Some(Arc::new(Kept { directory: directory.to_owned(), files: Mutex::new(opened.ok()) })))
+        Self(Some(Arc::new(HistoryStore { directory: directory.to_owned(), files: Mutex::new(opened.ok()) })))
     }
 
     /// Works with the files. After one error of the disk sled 0.34.7 refuses everything, also when the disk is well again; so they are opened anew by
     /// the next call.
     fn with<T: Default>(&self, work: impl FnOnce(&Files) -> Result<T, ::sled::Error>) -> Result<T, ::sled::Error> {
-        let Some(Kept { directory, files }) = self.0.as_deref() else { return Ok(T::default()) };
+        let Some(HistoryStore { directory, files }) = self.0.as_deref() else { return Ok(T::default()) };
         let lock = || files.lock().unwrap_or_else(PoisonError::into_inner);
         let opened = {
             let mut files = lock();

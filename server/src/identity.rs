@@ -42,7 +42,7 @@ const SEALING_KEY: &str = "server-sealing-key";
 /// What a server is remembered to be.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Standing {
+pub enum MembershipStatus {
     /// It founds a fleet, and did not get to the end of it yet.
     Founder,
     /// It asked to join a fleet, and was not let in yet.
@@ -96,9 +96,9 @@ impl Membership {
 /// The content of the file.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Stored {
+struct IdentityFile {
     format: u32,
-    standing: Standing,
+    standing: MembershipStatus,
     /// SHA-256 of the identity key's SPKI; also what binds the two kept keys to each other.
     fingerprint: Digest,
     identity_key: Bytes,
@@ -109,7 +109,7 @@ struct Stored {
 #[derive(Clone, Debug)]
 pub struct Identity {
     path: PathBuf,
-    stored: Stored,
+    stored: IdentityFile,
 }
 
 impl Identity {
@@ -125,7 +125,7 @@ impl Identity {
             Err(source) => return Err(IdentityError::Unreadable { path, source }),
         };
         let damaged = |why: String| IdentityError::Damaged { path: path.clone(), why };
-        let stored: Stored = serde_json::from_slice(&bytes).map_err(|error| damaged(error.to_string()))?;
+        let stored: IdentityFile = serde_json::from_slice(&bytes).map_err(|error| damaged(error.to_string()))?;
         if stored.format != FORMAT {
             return Err(damaged(format!("it has format {}, this version knows {FORMAT}", stored.format)));
         }
@@ -136,11 +136,15 @@ impl Identity {
     ///
     /// # Errors
     /// If the system has no randomness or the disk refuses.
-    pub fn create(data_dir: &Path, seal_key: SealKey, standing: Standing) -> Result<(Self, Private), IdentityError> {
+    pub fn create(
+        data_dir: &Path,
+        seal_key: SealKey,
+        standing: MembershipStatus,
+    ) -> Result<(Self, Private), IdentityError> {
         let private = Private::generate(seal_key)?;
         let fingerprint = private.identity.fingerprint();
-        let kept = Kept::of(&private.identity, &private.own)?;
-        let stored = Stored {
+        let kept = WrappedKeys::of(&private.identity, &private.own)?;
+        let stored = IdentityFile {
             format: FORMAT,
             standing,
             fingerprint,
@@ -170,15 +174,15 @@ impl Identity {
     }
 
     /// What this server is remembered to be.
-    pub const fn standing(&self) -> &Standing {
+    pub const fn standing(&self) -> &MembershipStatus {
         &self.stored.standing
     }
 
     /// Its place in a fleet, if it has one.
     pub const fn membership(&self) -> Option<&Membership> {
         match &self.stored.standing {
-            Standing::Member(membership) => Some(membership),
-            Standing::Founder | Standing::Applicant => None,
+            MembershipStatus::Member(membership) => Some(membership),
+            MembershipStatus::Founder | MembershipStatus::Applicant => None,
         }
     }
 
@@ -191,7 +195,7 @@ impl Identity {
     ///
     /// # Errors
     /// If the disk refuses; the file is then as it was.
-    pub fn remember(&mut self, standing: Standing) -> Result<(), IdentityError> {
+    pub fn remember(&mut self, standing: MembershipStatus) -> Result<(), IdentityError> {
         let before = std::mem::replace(&mut self.stored.standing, standing);
         self.write().inspect_err(|_| self.stored.standing = before)
     }
@@ -201,7 +205,7 @@ impl Identity {
     /// # Errors
     /// If the system has no randomness or the disk refuses; the file is then as it was.
     pub fn keep_under(&mut self, key: &IdentityKey, own: &OwnKeys) -> Result<(), IdentityError> {
-        let kept = Kept::of(key, own)?;
+        let kept = WrappedKeys::of(key, own)?;
         let mut next = self.clone();
         (next.stored.identity_key, next.stored.sealing_key) = (kept.identity_key, kept.sealing_key);
         next.write()?;
@@ -220,12 +224,12 @@ impl Identity {
 }
 
 /// Both private keys as they are stored.
-struct Kept {
+struct WrappedKeys {
     identity_key: Bytes,
     sealing_key: Bytes,
 }
 
-impl Kept {
+impl WrappedKeys {
     fn of(key: &IdentityKey, own: &OwnKeys) -> Result<Self, SealError> {
         let owner = key.fingerprint().to_string();
         Ok(Self {

@@ -26,12 +26,12 @@ use zeroize::Zeroizing;
 use crate::{
     config::Config,
     identity::{
-        Identity, Private, Standing,
+        Identity, MembershipStatus, Private,
         marker::{self, Marker},
         seal_key,
     },
 };
-use conversation::{Applicant, JoinError, Pending, Places};
+use conversation::{Applicant, JoinError, Pending, ServerAddresses};
 
 /// Port of the enrolment listener, taken when a URL names none.
 const ENROLMENT_PORT: u16 = 9443;
@@ -71,7 +71,7 @@ pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
     let applicant = Applicant { pin, key: &private.identity, sealing: private.own.sealing.public(), token, places };
     let membership = until_admitted(&applicant, &urls).await?;
     let (marker, before) = (Marker::of(&membership), Marker::read(&marker::path(&config)));
-    identity.remember(Standing::Member(membership))?;
+    identity.remember(MembershipStatus::Member(membership))?;
     // The marker itself is replaced by the first start, when there is a log to be missed.
     eprintln!("This is {marker} now; its certificate is in {}.", config.server.data_dir.display());
     if let Some(before) = before.filter(|before| before.fleet == marker.fleet) {
@@ -97,7 +97,7 @@ fn prepare(config: &Config) -> anyhow::Result<(Identity, Private)> {
             let private = identity.open(seal_key)?;
             Ok((identity, private))
         }
-        None => Ok(Identity::create(data_dir, seal_key, Standing::Applicant)?),
+        None => Ok(Identity::create(data_dir, seal_key, MembershipStatus::Applicant)?),
     }
 }
 
@@ -158,12 +158,12 @@ fn failure(error: JoinError) -> Failure {
 }
 
 /// What others will be told of this server; they can't be told of a port that changes with each start.
-fn places(config: &Config) -> anyhow::Result<Places> {
+fn places(config: &Config) -> anyhow::Result<ServerAddresses> {
     let ports = config.server.ports;
     if [ports.enrolment, ports.nodes, ports.operators, ports.peers].contains(&0) {
         bail!("a server that joins needs fixed ports in [server.ports]");
     }
-    Ok(Places {
+    Ok(ServerAddresses {
         address: config.server.peer_address(),
         enrolment: config.server.enrolment_urls(),
         nodes: config.server.node_urls(),

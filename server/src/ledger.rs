@@ -1,4 +1,4 @@
-//! The replicated truth as the rest of the server uses it: typed verbs in, typed replies and refusals out.
+//! The replicated truth as the rest of the server uses it: typed commands in, typed replies and refusals out.
 
 mod confirmed;
 mod node_watch;
@@ -11,7 +11,7 @@ use std::{
 };
 
 use confirmed::Confirmed;
-use muster_state::{Change, NodeId, Refusal, Request, State, VerbOf};
+use muster_state::{Change, NodeId, Refusal, Request, State, TypedCommand};
 pub use node_watch::NodeWatch;
 use node_watch::NodeWatches;
 use tokio::sync::watch;
@@ -37,11 +37,11 @@ pub struct Ledger {
     consensus: Consensus<State>,
     watches: NodeWatches,
     confirmed: Confirmed,
-    /// The only term in which its verbs may be carried out.
+    /// The only term in which its commands may be carried out.
     fence: Option<u64>,
 }
 
-/// Why a verb was not carried out.
+/// Why a command was not carried out.
 #[derive(Debug, thiserror::Error)]
 pub enum ProposeError {
     /// The state refused it; every replica agrees.
@@ -99,17 +99,17 @@ impl Ledger {
         self.consensus.leadership()
     }
 
-    /// Carries out one of Muster's own verbs, which are safe to repeat.
-    pub async fn propose<V: VerbOf>(&self, verb: V) -> Result<V::Reply, ProposeError> {
-        self.carry_out(None, verb).await
+    /// Carries out one of Muster's own commands, which are safe to repeat.
+    pub async fn propose<V: TypedCommand>(&self, command: V) -> Result<V::Reply, ProposeError> {
+        self.carry_out(None, command).await
     }
 
-    /// Carries out a verb for a caller whose retries are answered once and done once.
-    pub async fn propose_for<V: VerbOf>(&self, request: Request, verb: V) -> Result<V::Reply, ProposeError> {
-        self.carry_out(Some(request), verb).await
+    /// Carries out a command for a caller whose retries are answered once and done once.
+    pub async fn propose_for<V: TypedCommand>(&self, request: Request, command: V) -> Result<V::Reply, ProposeError> {
+        self.carry_out(Some(request), command).await
     }
 
-    /// Runs `work` in each term in which this server leads, with a ledger whose verbs are carried out in that term only, and ends
+    /// Runs `work` in each term in which this server leads, with a ledger whose commands are carried out in that term only, and ends
     /// it when the term does. Returns when the server stops.
     pub async fn while_leading<W: Future<Output = ()>>(&self, mut work: impl FnMut(Self) -> W) {
         let mut leadership = self.leadership();
@@ -129,10 +129,11 @@ impl Ledger {
         }
     }
 
-    async fn carry_out<V: VerbOf>(&self, request: Option<Request>, verb: V) -> Result<V::Reply, ProposeError> {
+    async fn carry_out<V: TypedCommand>(&self, request: Option<Request>, command: V) -> Result<V::Reply, ProposeError> {
         let began = Instant::now();
         let span = traces::command::<V>();
-        let outcome = self.consensus.perform(self.fence, request, verb, PROPOSE_WITHIN).instrument(span.clone()).await;
+        let outcome =
+            self.consensus.perform(self.fence, request, command, PROPOSE_WITHIN).instrument(span.clone()).await;
         let result = match &outcome {
             Ok(Ok(_)) => Proposal::Done,
             Ok(Err(_)) => Proposal::Refused,

@@ -1,4 +1,4 @@
-//! Verbs that touch two components, one per file. Each takes the handles it uses and knows nothing of wires.
+//! Work that touches two components, one operation per file. Most take the [`Server`].
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use crate::{
     sign_in::SignIn,
 };
 use keyring::{Keyring, Keys};
-use urls::{Places, Urls};
+use urls::{UrlSettings, Urls};
 
 pub mod admit_server;
 pub mod apply_cluster;
@@ -64,7 +64,7 @@ pub mod urls;
 
 /// What a server holds once its seal key was found: the ledger, and if it is a voter the data keys and the fleet's CAs.
 #[derive(Clone)]
-pub struct Unsealed {
+pub struct Server {
     /// The fleet.
     pub fleet: FleetId,
     /// This server's number.
@@ -88,7 +88,7 @@ pub struct Unsealed {
     /// Calls the other servers.
     pub peers: Client,
     /// Where others reach this fleet, as far as the settings say.
-    pub places: Arc<Places>,
+    pub places: Arc<UrlSettings>,
     /// What machines fetch that boot over the network.
     pub releases: Releases,
     /// How operators sign in to its pages, if it serves them.
@@ -97,7 +97,7 @@ pub struct Unsealed {
     pub stopping: CancellationToken,
 }
 
-impl Unsealed {
+impl Server {
     /// Where others reach this fleet now.
     pub fn urls(&self) -> Urls {
         self.ledger.read(|state| self.places.urls(state, self.id))

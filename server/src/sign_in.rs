@@ -16,7 +16,7 @@ use muster_state::limits::network;
 use muster_trust::Peer;
 use tokio::time::Instant;
 
-pub use kept::{Kept, NoRandomness};
+pub use kept::{ExpiringMap, NoRandomness};
 
 use crate::web::certificate::WebCertificate;
 
@@ -37,7 +37,7 @@ pub struct SignIn {
     url: String,
     certificate: Arc<WebCertificate>,
     // Both are held for an operation of a map.
-    codes: Mutex<Kept<Peer>>,
+    codes: Mutex<ExpiringMap<Peer>>,
     wrong: Mutex<BTreeMap<IpAddr, (Instant, u32)>>,
 }
 
@@ -73,7 +73,7 @@ impl SignIn {
             );
         }
         let url = format!("https://{authority}");
-        Self { url, certificate, codes: Mutex::new(Kept::new(CODES_MAX)), wrong: Mutex::default() }
+        Self { url, certificate, codes: Mutex::new(ExpiringMap::new(CODES_MAX)), wrong: Mutex::default() }
     }
 
     /// The certificate that browsers are shown.

@@ -38,7 +38,7 @@ use tokio_util::sync::CancellationToken;
 
 use connection::{GRACE, answer};
 pub use health::{Check, Health, HealthReporter};
-use places::{Place, Places};
+use places::{ConnectionSlot, ConnectionSlots};
 
 /// Connections at a time, those included that have not asked for anything yet: they end within
 /// seconds.
@@ -104,14 +104,14 @@ pub async fn stand_in(listener: &TcpListener, health: &Health) -> Infallible {
 
 /// How many connections a listener holds.
 struct Room {
-    open: Places,
-    asking: Arc<Places>,
+    open: ConnectionSlots,
+    asking: Arc<ConnectionSlots>,
 }
 
 impl Room {
     fn new() -> Self {
-        let asking = Places::new(CONNECTIONS_MAX, CONNECTIONS_PER_NETWORK_MAX);
-        Self { open: Places::new(OPEN_MAX, OPEN_PER_NETWORK_MAX), asking: Arc::new(asking) }
+        let asking = ConnectionSlots::new(CONNECTIONS_MAX, CONNECTIONS_PER_NETWORK_MAX);
+        Self { open: ConnectionSlots::new(OPEN_MAX, OPEN_PER_NETWORK_MAX), asking: Arc::new(asking) }
     }
 
     /// Accepts the next connection that there is room for; the others are closed at once. What it
@@ -146,8 +146,8 @@ impl Room {
 /// The place of one connection, taken with its first request: whoever says nothing takes none.
 struct Seat {
     from: IpAddr,
-    asking: Arc<Places>,
-    place: OnceLock<Option<Place>>,
+    asking: Arc<ConnectionSlots>,
+    place: OnceLock<Option<ConnectionSlot>>,
 }
 
 async fn seated(State(seat): State<Arc<Seat>>, request: Request, next: Next) -> Response {

@@ -34,7 +34,7 @@ const SLOW_LINE: [&str; 7] = ["tbf", "rate", "2mbit", "burst", "4000", "latency"
 
 /// A host of a [`Network`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct NetworkHost {
     /// The network namespace that its processes run in.
     pub namespace: String,
     /// Its address there.
@@ -109,8 +109,8 @@ impl Network {
     }
 
     /// Where a host is.
-    pub fn place(&self, host: usize) -> Place {
-        Place { namespace: self.namespace(host), address: self.address(host) }
+    pub fn place(&self, host: usize) -> NetworkHost {
+        NetworkHost { namespace: self.namespace(host), address: self.address(host) }
     }
 
     /// Puts these faults in the place of all others.

@@ -17,7 +17,7 @@ use tonic::transport::Channel;
 
 use crate::{SOON, Server};
 
-pub use applicant::{Answer, Applicant, Conversation};
+pub use applicant::{Applicant, Conversation, EnrolmentOutcome};
 pub use attached::{Attached, words_of};
 pub use call::{Outcome, call, rpcs};
 pub use certified::{Certified, operator};

@@ -9,7 +9,7 @@ use muster_proto::enrolment::v1::Proof;
 use muster_server::app::memory::{STRANGER_BYTES, shares};
 use muster_state::limits::{CSR_MAX, FACTS_MAX};
 use muster_tests::house::tracked::root;
-use muster_tests::raw::{Answer, Applicant, Conversation, Listener};
+use muster_tests::raw::{Applicant, Conversation, EnrolmentOutcome, Listener};
 use muster_tests::{ClusterFile, Server, WHILE, eventually_async};
 use muster_trust::{Anchor, TlsIdentity, client_config};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -141,7 +141,7 @@ async fn a_key_waits_on_two_streams_at_most_and_gets_another_when_one_has_ended(
     assert_eq!(Applicant::new("another")?.enrol(&server, "").await?.word(), "(pending)");
     held.remove(0);
     let waits = async || match machine.enrol(&server, "").await {
-        Ok(Answer::Pending(_)) => Ok(()),
+        Ok(EnrolmentOutcome::Pending(_)) => Ok(()),
         other => Err(format!("{other:?}")),
     };
     eventually_async("a place for another stream", WHILE, waits).await
@@ -177,8 +177,12 @@ async fn strangers_write_to_the_log_at_a_rate_and_machines_with_a_token_beside_t
     for shown in ["", &guessed] {
         loop {
             match stranger.enrol(&server, shown).await? {
-                Answer::Refused(refused) if refused.retryable && refused.message.contains("from this network") => break,
-                Answer::Issued(_) => bail!("a stranger was let in"),
+                EnrolmentOutcome::Refused(refused)
+                    if refused.retryable && refused.message.contains("from this network") =>
+                {
+                    break;
+                }
+                EnrolmentOutcome::Issued(_) => bail!("a stranger was let in"),
                 _ => kib += 14,
             }
             ensure!(kib <= 2_048 + 8 * (began.elapsed().as_secs() + 3), "{kib} KiB in {:?}", began.elapsed());

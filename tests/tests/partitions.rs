@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use muster_tests::network::{Faults, Network};
-use muster_tests::raw::{Answer, Applicant};
+use muster_tests::raw::{Applicant, EnrolmentOutcome};
 use muster_tests::{Fleet, Operators, SOON, eventually, eventually_async};
 
 const ALL: [usize; 3] = [0, 1, 2];
@@ -200,16 +200,18 @@ impl Race {
         let mut unanswered = 0;
         for (number, answer) in [first, second, third].into_iter().enumerate() {
             match answer {
-                Ok(Answer::Issued(_)) => drop(self.winners.insert(number)),
-                Ok(Answer::Refused(refused)) if refused.reason == "TokenSpent" => {}
-                Ok(Answer::Refused(refused)) if !refused.retryable => bail!("{}: {}", refused.reason, refused.message),
+                Ok(EnrolmentOutcome::Issued(_)) => drop(self.winners.insert(number)),
+                Ok(EnrolmentOutcome::Refused(refused)) if refused.reason == "TokenSpent" => {}
+                Ok(EnrolmentOutcome::Refused(refused)) if !refused.retryable => {
+                    bail!("{}: {}", refused.reason, refused.message)
+                }
                 _ => unanswered += 1,
             }
         }
         Ok(unanswered)
     }
 
-    async fn one(&self, fleet: &Fleet, number: usize) -> Result<Answer> {
+    async fn one(&self, fleet: &Fleet, number: usize) -> Result<EnrolmentOutcome> {
         // Large, and moved only once.
         let enrolment = Box::pin(self.machines[number].enrol(&fleet.servers[number], &self.token));
         tokio::time::timeout(ANSWER_WITHIN, enrolment).await?

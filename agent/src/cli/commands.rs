@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::environment::Environment;
 use super::sources::{SettingsError, settings};
-use super::{OutputFormat, Place, RunArgs, Surroundings, end, end_with};
+use super::{Folders, OutputFormat, RunArgs, Surroundings, end, end_with};
 use crate::error::{Error, Outcome};
 use crate::executor::{Executor, Feed, Job};
 use crate::facts::{Facts, Sources};
@@ -74,7 +74,7 @@ fn executor(args: &RunArgs) -> Executor {
     Executor::kubeadm(Arc::new(mk_machine(&args.place, dir.display().to_string())))
 }
 
-fn mk_machine(place: &Place, tag: String) -> Machine {
+fn mk_machine(place: &Folders, tag: String) -> Machine {
     Machine::new(place.root.clone(), &Environment::of_process().path, tag)
 }
 
@@ -94,7 +94,7 @@ async fn cancel_on_signals(first: CancellationToken, second: CancellationToken) 
     }
 }
 
-pub(super) fn identify(place: &Place, output: OutputFormat) -> ExitCode {
+pub(super) fn identify(place: &Folders, output: OutputFormat) -> ExitCode {
     let mut facts = Facts::read(&Sources { dmi: place.dmi_dir.clone(), ..Sources::default() });
     facts.ephemeral_state = crate::identity::is_ephemeral(&place.state_dir);
     if output == OutputFormat::Json {
@@ -122,7 +122,7 @@ pub(super) fn identify(place: &Place, output: OutputFormat) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-pub(super) async fn preflight(place: &Place, output: OutputFormat) -> ExitCode {
+pub(super) async fn preflight(place: &Folders, output: OutputFormat) -> ExitCode {
     let standing = JournalFile::in_dir(&place.state_dir).load().unwrap_or_default().standing();
     let executor = Executor::kubeadm(Arc::new(mk_machine(place, String::new())));
     let report = executor.preflight(standing, None).await;
@@ -154,7 +154,7 @@ fn show_preflight(report: &Preflight) {
 }
 
 /// For units: whether there is a fleet to go to.
-pub(super) fn configured(place: &Place) -> ExitCode {
+pub(super) fn configured(place: &Folders) -> ExitCode {
     match Surroundings::of_process() {
         Ok(around) if around.name_a_server(&place.state_dir) => ExitCode::SUCCESS,
         Ok(_) => end(1, &SettingsError::NoServer.to_string()),
@@ -234,7 +234,7 @@ fn show_payload(step: &str, payload: &Payload) -> String {
     text
 }
 
-pub(super) async fn reset(place: &Place, yes: bool) -> ExitCode {
+pub(super) async fn reset(place: &Folders, yes: bool) -> ExitCode {
     if !yes && !confirmed() {
         return end(2, "nothing was done; say yes, or give --yes");
     }
@@ -267,7 +267,7 @@ pub(super) async fn reset(place: &Place, yes: bool) -> ExitCode {
     }
 }
 
-fn forget(place: &Place) -> ExitCode {
+fn forget(place: &Folders) -> ExitCode {
     match std::fs::remove_dir_all(&place.state_dir) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
             end(1, &format!("the machine was reset, but {} could not be removed: {error}", place.state_dir.display()))

@@ -5,7 +5,7 @@ use std::io::{IsTerminal, Write as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use super::{Place, print};
+use super::{Folders, print};
 use crate::clock::unix_ms;
 use crate::facts::{Facts, Sources};
 use crate::status::Status;
@@ -22,7 +22,7 @@ const KEY_HALF: usize = 7 + 32;
 const CLEAR: &str = "\x1b[H\x1b[2J";
 
 /// On a terminal until it is ended; elsewhere once.
-pub(super) async fn run(place: &Place) -> ExitCode {
+pub(super) async fn run(place: &Folders) -> ExitCode {
     let sources = Sources { dmi: place.dmi_dir.clone(), ..Sources::default() };
     let mut shown = String::new();
     loop {

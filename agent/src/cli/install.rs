@@ -134,7 +134,7 @@ fn systemctl(arguments: &[&str]) -> Result<(), Failed> {
 mod tests {
     use std::os::unix::fs::PermissionsExt as _;
 
-    use super::super::{Cli, Command as Verb};
+    use super::super::{Cli, Command as Subcommand};
     use super::*;
     use clap::Parser as _;
 
@@ -143,7 +143,7 @@ mod tests {
     fn mk_args(root: &Path, more: &[&str]) -> InstallArgs {
         let root = root.display().to_string();
         let words = ["muster-agent", "install", "--root", &root].into_iter().chain(more.iter().copied());
-        let Verb::Install(args) = Cli::try_parse_from(words).unwrap().command else { panic!("not install") };
+        let Subcommand::Install(args) = Cli::try_parse_from(words).unwrap().command else { panic!("not install") };
         args
     }
 

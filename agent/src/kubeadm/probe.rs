@@ -2,7 +2,7 @@
 
 use crate::kubeadm::{Kubeadm, kubelet_certificate};
 use crate::kubectl;
-use crate::phase::{Answer, Evidence, Membership};
+use crate::phase::{Evidence, Membership, Tristate};
 use crate::report::EtcdMembers;
 
 impl Kubeadm {
@@ -15,9 +15,9 @@ impl Kubeadm {
         let (api_ready, kubeadm_config) = if admin_conf && manifests {
             (kubectl::api_ready(host).await, kubectl::kubeadm_config_exists(host).await)
         } else {
-            (Answer::No, Answer::No)
+            (Tristate::No, Tristate::No)
         };
-        let node = if kubelet_conf { kubectl::node_exists(host, node_name).await } else { Answer::No };
+        let node = if kubelet_conf { kubectl::node_exists(host, node_name).await } else { Tristate::No };
         let members = self.members_in_any_state().await;
         Evidence {
             admin_conf,

@@ -5,7 +5,7 @@ use crate::report::EtcdMembers;
 
 /// An answer that may be lacking.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Answer {
+pub enum Tristate {
     /// The question was answered, and the answer is yes.
     Yes,
     /// It is not so.
@@ -39,11 +39,11 @@ pub struct Evidence {
     /// Any file that kubeadm or the kubelet leaves exists, the above among them.
     pub traces: bool,
     /// The API server answers ready, asked with `admin.conf`.
-    pub api_ready: Answer,
+    pub api_ready: Tristate,
     /// The `kubeadm-config` ConfigMap exists.
-    pub kubeadm_config: Answer,
+    pub kubeadm_config: Tristate,
     /// The own Node exists, asked with `kubelet.conf`.
-    pub node: Answer,
+    pub node: Tristate,
     /// Place in etcd.
     pub membership: Membership,
     /// What the own etcd answered.
@@ -99,9 +99,9 @@ fn judge_init(evidence: &Evidence, patient: bool) -> Verdict {
         return unless_traces(evidence, Verdict::ResetThenAgain);
     }
     match (evidence.api_ready, evidence.kubeadm_config) {
-        (Answer::Yes, Answer::Yes) if evidence.node != Answer::No => Verdict::Remainder,
+        (Tristate::Yes, Tristate::Yes) if evidence.node != Tristate::No => Verdict::Remainder,
         // The static pods may be starting still: a reboot is not a failure.
-        (Answer::Unknown | Answer::No, _) | (_, Answer::Unknown) if patient => Verdict::Unclear,
+        (Tristate::Unknown | Tristate::No, _) | (_, Tristate::Unknown) if patient => Verdict::Unclear,
         _ => Verdict::ResetThenAgain,
     }
 }
@@ -124,8 +124,8 @@ fn judge_whole(evidence: &Evidence, patient: bool) -> Verdict {
     let member = evidence.membership == Membership::Voter && evidence.kubelet_conf && evidence.manifests;
     match evidence.node {
         // Labels and taints may be missing still. Only phases that may be repeated set them.
-        Answer::Yes if member && evidence.admin_conf => Verdict::Remainder,
-        Answer::Unknown if member && patient => Verdict::Unclear,
+        Tristate::Yes if member && evidence.admin_conf => Verdict::Remainder,
+        Tristate::Unknown if member && patient => Verdict::Unclear,
         _ => Verdict::ResetThenAgain,
     }
 }
@@ -134,8 +134,8 @@ fn judge_whole(evidence: &Evidence, patient: bool) -> Verdict {
 fn judge_worker(evidence: &Evidence, patient: bool) -> Verdict {
     match evidence.node {
         _ if !evidence.traces => Verdict::Again,
-        Answer::Yes if evidence.kubelet_conf => Verdict::Completed,
-        Answer::Unknown if evidence.kubelet_conf && patient => Verdict::Unclear,
+        Tristate::Yes if evidence.kubelet_conf => Verdict::Completed,
+        Tristate::Unknown if evidence.kubelet_conf && patient => Verdict::Unclear,
         _ => Verdict::ResetThenAgain,
     }
 }
@@ -157,23 +157,23 @@ mod tests {
     }
 
     fn answering() -> Evidence {
-        Evidence { api_ready: Answer::Yes, kubeadm_config: Answer::Yes, node: Answer::Yes, ..control_plane() }
+        Evidence { api_ready: Tristate::Yes, kubeadm_config: Tristate::Yes, node: Tristate::Yes, ..control_plane() }
     }
 
     fn voter() -> Evidence {
         Evidence { membership: Membership::Voter, kubelet_conf: true, ..control_plane() }
     }
 
-    fn worker(node: Answer) -> Evidence {
+    fn worker(node: Tristate) -> Evidence {
         Evidence { kubelet_conf: true, node, ..traces() }
     }
 
     #[test]
     fn every_verb_is_judged_by_its_evidence() {
         use Verdict::{Again, Completed, GiveUp, Remainder, ResetThenAgain, Unclear};
-        let no_config = Evidence { kubeadm_config: Answer::No, ..answering() };
+        let no_config = Evidence { kubeadm_config: Tristate::No, ..answering() };
         let learner = Evidence { membership: Membership::Learner, ..control_plane() };
-        let no_node = Evidence { node: Answer::No, ..answering() };
+        let no_node = Evidence { node: Tristate::No, ..answering() };
         // kind, evidence, verdict with patience, verdict without
         let table = [
             (StepKind::Init, none(), Again, Again),
@@ -194,12 +194,12 @@ mod tests {
             (StepKind::JoinWhole, none(), Again, Again),
             (StepKind::JoinWhole, control_plane(), ResetThenAgain, ResetThenAgain),
             (StepKind::JoinWhole, voter(), Unclear, ResetThenAgain),
-            (StepKind::JoinWhole, Evidence { node: Answer::Yes, ..voter() }, Remainder, Remainder),
+            (StepKind::JoinWhole, Evidence { node: Tristate::Yes, ..voter() }, Remainder, Remainder),
             (StepKind::JoinWorker, none(), Again, Again),
             (StepKind::JoinWorker, traces(), ResetThenAgain, ResetThenAgain),
-            (StepKind::JoinWorker, worker(Answer::Yes), Completed, Completed),
-            (StepKind::JoinWorker, worker(Answer::Unknown), Unclear, ResetThenAgain),
-            (StepKind::JoinWorker, worker(Answer::No), ResetThenAgain, ResetThenAgain),
+            (StepKind::JoinWorker, worker(Tristate::Yes), Completed, Completed),
+            (StepKind::JoinWorker, worker(Tristate::Unknown), Unclear, ResetThenAgain),
+            (StepKind::JoinWorker, worker(Tristate::No), ResetThenAgain, ResetThenAgain),
             (StepKind::WaitReady, none(), Again, Again),
             (StepKind::Reset, traces(), Again, Again),
             (StepKind::Apply, none(), Again, Again),
@@ -215,7 +215,7 @@ mod tests {
 
     #[test]
     fn without_patience_there_is_always_a_verdict() {
-        let answers = [Answer::Yes, Answer::No, Answer::Unknown];
+        let answers = [Tristate::Yes, Tristate::No, Tristate::Unknown];
         for kind in StepKind::ALL.iter().copied() {
             for bits in 0..16_u8 {
                 for node in answers {

@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 
 use crate::instruction::Key;
 use crate::journal::State;
-use crate::phase::{Action, Busy, Phase};
+use crate::phase::{Action, Busy, Decider};
 use crate::report::{Outcome, Report};
 
 /// Ends of earlier streams that are told before the first of them is acknowledged. What waits for the server is bounded, and a custodian may
 /// have done hundreds of tasks since it was heard last.
 const TOLD_AT_ONCE: usize = 64;
 
-impl Phase {
+impl Decider {
     pub(super) fn attached(&mut self, actions: &mut Vec<Action>) {
         self.attached = true;
         self.sequence = 0;
@@ -43,7 +43,7 @@ impl Phase {
             Some(Busy::Running { key, .. }) => Some(key),
             _ => None,
         };
-        busy.into_iter().chain(&self.watching)
+        busy.into_iter().chain(self.watching.as_ref().map(|(key, _)| key))
     }
 
     /// The server shows as undone what this machine has ended: its report was lost with a server. Once per stream.

@@ -47,13 +47,13 @@ fn key(attempt: u32, step: &str) -> Key {
 
 /// Drives a phase and remembers what it asked for last.
 struct Driver {
-    phase: Phase,
+    phase: Decider,
     actions: Vec<Action>,
 }
 
 impl Driver {
     fn new(journal: Journal) -> Self {
-        Self { phase: Phase::new(journal), actions: Vec::new() }
+        Self { phase: Decider::new(journal), actions: Vec::new() }
     }
 
     /// Attached, and told to do this.
@@ -212,7 +212,7 @@ fn an_interrupted_step_is_looked_into_before_anything_else() {
     let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("join", StepKind::JoinWorker)]));
     let probe = Action::Probe { key: key(1, "join"), kind: StepKind::JoinWorker, again: false };
     assert_eq!(driver.actions, [probe]);
-    let evidence = Evidence { traces: true, kubelet_conf: true, node: Answer::Yes, ..Evidence::default() };
+    let evidence = Evidence { traces: true, kubelet_conf: true, node: Tristate::Yes, ..Evidence::default() };
     driver.on(Input::Probed(evidence));
     assert!(matches!(driver.outcomes()[..], [Outcome::Succeeded(_)]), "{:?}", driver.actions);
     assert!(driver.ran().is_empty() && driver.phase.journal().joined);

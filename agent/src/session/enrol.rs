@@ -37,7 +37,7 @@ pub(super) enum Patience {
 }
 
 /// What a fleet answers to a machine that proves its key.
-pub(super) enum Answer {
+pub(super) enum EnrolmentOutcome {
     /// It is a node, and this is its certificate.
     Issued(Box<Identity>),
     /// An operator has to let it in.
@@ -115,25 +115,25 @@ impl<'a> Applicant<'a> {
             let at = offset.wrapping_add(usize::try_from(tries).unwrap_or(0));
             tries = tries.saturating_add(1);
             match self.ask(at, Patience::UntilDecided).await {
-                Ok(Answer::Issued(identity)) => {
+                Ok(EnrolmentOutcome::Issued(identity)) => {
                     agent.keyring.keep(&identity)?;
                     tracing::info!(node = %identity.node_id, fleet = %identity.fleet, "enrolled");
                     return Ok(*identity);
                 }
                 // To come again is the answer to a probe.
-                Ok(Answer::Refused(refused)) if refused.reason == "Probe" => {
+                Ok(EnrolmentOutcome::Refused(refused)) if refused.reason == "Probe" => {
                     (offset, tries, unreachable_since) = (at.wrapping_sub(1), 1, Instant::now());
                 }
-                Ok(Answer::Refused(refused)) if settings.once && !refused.retryable => {
+                Ok(EnrolmentOutcome::Refused(refused)) if settings.once && !refused.retryable => {
                     return Err(Error::Refused { reason: refused.reason, message: refused.message });
                 }
-                Ok(Answer::Refused(refused)) => {
+                Ok(EnrolmentOutcome::Refused(refused)) => {
                     unreachable_since = Instant::now();
                     tracing::warn!(reason = %refused.reason, "not now: {}", refused.message);
                     agent.status.tell(|now| now.message.clone_from(&refused.message));
                     self.after_refusal(&refused, at).await;
                 }
-                Ok(Answer::Pending) => unreachable_since = Instant::now(),
+                Ok(EnrolmentOutcome::Pending) => unreachable_since = Instant::now(),
                 Err(error) => {
                     tracing::warn!(%error, "enrolment was interrupted; trying the next server");
                     agent.status.tell(|now| now.message = error.to_string());
@@ -161,7 +161,7 @@ impl<'a> Applicant<'a> {
     }
 
     /// Asks the server at that place, counted round and round.
-    pub(super) async fn ask(&self, at: usize, patience: Patience) -> Result<Answer, LinkError> {
+    pub(super) async fn ask(&self, at: usize, patience: Patience) -> Result<EnrolmentOutcome, LinkError> {
         let server = self.servers.get(at % self.servers.len().max(1)).ok_or_else(|| protocol("no server was given"))?;
         match client::connect_server(server, Arc::clone(&self.tls)).await {
             Ok(channel) => self.converse(channel, patience, None).await,
@@ -177,9 +177,9 @@ impl<'a> Applicant<'a> {
 
     /// Stands in the queue for an operator to see, with a clock by which no certificate counts: nothing is taken from the server, and no token
     /// shown.
-    async fn be_seen(&self, server: &ServerUrl, day: String) -> Result<Answer, LinkError> {
+    async fn be_seen(&self, server: &ServerUrl, day: String) -> Result<EnrolmentOutcome, LinkError> {
         let channel = client::connect_server(server, Arc::clone(&self.tls_at_any_time)).await?;
-        self.converse(channel, Patience::None, Some(day)).await.map(|_| Answer::Pending)
+        self.converse(channel, Patience::None, Some(day)).await.map(|_| EnrolmentOutcome::Pending)
     }
 
     async fn converse(
@@ -187,7 +187,7 @@ impl<'a> Applicant<'a> {
         channel: Channel,
         patience: Patience,
         wrong_clock: Option<String>,
-    ) -> Result<Answer, LinkError> {
+    ) -> Result<EnrolmentOutcome, LinkError> {
         // Hello and proof, nothing else is ever said.
         let (say, said) = mpsc::channel(2);
         let hello = proto::Hello { agent_version: muster_common::program::version(), protocol: PROTOCOL };
@@ -202,13 +202,13 @@ impl<'a> Applicant<'a> {
                     fleet = Some(challenge.fleet.clone());
                     send(Said::Proof(self.proof(challenge, wrong_clock.clone())?))?;
                 }
-                Some(Heard::Pending(_)) if patience == Patience::None => return Ok(Answer::Pending),
+                Some(Heard::Pending(_)) if patience == Patience::None => return Ok(EnrolmentOutcome::Pending),
                 Some(Heard::Pending(pending)) => self.show(&pending),
-                Some(Heard::Refused(refused)) => return Ok(Answer::Refused(refused)),
-                Some(Heard::Issued(_)) if wrong_clock.is_some() => return Ok(Answer::Pending),
+                Some(Heard::Refused(refused)) => return Ok(EnrolmentOutcome::Refused(refused)),
+                Some(Heard::Issued(_)) if wrong_clock.is_some() => return Ok(EnrolmentOutcome::Pending),
                 Some(Heard::Issued(issued)) => {
                     let asked = fleet.ok_or_else(|| protocol("a certificate came without a challenge"))?;
-                    return self.accept(issued, &asked).map(|identity| Answer::Issued(Box::new(identity)));
+                    return self.accept(issued, &asked).map(|identity| EnrolmentOutcome::Issued(Box::new(identity)));
                 }
                 Some(Heard::Challenge(_)) => return Err(protocol("a second challenge came")),
                 // A message of a newer server, of which this agent needs nothing.

@@ -34,7 +34,7 @@ use crate::preflight::{Preflight, Standing};
 use crate::report::{Report, clip};
 use crate::session::Session;
 use crate::session::backoff::{pause, random_share};
-use crate::session::enrol::{Answer, Applicant, Patience};
+use crate::session::enrol::{Applicant, EnrolmentOutcome, Patience};
 use crate::session::life::Agent;
 use crate::settings::Settings;
 use crate::state_lock::StateLock;
@@ -69,7 +69,7 @@ const LINE_BYTES_MAX: usize = 1024;
 const LINES_KEPT: usize = 400;
 
 /// What a server says.
-pub(super) enum Heard {
+pub(super) enum Incoming {
     Instruction(proto::Instruction),
     Ack(u64),
     Welcome { node_urls: Vec<String>, enrolment_urls: Vec<String>, offset_ms: i64, root_pin: String },
@@ -91,7 +91,7 @@ pub(super) struct Link {
 
 impl Link {
     /// The next thing that the server says.
-    pub(super) async fn next(&mut self) -> Result<Heard, LinkError> {
+    pub(super) async fn next(&mut self) -> Result<Incoming, LinkError> {
         loop {
             if self.given_up {
                 return Err(LinkError::Closed);
@@ -99,21 +99,21 @@ impl Link {
             let message = self.stream.message().await?.ok_or(LinkError::Closed)?;
             match message.message {
                 Some(Got::Instruction(instruction)) if self.voter_check.is_voter => {
-                    return Ok(Heard::Instruction(instruction));
+                    return Ok(Incoming::Instruction(instruction));
                 }
                 // Also from a server that has become a voter since: on the next stream it shows another certificate.
                 Some(Got::Instruction(_)) => {
                     return Err(LinkError::Protocol("no voter has signed an instruction".to_owned()));
                 }
-                Some(Got::Signed(signed)) => return self.voter_check.verified(signed).map(Heard::Instruction),
+                Some(Got::Signed(signed)) => return self.voter_check.verified(signed).map(Incoming::Instruction),
                 Some(Got::Probe(probe)) => self.given_up = !self.say(Said::Probe(probe)),
-                Some(Got::Ack(ack)) => return Ok(Heard::Ack(ack.sequence)),
+                Some(Got::Ack(ack)) => return Ok(Incoming::Ack(ack.sequence)),
                 Some(Got::Welcome(welcome)) => {
                     let [own, server] =
                         [unix_ms(), welcome.server_unix_ms].map(|ms| i64::try_from(ms).unwrap_or(i64::MAX));
                     let offset_ms = own.saturating_sub(server);
                     let proto::Welcome { node_urls, enrolment_urls, root_pin, .. } = welcome;
-                    return Ok(Heard::Welcome { node_urls, enrolment_urls, offset_ms, root_pin });
+                    return Ok(Incoming::Welcome { node_urls, enrolment_urls, offset_ms, root_pin });
                 }
                 // A message of a newer server, of which this agent needs nothing.
                 None => {}
@@ -294,9 +294,9 @@ impl Dial {
         tracing::info!("asking an enrolment listener who this machine is and where to go");
         let applicant = Applicant::new(&self.agent, Some(&self.identity), None)?;
         Ok(match applicant.ask(self.offset, Patience::None).await {
-            Ok(Answer::Issued(identity)) if identity.node_id == self.identity.node_id => Ok(*identity),
-            Ok(Answer::Issued(_) | Answer::Pending) => Err(LinkError::NotThisNode),
-            Ok(Answer::Refused(refused)) => {
+            Ok(EnrolmentOutcome::Issued(identity)) if identity.node_id == self.identity.node_id => Ok(*identity),
+            Ok(EnrolmentOutcome::Issued(_) | EnrolmentOutcome::Pending) => Err(LinkError::NotThisNode),
+            Ok(EnrolmentOutcome::Refused(refused)) => {
                 Err(LinkError::Refused { reason: refused.reason, message: refused.message, passes: refused.retryable })
             }
             Err(error) => Err(error),
@@ -369,7 +369,7 @@ pub(crate) async fn first_instruction(
         let read = async {
             let mut link = attach(&server, Arc::clone(&config), hello.clone(), (identity, &key)).await?;
             loop {
-                if let Heard::Instruction(instruction) = link.next().await? {
+                if let Incoming::Instruction(instruction) = link.next().await? {
                     return Ok::<_, LinkError>(instruction);
                 }
             }

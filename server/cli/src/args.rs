@@ -1,4 +1,4 @@
-//! What can be typed. Nothing here acts; every field is read by the verb in `command`.
+//! What can be typed. Nothing here acts; every field is read by the command in `command`.
 
 mod audit;
 mod backup;
@@ -126,7 +126,7 @@ pub enum Format {
     Name,
 }
 
-/// One verb, or a noun with its verbs.
+/// One command, or a group of them.
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Run a server; the first start makes a one-server fleet

@@ -18,4 +18,4 @@ mod tests;
 pub(super) use connect::Accept;
 pub(super) use follow::Patience;
 pub use session::{Client, Session, request_id};
-pub(super) use told::Told;
+pub(super) use told::ResponseMetadata;

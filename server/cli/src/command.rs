@@ -1,4 +1,4 @@
-//! One file per verb: parse what is left to parse, call, show.
+//! One file per action: parse what is left to parse, call, show.
 
 mod audit;
 mod authority;
@@ -26,7 +26,7 @@ mod wait;
 
 pub(crate) use enrolment::EnrolmentEndpoint;
 pub(super) use help::manual;
-pub(crate) use node::{Fingerprints, Known, Verb, known};
+pub(crate) use node::{Fingerprints, Known, NodeAction, known};
 pub(crate) use token::{approval_note, make as make_token};
 
 #[cfg(test)]

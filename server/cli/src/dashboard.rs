@@ -25,7 +25,7 @@ use std::rc::Rc;
 use tokio::net::TcpListener;
 use tokio::task::LocalSet;
 
-pub use actions::{Actions, Asked, queue, run as perform};
+pub use actions::{ActionRequest, Actions, queue, run as perform};
 pub use board::{Board, follow};
 pub use gate::{Gate, NotIn, Operator, Role, Site, Viewer};
 pub use pages::{SIGN_IN_BYTES_MAX, router};

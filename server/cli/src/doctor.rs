@@ -18,7 +18,7 @@ use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 use host::{Checked, HostLook, HostRole};
 
-pub(crate) use ask::{Answers, NoContext, ask_all};
+pub(crate) use ask::{Measurements, NoContext, ask_all};
 pub(crate) use fleet::{Fleet, unanswered};
 
 /// Most lines of one kind: a list of a hundred machines helps nobody at once.
@@ -76,7 +76,7 @@ pub(crate) struct Diagnosis {
 
 impl Diagnosis {
     /// What follows from what was measured.
-    pub(crate) fn of(look: &HostLook, answers: &Answers) -> Self {
+    pub(crate) fn of(look: &HostLook, answers: &Measurements) -> Self {
         let mut diagnosis = Self { this_host: HostRole::of(look, &answers.host), ..Self::default() };
         host::judge(look, &answers.host, &mut diagnosis);
         match &answers.fleet {

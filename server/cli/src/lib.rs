@@ -1,6 +1,6 @@
 //! The operator's command line: a client of `muster.admin.v1`, and the program that starts the server itself.
 //!
-//! In reading order: [`args`] is what can be typed; [`run`] picks the verb; `command` holds one file per verb; `client`
+//! In reading order: [`args`] is what can be typed; [`run`] picks the command; `command` holds one file per command; `client`
 //! and [`context`] reach a server; `console` and `show` decide how answers look; [`exit`] says how it ended.
 //! Data goes to standard output, words to standard error. There is no state here and no decision about a cluster.
 

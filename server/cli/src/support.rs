@@ -157,7 +157,7 @@ pub(super) async fn run(
 }
 
 #[derive(Serialize)]
-struct Shown<'a> {
+struct ArchiveSummary<'a> {
     file: String,
     bytes: u64,
     #[serde(flatten)]
@@ -172,7 +172,7 @@ fn show(
 ) -> Result<(), Failure> {
     let file = args.file.display().to_string();
     if !console.for_people() {
-        return console.document(&Document::new("Support", &Shown { file, bytes, bundle }));
+        return console.document(&Document::new("Support", &ArchiveSummary { file, bytes, bundle }));
     }
     console.data(&format!("{contents}\n{file}: written, {} KiB", bytes.div_ceil(1024)))?;
     if args.anonymous {

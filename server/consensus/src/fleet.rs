@@ -1,4 +1,4 @@
-//! The fleet's state as the machine of consensus, and its verbs with their typed replies.
+//! The fleet's state as the machine of consensus, and its commands with their typed replies.
 
 use std::collections::BTreeSet;
 use std::pin::Pin;
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use muster_state::planted::{Bug, is_planted};
 use muster_state::version::{self, Version};
-use muster_state::{Change, Command, Refusal, Reply, Request, Stamp, State, Verb, VerbOf};
+use muster_state::{Change, Command, CommandEnvelope, Refusal, Reply, Request, Stamp, State, TypedCommand};
 use muster_storage::process;
 use sha2::Sha256;
 
@@ -34,17 +34,17 @@ pub fn open(options: Options, transport: Arc<dyn Transport<State>>) -> Opening {
 pub type Opening = Pin<Box<dyn Future<Output = Result<Fleet, OpenError>> + Send>>;
 
 impl Machine for State {
-    type Command = Command;
+    type Command = CommandEnvelope;
     type Reply = Result<Reply, Refusal>;
     type Change = Change;
 
-    fn apply(&mut self, _index: u64, stamp: Stamp, command: Command) -> Applied<Self::Reply, Change> {
-        let muster_state::Applied { reply, changes } = Self::apply(self, planted_time(stamp), command);
+    fn apply(&mut self, _index: u64, stamp: Stamp, envelope: CommandEnvelope) -> Applied<Self::Reply, Change> {
+        let muster_state::Applied { reply, changes } = Self::apply(self, planted_time(stamp), envelope);
         Applied { reply, changes }
     }
 
-    fn needed(command: &Command) -> Version {
-        version::needed(&command.verb)
+    fn needed(envelope: &CommandEnvelope) -> Version {
+        version::needed(&envelope.command)
     }
 
     fn check_version(&self) -> Result<(), String> {
@@ -82,26 +82,26 @@ fn planted_time(stamp: Stamp) -> Stamp {
 }
 
 impl Fleet {
-    /// Has a verb carried out and gives its typed reply; a refusal is the state's answer, an error is none. `request` tells a
+    /// Has a command carried out and gives its typed reply; a refusal is the state's answer, an error is none. `request` tells a
     /// retry apart from a new request, where that matters; `fence` is the only term it may be carried out in. What some server may not know yet
     /// is refused here, and never enters the log.
     ///
     /// # Errors
     /// [`ProposeError`].
-    pub async fn perform<V: VerbOf>(
+    pub async fn perform<V: TypedCommand>(
         &self,
         fence: Option<u64>,
         request: Option<Request>,
-        verb: V,
+        command: V,
         within: Duration,
     ) -> Result<Result<V::Reply, Refusal>, ProposeError> {
         let id = request.as_ref().map(|request| request.id.clone()).unwrap_or_default();
-        let verb: Verb = verb.into();
-        if let Err(refusal) = self.read(|state| state.check_version(&verb)) {
+        let command: Command = command.into();
+        if let Err(refusal) = self.read(|state| state.check_version(&command)) {
             return Ok(Err(refusal));
         }
-        let reply = self.propose_fenced(fence, Command { request, verb }, within).await?;
-        // A stored reply of another verb comes back when a request id is used for two verbs with the same body.
+        let reply = self.propose_fenced(fence, CommandEnvelope { request, command }, within).await?;
+        // A stored reply of another command comes back when a request id is used for two commands with the same body.
         Ok(reply.and_then(|reply| V::reply(reply).ok_or(Refusal::RequestReused(id))))
     }
 }

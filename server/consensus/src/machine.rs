@@ -22,7 +22,7 @@ pub struct Applied<R, C> {
 /// It is a trait because the tests of consensus run over a small machine of their own, and because `muster-state` may not
 /// know consensus.
 pub trait Machine: Clone + Default + Send + Sync + 'static {
-    /// One verb with its input. Its JSON is stored for years: see [`super::codec`].
+    /// One command with its input. Its JSON is stored for years: see [`super::codec`].
     type Command: Clone + Serialize + DeserializeOwned + Send + Sync + 'static;
     /// The answer to a command.
     type Reply: Clone + Serialize + DeserializeOwned + Send + Sync + 'static;

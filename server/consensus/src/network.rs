@@ -104,14 +104,14 @@ pub struct Link<M: Machine> {
     election_events: ElectionEvents,
     log_progress: LogProgress,
     expecting: Expecting,
-    taken: Option<Taken>,
+    taken: Option<LastAccepted>,
     /// The last entries, or the word that this server leads, did not get there.
     has_failed: bool,
 }
 
 /// What the peer took last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Taken {
+struct LastAccepted {
     vote: Vote,
     /// The last entry that it has.
     last: Option<LogId>,
@@ -125,7 +125,7 @@ const HIGHER_VOTE_AFTER: Duration = Duration::from_millis(50);
 type Failed<E> = RPCError<ServerId, Peer, RaftError<ServerId, E>>;
 
 /// What one message is, for errors.
-struct Sent {
+struct MessageSummary {
     action: RPCTypes,
     entries: usize,
     bytes: usize,
@@ -136,7 +136,7 @@ impl<M: Machine> Link<M> {
     /// one who gave that answer follows this server.
     async fn deliver<R, E: Error>(
         &self,
-        sent: Sent,
+        sent: MessageSummary,
         option: &RPCOption,
         follows: impl FnOnce(&R) -> bool,
         call: impl AsyncFnOnce(Duration) -> Result<Result<R, RaftError<ServerId, E>>, TransportError>,
@@ -169,7 +169,7 @@ impl<M: Machine> Link<M> {
         tokio::time::timeout(FOLLOWED_WITHIN, followed).await.is_ok()
     }
 
-    fn failed<E: Error>(&self, sent: &Sent, error: TransportError, within: Duration) -> Failed<E> {
+    fn failed<E: Error>(&self, sent: &MessageSummary, error: TransportError, within: Duration) -> Failed<E> {
         let fewer = |hint: u64| RPCError::PayloadTooLarge(PayloadTooLarge::new_entries_hint(hint.max(1)));
         match error {
             // One entry cannot be divided: it is treated like a peer that is not there.
@@ -197,9 +197,9 @@ impl<M: Machine> RaftNetwork<TypeConfig<M>> for Link<M> {
             return Ok(AppendEntriesResponse::Success);
         }
         let bytes = rpc.entries.iter().map(codec::entry_bytes).sum();
-        let sent = Sent { action: RPCTypes::AppendEntries, entries: rpc.entries.len(), bytes };
+        let sent = MessageSummary { action: RPCTypes::AppendEntries, entries: rpc.entries.len(), bytes };
         let last = rpc.entries.last().map(|entry| entry.log_id).or(rpc.prev_log_id);
-        let taken = Taken { vote: rpc.vote, last, committed: rpc.leader_commit };
+        let taken = LastAccepted { vote: rpc.vote, last, committed: rpc.leader_commit };
         let follows = |answer: &AppendEntriesResponse<_>| !matches!(answer, AppendEntriesResponse::HigherVote(_));
         let answer = self
             .deliver(sent, &option, follows, async |within| {
@@ -222,7 +222,7 @@ impl<M: Machine> RaftNetwork<TypeConfig<M>> for Link<M> {
         rpc: SnapshotChunk<M>,
         option: RPCOption,
     ) -> Result<InstallSnapshotResponse<ServerId>, Failed<InstallSnapshotError>> {
-        let sent = Sent { action: RPCTypes::InstallSnapshot, entries: 0, bytes: rpc.data.len() };
+        let sent = MessageSummary { action: RPCTypes::InstallSnapshot, entries: 0, bytes: rpc.data.len() };
         let vote = rpc.vote;
         let follows = |answer: &InstallSnapshotResponse<_>| answer.vote == vote;
         self.deliver(sent, &option, follows, async |within| {
@@ -232,7 +232,7 @@ impl<M: Machine> RaftNetwork<TypeConfig<M>> for Link<M> {
     }
 
     async fn vote(&mut self, rpc: Ballot, option: RPCOption) -> Result<VoteResponse<ServerId>, Failed<Infallible>> {
-        let sent = Sent { action: RPCTypes::Vote, entries: 0, bytes: 0 };
+        let sent = MessageSummary { action: RPCTypes::Vote, entries: 0, bytes: 0 };
         let ballot = rpc.clone();
         let asked = async |within| self.transport.vote(self.to, &self.peer, rpc, within).await;
         self.deliver(sent, &option, |answer| answer.vote_granted, asked)

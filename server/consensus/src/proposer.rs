@@ -56,7 +56,7 @@ pub(super) struct Arrived<M: Machine> {
 
 /// Who leads, as this server sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Role {
+enum KnownLeader {
     /// This server, in this term, and its state holds all that was committed before.
     Leads(u64),
     /// Another.
@@ -88,7 +88,7 @@ struct Running<M: Machine> {
     parts: Proposer<M>,
     group: watch::Receiver<ServerMetrics>,
     applied: watch::Receiver<Option<LogId>>,
-    role: Role,
+    role: KnownLeader,
     /// Taken from the queue, and in no proposal yet.
     queued: VecDeque<Waiting<M>>,
     /// Taken from the other queue, and in no entry yet.
@@ -125,7 +125,7 @@ impl<M: Machine> Proposer<M> {
             group: self.raft.server_metrics(),
             applied: self.shared.applied(),
             parts: self,
-            role: Role::Nobody,
+            role: KnownLeader::Nobody,
             queued: VecDeque::new(),
             held: None,
             again: BTreeSet::new(),
@@ -165,7 +165,7 @@ impl<M: Machine> Running<M> {
     /// Nobody is owed anything, or nobody can give it.
     fn is_idle(&self) -> bool {
         let nothing_waits = self.queued.is_empty() && self.parts.local.is_empty() && self.parts.pending.is_empty();
-        self.role == Role::Nobody || nothing_waits && self.entries.is_empty()
+        self.role == KnownLeader::Nobody || nothing_waits && self.entries.is_empty()
     }
 
     /// Lets go of commands that were given up while nobody leads: they would take the room of those that are not.
@@ -193,7 +193,7 @@ impl<M: Machine> Running<M> {
             self.paused_until = None;
             self.abandon_entries();
         }
-        if self.role == Role::Nobody {
+        if self.role == KnownLeader::Nobody {
             self.tidy();
         }
         if self.parts.closing.is_cancelled() {
@@ -202,7 +202,7 @@ impl<M: Machine> Running<M> {
         if self.paused_until.is_some_and(|until| until <= Instant::now()) {
             self.paused_until = None;
         }
-        if !matches!(self.role, Role::Leads(_))
+        if !matches!(self.role, KnownLeader::Leads(_))
             && let Some(arrived) = self.held.take()
         {
             let leader = self.group.borrow().current_leader;
@@ -210,27 +210,27 @@ impl<M: Machine> Running<M> {
         }
     }
 
-    fn role_now(&mut self) -> Role {
+    fn role_now(&mut self) -> KnownLeader {
         let leads = *self.parts.leadership.borrow_and_update();
         let handing_over = *self.parts.handing_over.borrow_and_update();
         let group = self.group.borrow_and_update();
         match (leads, group.current_leader) {
-            (Some(_), _) if handing_over => Role::Nobody,
-            (Some(term), _) => Role::Leads(term),
+            (Some(_), _) if handing_over => KnownLeader::Nobody,
+            (Some(term), _) => KnownLeader::Leads(term),
             (None, Some(leader)) if leader != group.id => {
                 let peer = group.membership_config.membership().get_node(&leader);
-                peer.map_or(Role::Nobody, |peer| Role::Follows(leader, peer.clone()))
+                peer.map_or(KnownLeader::Nobody, |peer| KnownLeader::Follows(leader, peer.clone()))
             }
-            _ => Role::Nobody,
+            _ => KnownLeader::Nobody,
         }
     }
 
     /// Whether there is a place for one more entry or proposal of this server's own.
     fn may_send(&self) -> bool {
         let place = match self.role {
-            Role::Leads(_) => self.entries.len() < ENTRIES_IN_FLIGHT,
-            Role::Follows(..) => self.forwarding < PROPOSALS_IN_FLIGHT,
-            Role::Nobody => false,
+            KnownLeader::Leads(_) => self.entries.len() < ENTRIES_IN_FLIGHT,
+            KnownLeader::Follows(..) => self.forwarding < PROPOSALS_IN_FLIGHT,
+            KnownLeader::Nobody => false,
         };
         place && self.paused_until.is_none()
     }
@@ -251,13 +251,13 @@ impl<M: Machine> Running<M> {
     async fn wait(&mut self) -> Event<M> {
         let may_send = self.may_send();
         let may_pack = may_send && self.parts.pending.has_room();
-        let leads = matches!(self.role, Role::Leads(_));
+        let leads = matches!(self.role, KnownLeader::Leads(_));
         let may_take = self.held.is_none() && (may_send || !leads);
         let alarm = self.paused_until.or(self.goes_at);
         let (pause, paused) = (alarm.unwrap_or_else(Instant::now), alarm.is_some());
         let full = !self.parts.pending.has_room();
         let closes = self.parts.closing.is_cancelled();
-        let leaderless = self.role == Role::Nobody;
+        let leaderless = self.role == KnownLeader::Nobody;
         let Self { parts, group, applied, entries, forward_ends, .. } = self;
         tokio::select! {
             biased;

@@ -14,10 +14,10 @@ use super::types::{TypeConfig, Vote};
 /// What has come of a snapshot so far.
 #[derive(Default)]
 pub(super) struct SnapshotReceiver {
-    current: Option<Begun>,
+    current: Option<PartialSnapshot>,
 }
 
-struct Begun {
+struct PartialSnapshot {
     vote: Vote,
     id: String,
     bytes: Vec<u8>,
@@ -31,10 +31,10 @@ impl SnapshotReceiver {
         chunk: InstallSnapshotRequest<TypeConfig<M>>,
     ) -> Result<Option<Vec<u8>>, InstallSnapshotError> {
         let id = &chunk.meta.snapshot_id;
-        let follows = |begun: &Begun| begun.vote == chunk.vote && begun.id == *id;
+        let follows = |begun: &PartialSnapshot| begun.vote == chunk.vote && begun.id == *id;
         let mut begun = match self.current.take() {
             Some(begun) if chunk.offset != 0 && follows(&begun) => begun,
-            _ => Begun { vote: chunk.vote, id: id.clone(), bytes: Vec::new() },
+            _ => PartialSnapshot { vote: chunk.vote, id: id.clone(), bytes: Vec::new() },
         };
         let expected = begun.bytes.len() as u64;
         if chunk.offset != expected || expected + chunk.data.len() as u64 > FILE_BYTES_MAX {

@@ -109,11 +109,6 @@ impl BootstrapToken {
     pub fn expose(&self) -> SecretText {
         SecretText::from(format!("{}.{}", self.id, *self.secret))
     }
-
-    /// The user that the API server authenticates this token as.
-    pub fn user_name(&self) -> String {
-        format!("system:bootstrap:{}", self.id)
-    }
 }
 
 impl PartialEq for BootstrapToken {

@@ -29,22 +29,22 @@ use muster_proto::admin::v1::{
     ListTokensRequest, LogLine, Node, NodeList, NodeRequest, Operator, OperatorCertificate, OperatorList, PermitList,
     RemoveEtcdMemberRequest, RemoveServerRequest, RemoveWaitingRequest, RemoveWaitingResponse, RenewOperatorRequest,
     RenewTokenRequest, RevokeOperatorRequest, RevokeTokenRequest, RotateAuthoritiesRequest, RotateDataKeyRequest, Seal,
-    Server, ServerList, ServerRequest, SetClusterCredentialsRequest, Status as Overview, TakeBackupRequest,
-    TakeSnapshotRequest, TakeSnapshotResponse, Token, TokenList, TransferLeaderRequest, TransferLeaderResponse,
-    admin_service_server::AdminService,
+    Server as ServerView, ServerList, ServerRequest, SetClusterCredentialsRequest, Status as Overview,
+    TakeBackupRequest, TakeSnapshotRequest, TakeSnapshotResponse, Token, TokenList, TransferLeaderRequest,
+    TransferLeaderResponse, admin_service_server::AdminService,
 };
 use tonic::{Request, Response, Status};
 
-use crate::operations::Unsealed;
+use crate::operations::Server;
 use nodes::Decision;
 use stream::Streamed;
 
-type Answer<T> = Result<Response<T>, Status>;
+type RpcResult<T> = Result<Response<T>, Status>;
 
 /// The operators' service.
 pub struct Admin {
     /// What the server holds.
-    pub server: Unsealed,
+    pub server: Server,
 }
 
 #[tonic::async_trait]
@@ -55,187 +55,187 @@ impl AdminService for Admin {
     type TakeBackupStream = Streamed<BackupPart>;
     type ExportAuditStream = Streamed<AuditLine>;
 
-    async fn get_status(&self, request: Request<GetStatusRequest>) -> Answer<Overview> {
+    async fn get_status(&self, request: Request<GetStatusRequest>) -> RpcResult<Overview> {
         overview::get(&self.server, &request).await
     }
 
-    async fn create_cluster(&self, request: Request<CreateClusterRequest>) -> Answer<Cluster> {
+    async fn create_cluster(&self, request: Request<CreateClusterRequest>) -> RpcResult<Cluster> {
         clusters::create(&self.server, request).await
     }
 
-    async fn import_cluster(&self, request: Request<ImportClusterRequest>) -> Answer<Cluster> {
+    async fn import_cluster(&self, request: Request<ImportClusterRequest>) -> RpcResult<Cluster> {
         import::cluster(&self.server, request).await
     }
 
-    async fn set_cluster_credentials(&self, request: Request<SetClusterCredentialsRequest>) -> Answer<Cluster> {
+    async fn set_cluster_credentials(&self, request: Request<SetClusterCredentialsRequest>) -> RpcResult<Cluster> {
         import::credentials(&self.server, request).await
     }
 
-    async fn apply_cluster(&self, request: Request<ApplyClusterRequest>) -> Answer<ApplyClusterResponse> {
+    async fn apply_cluster(&self, request: Request<ApplyClusterRequest>) -> RpcResult<ApplyClusterResponse> {
         clusters::apply(&self.server, request).await
     }
 
-    async fn list_clusters(&self, request: Request<ListClustersRequest>) -> Answer<ClusterList> {
+    async fn list_clusters(&self, request: Request<ListClustersRequest>) -> RpcResult<ClusterList> {
         clusters::list(&self.server, request)
     }
 
-    async fn delete_cluster(&self, request: Request<DeleteClusterRequest>) -> Answer<Cluster> {
+    async fn delete_cluster(&self, request: Request<DeleteClusterRequest>) -> RpcResult<Cluster> {
         clusters::delete(&self.server, request).await
     }
 
-    async fn remove_etcd_member(&self, request: Request<RemoveEtcdMemberRequest>) -> Answer<Cluster> {
+    async fn remove_etcd_member(&self, request: Request<RemoveEtcdMemberRequest>) -> RpcResult<Cluster> {
         clusters::remove_etcd_member(&self.server, request).await
     }
 
-    async fn list_nodes(&self, request: Request<ListNodesRequest>) -> Answer<NodeList> {
+    async fn list_nodes(&self, request: Request<ListNodesRequest>) -> RpcResult<NodeList> {
         nodes::list(&self.server, request)
     }
 
-    async fn watch_nodes(&self, request: Request<ListNodesRequest>) -> Answer<Self::WatchNodesStream> {
+    async fn watch_nodes(&self, request: Request<ListNodesRequest>) -> RpcResult<Self::WatchNodesStream> {
         watch_nodes::start(&self.server, request)
     }
 
-    async fn approve_node(&self, request: Request<ApproveNodeRequest>) -> Answer<Node> {
+    async fn approve_node(&self, request: Request<ApproveNodeRequest>) -> RpcResult<Node> {
         approval::approve(&self.server, request).await
     }
 
-    async fn deny_node(&self, request: Request<NodeRequest>) -> Answer<Node> {
+    async fn deny_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
         nodes::decide(&self.server, request, Decision::Deny).await
     }
 
-    async fn retry_node(&self, request: Request<NodeRequest>) -> Answer<Node> {
+    async fn retry_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
         nodes::decide(&self.server, request, Decision::Retry).await
     }
 
-    async fn remove_node(&self, request: Request<NodeRequest>) -> Answer<Node> {
+    async fn remove_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
         nodes::decide(&self.server, request, Decision::Remove).await
     }
 
-    async fn remove_waiting(&self, request: Request<RemoveWaitingRequest>) -> Answer<RemoveWaitingResponse> {
+    async fn remove_waiting(&self, request: Request<RemoveWaitingRequest>) -> RpcResult<RemoveWaitingResponse> {
         nodes::remove_waiting(&self.server, request).await
     }
 
-    async fn lock_node(&self, request: Request<NodeRequest>) -> Answer<Node> {
+    async fn lock_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
         nodes::decide(&self.server, request, Decision::Lock).await
     }
 
-    async fn unlock_node(&self, request: Request<NodeRequest>) -> Answer<Node> {
+    async fn unlock_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
         nodes::decide(&self.server, request, Decision::Unlock).await
     }
 
-    async fn create_token(&self, request: Request<CreateTokenRequest>) -> Answer<Token> {
+    async fn create_token(&self, request: Request<CreateTokenRequest>) -> RpcResult<Token> {
         tokens::create(&self.server, request).await
     }
 
-    async fn list_tokens(&self, request: Request<ListTokensRequest>) -> Answer<TokenList> {
+    async fn list_tokens(&self, request: Request<ListTokensRequest>) -> RpcResult<TokenList> {
         tokens::list(&self.server, request)
     }
 
-    async fn revoke_token(&self, request: Request<RevokeTokenRequest>) -> Answer<Token> {
+    async fn revoke_token(&self, request: Request<RevokeTokenRequest>) -> RpcResult<Token> {
         tokens::revoke(&self.server, request).await
     }
 
-    async fn renew_token(&self, request: Request<RenewTokenRequest>) -> Answer<Token> {
+    async fn renew_token(&self, request: Request<RenewTokenRequest>) -> RpcResult<Token> {
         tokens::renew(&self.server, request).await
     }
 
-    async fn create_join_command(&self, request: Request<CreateJoinCommandRequest>) -> Answer<JoinCommand> {
+    async fn create_join_command(&self, request: Request<CreateJoinCommandRequest>) -> RpcResult<JoinCommand> {
         tokens::join_command(&self.server, request).await
     }
 
-    async fn list_permits(&self, request: Request<ListPermitsRequest>) -> Answer<PermitList> {
+    async fn list_permits(&self, request: Request<ListPermitsRequest>) -> RpcResult<PermitList> {
         clusters::list_permits(&self.server, request)
     }
 
-    async fn list_events(&self, request: Request<ListEventsRequest>) -> Answer<EventList> {
+    async fn list_events(&self, request: Request<ListEventsRequest>) -> RpcResult<EventList> {
         events::list(&self.server, request).await
     }
 
-    async fn watch_events(&self, request: Request<ListEventsRequest>) -> Answer<Self::WatchEventsStream> {
+    async fn watch_events(&self, request: Request<ListEventsRequest>) -> RpcResult<Self::WatchEventsStream> {
         watch_events::start(&self.server, request)
     }
 
-    async fn list_servers(&self, request: Request<ListServersRequest>) -> Answer<ServerList> {
+    async fn list_servers(&self, request: Request<ListServersRequest>) -> RpcResult<ServerList> {
         servers::list(&self.server, request).await
     }
 
-    async fn create_server_token(&self, request: Request<CreateServerTokenRequest>) -> Answer<Token> {
+    async fn create_server_token(&self, request: Request<CreateServerTokenRequest>) -> RpcResult<Token> {
         servers::create_token(&self.server, request).await
     }
 
-    async fn approve_server(&self, request: Request<ApproveServerRequest>) -> Answer<Server> {
+    async fn approve_server(&self, request: Request<ApproveServerRequest>) -> RpcResult<ServerView> {
         servers::approve(&self.server, request).await
     }
 
-    async fn promote_server(&self, request: Request<ServerRequest>) -> Answer<Server> {
+    async fn promote_server(&self, request: Request<ServerRequest>) -> RpcResult<ServerView> {
         servers::promote(&self.server, request).await
     }
 
-    async fn remove_server(&self, request: Request<RemoveServerRequest>) -> Answer<Server> {
+    async fn remove_server(&self, request: Request<RemoveServerRequest>) -> RpcResult<ServerView> {
         servers::remove(&self.server, request).await
     }
 
-    async fn transfer_leader(&self, request: Request<TransferLeaderRequest>) -> Answer<TransferLeaderResponse> {
+    async fn transfer_leader(&self, request: Request<TransferLeaderRequest>) -> RpcResult<TransferLeaderResponse> {
         servers::transfer(&self.server, request).await
     }
 
-    async fn finish_upgrade(&self, request: Request<FinishUpgradeRequest>) -> Answer<ServerList> {
+    async fn finish_upgrade(&self, request: Request<FinishUpgradeRequest>) -> RpcResult<ServerList> {
         servers::finish_upgrade(&self.server, request).await
     }
 
-    async fn take_snapshot(&self, request: Request<TakeSnapshotRequest>) -> Answer<TakeSnapshotResponse> {
+    async fn take_snapshot(&self, request: Request<TakeSnapshotRequest>) -> RpcResult<TakeSnapshotResponse> {
         servers::snapshot(&self.server, request).await
     }
 
-    async fn follow_logs(&self, request: Request<FollowLogsRequest>) -> Answer<Self::FollowLogsStream> {
+    async fn follow_logs(&self, request: Request<FollowLogsRequest>) -> RpcResult<Self::FollowLogsStream> {
         logs::follow(&self.server, request)
     }
 
-    async fn take_backup(&self, request: Request<TakeBackupRequest>) -> Answer<Self::TakeBackupStream> {
+    async fn take_backup(&self, request: Request<TakeBackupRequest>) -> RpcResult<Self::TakeBackupStream> {
         servers::take_backup(&self.server, request).await
     }
 
-    async fn export_audit(&self, request: Request<ExportAuditRequest>) -> Answer<Self::ExportAuditStream> {
+    async fn export_audit(&self, request: Request<ExportAuditRequest>) -> RpcResult<Self::ExportAuditStream> {
         audit::export(&self.server, request).await
     }
 
-    async fn get_authorities(&self, request: Request<GetAuthoritiesRequest>) -> Answer<Authorities> {
+    async fn get_authorities(&self, request: Request<GetAuthoritiesRequest>) -> RpcResult<Authorities> {
         authorities::get(&self.server, request).await
     }
 
-    async fn rotate_authorities(&self, request: Request<RotateAuthoritiesRequest>) -> Answer<Authorities> {
+    async fn rotate_authorities(&self, request: Request<RotateAuthoritiesRequest>) -> RpcResult<Authorities> {
         authorities::rotate(&self.server, request).await
     }
 
-    async fn finish_rotation(&self, request: Request<FinishRotationRequest>) -> Answer<Authorities> {
+    async fn finish_rotation(&self, request: Request<FinishRotationRequest>) -> RpcResult<Authorities> {
         authorities::finish(&self.server, request).await
     }
 
-    async fn get_seal(&self, request: Request<GetSealRequest>) -> Answer<Seal> {
+    async fn get_seal(&self, request: Request<GetSealRequest>) -> RpcResult<Seal> {
         seal::get(&self.server, request)
     }
 
-    async fn rotate_data_key(&self, request: Request<RotateDataKeyRequest>) -> Answer<Seal> {
+    async fn rotate_data_key(&self, request: Request<RotateDataKeyRequest>) -> RpcResult<Seal> {
         seal::rotate(&self.server, request).await
     }
 
-    async fn renew_operator(&self, request: Request<RenewOperatorRequest>) -> Answer<OperatorCertificate> {
+    async fn renew_operator(&self, request: Request<RenewOperatorRequest>) -> RpcResult<OperatorCertificate> {
         operators::renew(&self.server, request).await
     }
 
-    async fn list_operators(&self, request: Request<ListOperatorsRequest>) -> Answer<OperatorList> {
+    async fn list_operators(&self, request: Request<ListOperatorsRequest>) -> RpcResult<OperatorList> {
         operators::list(&self.server, request)
     }
 
-    async fn add_operator(&self, request: Request<AddOperatorRequest>) -> Answer<OperatorCertificate> {
+    async fn add_operator(&self, request: Request<AddOperatorRequest>) -> RpcResult<OperatorCertificate> {
         operators::add(&self.server, request).await
     }
 
-    async fn revoke_operator(&self, request: Request<RevokeOperatorRequest>) -> Answer<Operator> {
+    async fn revoke_operator(&self, request: Request<RevokeOperatorRequest>) -> RpcResult<Operator> {
         operators::revoke(&self.server, request).await
     }
 
-    async fn create_dashboard_link(&self, request: Request<CreateDashboardLinkRequest>) -> Answer<DashboardLink> {
+    async fn create_dashboard_link(&self, request: Request<CreateDashboardLinkRequest>) -> RpcResult<DashboardLink> {
         operators::link(&self.server, request)
     }
 }

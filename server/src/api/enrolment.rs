@@ -8,7 +8,8 @@ use std::{ops::RangeInclusive, pin::Pin, sync::Arc, time::Duration};
 
 use muster_proto::enrolment::v1::{
     Challenge, EnrolRequest, EnrolResponse, Hello, Issued, JoinServerResponse, Pending, Proof, Refused,
-    enrol_request::Message as Asked, enrol_response::Message as Answer, enrolment_service_server::EnrolmentService,
+    enrol_request::Message as RequestMessage, enrol_response::Message as ResponseMessage,
+    enrolment_service_server::EnrolmentService,
 };
 use muster_state::{
     NodeId, Refusal,
@@ -25,7 +26,7 @@ use self::strangers::Strangers;
 use super::{caller, wire::statement};
 use crate::{
     ledger::Stopped,
-    operations::{Unsealed, enrol_machine, signing},
+    operations::{Server, enrol_machine, signing},
     peers::backend::{CertificateAsk, SignError},
     web::metrics::{self, AuthenticationFailure},
 };
@@ -41,19 +42,19 @@ const PROTOCOLS: RangeInclusive<u32> = 2..=2;
 
 /// The enrolment service.
 pub struct Enrolment {
-    server: Unsealed,
+    server: Server,
     strangers: Arc<Strangers>,
 }
 
 impl Enrolment {
     /// The service of that server.
     #[must_use]
-    pub fn new(server: Unsealed) -> Self {
+    pub fn new(server: Server) -> Self {
         Self { server, strangers: Arc::default() }
     }
 }
 
-type Answers = mpsc::Sender<Result<EnrolResponse, Status>>;
+type EnrolSender = mpsc::Sender<Result<EnrolResponse, Status>>;
 
 #[tonic::async_trait]
 impl EnrolmentService for Enrolment {
@@ -65,8 +66,10 @@ impl EnrolmentService for Enrolment {
         let (server, strangers) = (self.server.clone(), self.strangers.clone());
         tokio::spawn(async move {
             let issued = conversation(&server, &strangers, &from, request.into_inner(), &answers).await;
-            end(issued.map(Answer::Issued).map(answer), &from, answers, |refused| answer(Answer::Refused(refused)))
-                .await;
+            end(issued.map(ResponseMessage::Issued).map(answer), &from, answers, |refused| {
+                answer(ResponseMessage::Refused(refused))
+            })
+            .await;
         });
         Ok(Response::new(Box::pin(ReceiverStream::new(stream))))
     }
@@ -148,13 +151,13 @@ async fn end<A>(
 }
 
 async fn conversation(
-    server: &Unsealed,
+    server: &Server,
     strangers: &Strangers,
     from: &str,
     asked: Streaming<EnrolRequest>,
-    answers: &Answers,
+    answers: &EnrolSender,
 ) -> Result<Issued, End> {
-    let challenged = |challenge| answer(Answer::Challenge(challenge));
+    let challenged = |challenge| answer(ResponseMessage::Challenge(challenge));
     let (nonce, proof) = prove(server, asked, answers, challenged).await?;
     let claims = statement::parse_machine(&proof.statement).map_err(SignError::Statement)?;
     strangers.count_machine(server, from, &proof, &claims.csr_der)?;
@@ -166,7 +169,10 @@ async fn conversation(
     let mut watch = server.ledger.watch_node(&enrolled.node);
     let closing = Instant::now() + PENDING_TIMEOUT;
     while !is_admitted(server, &enrolled.node)? {
-        answers.send(Ok(answer(Answer::Pending(pending(server, &enrolled.node))))).await.map_err(|_| End::Gone)?;
+        answers
+            .send(Ok(answer(ResponseMessage::Pending(pending(server, &enrolled.node)))))
+            .await
+            .map_err(|_| End::Gone)?;
         until_news(server, answers, closing, watch.changed()).await?;
     }
     let ask = CertificateAsk { node: enrolled.node.clone(), renewal: None };
@@ -176,7 +182,7 @@ async fn conversation(
 
 /// Waits until whoever waits for an operator may be let in; an error if the conversation ends before.
 async fn until_news<A>(
-    server: &Unsealed,
+    server: &Server,
     answers: &mpsc::Sender<A>,
     closing: Instant,
     changed: impl Future<Output = Result<(), Stopped>>,
@@ -193,13 +199,13 @@ async fn until_news<A>(
 
 /// Hello, challenge, proof: how every conversation here begins. Whatever is sent after that is thrown away, with `asked`.
 async fn prove<A>(
-    server: &Unsealed,
+    server: &Server,
     mut asked: Streaming<EnrolRequest>,
     answers: &mpsc::Sender<Result<A, Status>>,
     challenged: impl FnOnce(Challenge) -> A,
 ) -> Result<([u8; 32], Proof), End> {
     let deadline = Instant::now() + PROOF_TIMEOUT;
-    let Asked::Hello(Hello { protocol, .. }) = next(&mut asked, deadline).await? else {
+    let RequestMessage::Hello(Hello { protocol, .. }) = next(&mut asked, deadline).await? else {
         return Err(End::Broken(Status::invalid_argument("the first message must be Hello")));
     };
     if !PROTOCOLS.contains(&protocol) {
@@ -213,12 +219,12 @@ async fn prove<A>(
     let challenge = Challenge { nonce: nonce.to_vec(), fleet: server.fleet.to_string() };
     answers.send(Ok(challenged(challenge))).await.map_err(|_| End::Gone)?;
     match next(&mut asked, deadline).await? {
-        Asked::Proof(proof) => Ok((nonce, proof)),
-        Asked::Hello(_) => Err(End::Broken(Status::invalid_argument("the second message must be Proof"))),
+        RequestMessage::Proof(proof) => Ok((nonce, proof)),
+        RequestMessage::Hello(_) => Err(End::Broken(Status::invalid_argument("the second message must be Proof"))),
     }
 }
 
-async fn next(asked: &mut Streaming<EnrolRequest>, deadline: Instant) -> Result<Asked, End> {
+async fn next(asked: &mut Streaming<EnrolRequest>, deadline: Instant) -> Result<RequestMessage, End> {
     let message = timeout(deadline.saturating_duration_since(Instant::now()), asked.message()).await;
     match message {
         Err(_) => Err(End::Broken(Status::deadline_exceeded("the machine took too long to answer"))),
@@ -230,7 +236,7 @@ async fn next(asked: &mut Streaming<EnrolRequest>, deadline: Instant) -> Result<
 }
 
 /// Whether the machine is let in by now; a denial, a lock or a removal ends the conversation.
-fn is_admitted(server: &Unsealed, id: &NodeId) -> Result<bool, End> {
+fn is_admitted(server: &Server, id: &NodeId) -> Result<bool, End> {
     server.ledger.read(|state| {
         let Some(node) = state.nodes.get(id) else {
             let text = "this entry of the queue is gone: an operator removed it, or the machine goes on as another node; asking again";
@@ -249,14 +255,14 @@ fn is_admitted(server: &Unsealed, id: &NodeId) -> Result<bool, End> {
     })
 }
 
-fn pending(server: &Unsealed, id: &NodeId) -> Pending {
+fn pending(server: &Server, id: &NodeId) -> Pending {
     let (key_fingerprint, message) = server.ledger.read(|state| {
         state.nodes.get(id).map(|node| (node.identity.key.to_string(), node.message.clone())).unwrap_or_default()
     });
     Pending { node_id: id.to_string(), key_fingerprint, message }
 }
 
-fn issued(server: &Unsealed, id: &NodeId, certificate: Certificate) -> Issued {
+fn issued(server: &Server, id: &NodeId, certificate: Certificate) -> Issued {
     let generation = server.ledger.read(|state| state.nodes.get(id).map_or(1, |node| node.identity.generation));
     let (urls, anchors) = (server.urls(), server.anchors.get());
     Issued {
@@ -275,6 +281,6 @@ fn refused(reason: &str, message: String, retryable: bool) -> Refused {
     Refused { reason: reason.into(), message, retryable }
 }
 
-fn answer(message: Answer) -> EnrolResponse {
+fn answer(message: ResponseMessage) -> EnrolResponse {
     EnrolResponse { message: Some(message) }
 }

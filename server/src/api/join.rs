@@ -19,7 +19,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::{caller, status};
 use crate::{
-    operations::{Unsealed, signing},
+    operations::{Server, signing},
     peers::backend::{CertificateAsk, Renewal, SignError},
 };
 
@@ -32,7 +32,7 @@ const HELLO_WITHIN: Duration = Duration::from_secs(30);
 /// The join service.
 pub struct Join {
     /// What the server holds.
-    pub server: Unsealed,
+    pub server: Server,
 }
 
 #[tonic::async_trait]

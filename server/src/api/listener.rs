@@ -37,7 +37,7 @@ pub(crate) use self::idle::Call;
 use self::idle::{Calls, Patience};
 use crate::web::{
     metrics::{self, AuthenticationFailure},
-    places::{Place, Places},
+    places::{ConnectionSlot, ConnectionSlots},
 };
 
 /// Connections of one listener that arrive: each may leave a message of the handshake unfinished, which is kept meanwhile.
@@ -142,8 +142,8 @@ pub fn accept(
     let acceptor = Acceptor {
         tls,
         handshakes: Semaphore::new(HANDSHAKES_MAX),
-        places: Places::new(limits.connections, limits.per_network),
-        of_nodes: Places::new(limits.connections, PER_NODE_MAX),
+        places: ConnectionSlots::new(limits.connections, limits.per_network),
+        of_nodes: ConnectionSlots::new(limits.connections, PER_NODE_MAX),
         idle: limits.idle,
         dates: Seldom::default(),
     };
@@ -157,7 +157,7 @@ async fn accept_loop(
     accepted: mpsc::Sender<io::Result<Accepted>>,
     shutdown: CancellationToken,
 ) {
-    let arriving = Places::new(ARRIVING_MAX, ARRIVING_PER_NETWORK_MAX).with_reserve(ARRIVING_RESERVE);
+    let arriving = ConnectionSlots::new(ARRIVING_MAX, ARRIVING_PER_NETWORK_MAX).with_reserve(ARRIVING_RESERVE);
     loop {
         let (stream, remote) = tokio::select! {
             () = shutdown.cancelled() => return,
@@ -199,8 +199,8 @@ impl Default for Turns {
 struct Acceptor {
     tls: Arc<ServerConfig>,
     handshakes: Semaphore,
-    places: Places,
-    of_nodes: Places<(), String>,
+    places: ConnectionSlots,
+    of_nodes: ConnectionSlots<(), String>,
     idle: Option<Duration>,
     dates: Seldom,
 }
@@ -316,8 +316,8 @@ pub struct Accepted<S = TlsStream<TcpStream>> {
     /// When it must end, if somebody may say so.
     over: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
     _gone: DropGuard,
-    _place: Option<Place>,
-    _of_node: Option<Place<(), String>>,
+    _place: Option<ConnectionSlot>,
+    _of_node: Option<ConnectionSlot<(), String>>,
 }
 
 impl<S: Unpin> Accepted<S> {

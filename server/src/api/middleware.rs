@@ -21,7 +21,7 @@ use super::{
     refused_calls::{Attempt, RefusedCalls},
     status::no_leader_yet,
 };
-use crate::operations::Unsealed;
+use crate::operations::Server;
 
 /// URLs of the operators' listeners of all voters, separated by commas. So a command line learns of servers that joined.
 pub const SERVERS: &str = "muster-servers";
@@ -58,7 +58,7 @@ pub fn guard(routes: Routes, listener: Listener) -> Routes {
 
 /// The same for operators: each call is checked for the caller's role, and answers have headers about the fleet. Until `serves` is cancelled
 /// most calls wait.
-pub fn guard_operators(routes: Routes, server: Unsealed, serves: CancellationToken) -> Routes {
+pub fn guard_operators(routes: Routes, server: Server, serves: CancellationToken) -> Routes {
     let (server, refusals) = (Arc::new(server), RefusedCalls::default());
     // One layer for all: each layer has a copy of those behind it made for each call.
     let pass = move |request: Request, next: Next| {
@@ -82,7 +82,7 @@ pub fn guard_operators(routes: Routes, server: Unsealed, serves: CancellationTok
 }
 
 /// Why the call is refused, if it is. Operators are who the fleet says, in each call: a certificate alone says who somebody was.
-fn check_operator(server: &Arc<Unsealed>, request: &Request) -> Option<Status> {
+fn check_operator(server: &Arc<Server>, request: &Request) -> Option<Status> {
     let needed = role_for(request.uri().path());
     let connection = request.extensions().get::<Connection>();
     let Some((connection, peer)) = connection.and_then(|connection| Some((connection, connection.peer.as_ref()?)))
@@ -115,7 +115,7 @@ fn check_operator(server: &Arc<Unsealed>, request: &Request) -> Option<Status> {
 }
 
 /// Waits until that operator's key commands no more.
-pub async fn until_revoked(server: &Unsealed, name: &str, key: &Digest) {
+pub async fn until_revoked(server: &Server, name: &str, key: &Digest) {
     let mut fleet = server.ledger.watch_fleet();
     while server.ledger.read(|state| state.role_of_operator(name, key)).is_some() {
         if fleet.changed().await.is_err() {
@@ -152,7 +152,7 @@ async fn wait_to_serve(serves: &CancellationToken, path: &str) -> Option<Status>
     is_late.then(no_leader_yet)
 }
 
-fn describe_fleet(server: &Unsealed, headers: &mut HeaderMap) {
+fn describe_fleet(server: &Server, headers: &mut HeaderMap) {
     let servers = server.urls().operators.join(",");
     if let Ok(servers) = HeaderValue::from_str(&servers)
         && servers.len() <= SERVERS_BYTES_MAX

@@ -18,12 +18,12 @@ use crate::{
     clock::now_ms,
     config::Config,
     identity::{
-        Identity, KnownServer, Membership, Standing,
+        Identity, KnownServer, Membership, MembershipStatus,
         keys::IdentityKey,
         marker::{self, Marker},
     },
-    joining::conversation::{Applicant, Places},
-    operations::Unsealed,
+    joining::conversation::{Applicant, ServerAddresses},
+    operations::Server,
 };
 
 /// How often a server that can't sign looks whether its certificate wants renewing: far more often than needed, at no cost.
@@ -76,7 +76,7 @@ impl Own {
         server: u64,
     ) -> anyhow::Result<Self> {
         let chain = certify(config, &key, pki, server, now_ms())?;
-        identity.remember(Standing::Member(Membership {
+        identity.remember(MembershipStatus::Member(Membership {
             server,
             fleet: fleet.id.to_string(),
             root: fleet.root.clone(),
@@ -150,7 +150,7 @@ impl Own {
 
     /// Has a server that can't sign get another certificate at two thirds of the present one's life, when that has run out, or when the fleet
     /// has other authorities. It needs no other server to speak to this one, so it may begin first.
-    pub(super) async fn renew(self, server: Unsealed) {
+    pub(super) async fn renew(self, server: Server) {
         loop {
             let (peer, now_ms) = (self.0.cell.peer(), server.ledger.clock_ms());
             let is_over = now_ms > peer.not_after_ms || !self.is_of(&server.anchors.get());
@@ -175,13 +175,13 @@ impl Own {
 
     /// A server that can't sign asks the others, in the conversation with which it joined: it works with a certificate that has
     /// run out, too.
-    async fn ask_for_another(&self, server: &Unsealed) -> anyhow::Result<()> {
+    async fn ask_for_another(&self, server: &Server) -> anyhow::Result<()> {
         let applicant = Applicant {
             pin: server.anchors.get().pin()?,
             key: &self.0.key,
             sealing: server.keyring.own().sealing.public(),
             token: None,
-            places: Places {
+            places: ServerAddresses {
                 address: self.0.config.server.peer_address(),
                 enrolment: self.0.config.server.enrolment_urls(),
                 nodes: self.0.config.server.node_urls(),
@@ -228,7 +228,7 @@ impl Own {
         let mut after = before.clone();
         change(&mut after);
         if after != *before {
-            identity.remember(Standing::Member(after))?;
+            identity.remember(MembershipStatus::Member(after))?;
         }
         Ok(())
     }

@@ -19,20 +19,20 @@ use muster_state::{
 use muster_trust::{Peer, Pin};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 
-use crate::{identity::keys::IdentityKey, operations::Unsealed};
+use crate::{identity::keys::IdentityKey, operations::Server};
 
 /// What a command line on this host needs to reach this fleet as an operator. A certificate is made when one is needed. Whoever is root on a
 /// voter's host may always command the fleet, and the fleet's events tell of it; to exchange the key, remove its file. An operator who was revoked
 /// stays so until somebody on this host asks for another key, by an empty file in the place of the old one.
 pub struct FirstContext<'a> {
-    server: &'a Unsealed,
+    server: &'a Server,
     /// The operator's name and key, once they are written.
     written: Mutex<Option<(String, Digest)>>,
 }
 
 impl<'a> FirstContext<'a> {
     /// Nothing on a server that can't sign.
-    pub(super) fn of(server: &'a Unsealed) -> Option<Self> {
+    pub(super) fn of(server: &'a Server) -> Option<Self> {
         server.keys().is_ok().then_some(Self { server, written: Mutex::default() })
     }
 
@@ -83,8 +83,8 @@ impl<'a> FirstContext<'a> {
         if ledger.read(|state| state.operators.get(&name).is_some_and(|operator| operator.key == key)) {
             return;
         }
-        let verb = AddOperator { name, key, role: OperatorRole::Administer, server: Some(id) };
-        if let Err(err) = ledger.propose(verb).await {
+        let command = AddOperator { name, key, role: OperatorRole::Administer, server: Some(id) };
+        if let Err(err) = ledger.propose(command).await {
             tracing::warn!(err = %err, "this host's operator was not added; trying on");
         }
     }
@@ -145,7 +145,7 @@ impl<'a> FirstContext<'a> {
 }
 
 /// The name of the operator of a server's own host.
-fn name_of(server: &Unsealed) -> String {
+fn name_of(server: &Server) -> String {
     operator_of_host(server.id)
 }
 
@@ -172,12 +172,12 @@ mod tests {
     use muster_state::command::RevokeOperator;
 
     use super::*;
-    use crate::operations::{founded::Founded, urls::Places};
+    use crate::operations::{founded::Founded, urls::UrlSettings};
 
     /// A reboot removes the file where it lies in memory.
     #[tokio::test(flavor = "multi_thread")]
     async fn a_revoked_operator_of_the_host_comes_back_if_somebody_there_asks_and_not_by_itself() {
-        let founded = Founded::start(Places::default()).await;
+        let founded = Founded::start(UrlSettings::default()).await;
         let (server, home) = (&founded.server, tempfile::tempdir().unwrap());
         let (config, key) = (home.path().join("config.toml"), home.path().join("local.key"));
         let context = FirstContext::of(server).unwrap();
@@ -201,7 +201,7 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn an_operators_certificate_that_has_run_out_is_followed_by_another_for_the_same_key() {
-        let founded = Founded::start(Places::default()).await;
+        let founded = Founded::start(UrlSettings::default()).await;
         let (server, home) = (&founded.server, tempfile::tempdir().unwrap());
         let (config, certificate, key) =
             (home.path().join("config.toml"), home.path().join("local.crt"), home.path().join("local.key"));

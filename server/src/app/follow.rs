@@ -8,7 +8,7 @@ use muster_state::{Change, State, record::ServerStanding};
 use tokio::time::Instant;
 
 use super::{certificate::Own, threads::StopReason};
-use crate::{identity::KnownServer, operations::Unsealed};
+use crate::{identity::KnownServer, operations::Server};
 
 /// How often a removal is looked at without a change: the group changes after the state.
 const TICK: Duration = Duration::from_secs(1);
@@ -16,7 +16,7 @@ const TICK: Duration = Duration::from_secs(1);
 const ALONE_AFTER: Duration = Duration::from_secs(10);
 
 /// Runs until it is dropped, or the server was removed.
-pub(super) async fn run(server: Unsealed, own: Own, id: u64, stop_reason: StopReason) {
+pub(super) async fn run(server: Server, own: Own, id: u64, stop_reason: StopReason) {
     let mut watch = server.ledger.watch(|change| matches!(change, Change::Server(_) | Change::Fleet));
     let mut leaving = Leaving::default();
     loop {
@@ -37,7 +37,7 @@ pub(super) async fn run(server: Unsealed, own: Own, id: u64, stop_reason: StopRe
 }
 
 /// For ever: for a server that waits for the others. They may be waiting for its clock to be put right, and its certificate with it.
-pub(super) async fn keep_certificate(server: &Unsealed, own: &Own) {
+pub(super) async fn keep_certificate(server: &Server, own: &Own) {
     loop {
         tokio::time::sleep(TICK).await;
         take_keys(server, own);
@@ -46,7 +46,7 @@ pub(super) async fn keep_certificate(server: &Unsealed, own: &Own) {
 
 /// Opens what the state holds for this server, if that is more than what is open. With its keys a server signs for itself, as a voter: the
 /// leader gives it the vote once it shows that certificate.
-pub(super) fn take_keys(server: &Unsealed, own: &Own) {
+pub(super) fn take_keys(server: &Server, own: &Own) {
     let Some(fleet) = server.ledger.read(|state| state.fleet.clone()) else { return };
     server.follow_authorities();
     if let Err(err) = own.remember_authorities(&server.anchors.get()) {
@@ -72,7 +72,7 @@ pub(super) fn take_keys(server: &Unsealed, own: &Own) {
 }
 
 /// Other members, for the day on which this one has nothing but its disk.
-fn remember(server: &Unsealed, own: &Own, id: u64) {
+fn remember(server: &Server, own: &Own, id: u64) {
     let servers = server.ledger.read(|state| others(state, id));
     // A state that was not brought up to date yet knows less than the disk.
     if servers.is_empty() {
@@ -100,7 +100,7 @@ struct Leaving {
 
 impl Leaving {
     /// The state says that it is removed, and the group needs it no longer to go on.
-    fn is_over(&mut self, server: &Unsealed, id: u64) -> bool {
+    fn is_over(&mut self, server: &Server, id: u64) -> bool {
         let standing = server.ledger.read(|state| state.servers.get(&id).map(|record| record.standing));
         if !matches!(standing, Some(ServerStanding::Removed { .. })) {
             return false;

@@ -83,7 +83,7 @@ impl Group {
             access: self.access.clone(),
             memory: self.memory.clone(),
             backend: Arc::new(server.clone()),
-            may_forward: |from, votes, command| relay_rights::may_forward(from, votes, &command.verb),
+            may_forward: |from, votes, envelope| relay_rights::may_forward(from, votes, &envelope.command),
             sessions: server.sessions.clone(),
             start,
             copies,

@@ -13,10 +13,7 @@ use rustls::server::ResolvesServerCert;
 use tokio::net::TcpListener;
 use tokio_stream::{Stream, StreamExt as _};
 use tokio_util::sync::CancellationToken;
-use tonic::{
-    service::Routes,
-    transport::{Server, server::Connected as _},
-};
+use tonic::{service::Routes, transport::server::Connected as _};
 
 use crate::{
     api::{
@@ -31,7 +28,7 @@ use crate::{
     },
     dashboard::{self, Desk},
     discovery,
-    operations::{Unsealed, discovery_file::DiscoveryFiles},
+    operations::{Server, discovery_file::DiscoveryFiles},
     sign_in::SignIn,
     web::{certificate::WebCertificate, grpc::GrpcMetrics},
 };
@@ -98,7 +95,7 @@ pub(super) struct Web {
 
 /// What listeners have in common.
 pub(super) struct Listen<'a> {
-    pub(super) server: &'a Unsealed,
+    pub(super) server: &'a Server,
     pub(super) identity: Arc<IdentityCell>,
     pub(super) shutdown: &'a CancellationToken,
 }
@@ -200,7 +197,7 @@ impl Listen<'_> {
         };
         let window = is_machines.then_some(MACHINES_WINDOW_BYTES);
         Ok(async move {
-            let served = Server::builder()
+            let served = tonic::transport::Server::builder()
                 .max_concurrent_streams(calls)
                 .initial_stream_window_size(window)
                 .initial_connection_window_size(window)

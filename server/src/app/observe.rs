@@ -24,10 +24,10 @@ const CLOCK_OFF_MAX_MS: u64 = 4 * 60 * 1000;
 
 /// How far a start has come, as health and metrics see it.
 #[derive(Clone)]
-pub(super) struct Stage(watch::Sender<Seen>);
+pub(super) struct Stage(watch::Sender<HealthInputs>);
 
 #[derive(Clone)]
-struct Seen {
+struct HealthInputs {
     /// Why the server is sealed, if it is.
     sealed: Option<String>,
     /// The replicated truth, once it is open.
@@ -42,7 +42,7 @@ impl Stage {
     /// At the very beginning.
     pub(super) fn starting() -> Self {
         let sealed = Some("looking for the seal key".to_owned());
-        Self(watch::Sender::new(Seen { sealed, ledger: None, shown: None, serves: false }))
+        Self(watch::Sender::new(HealthInputs { sealed, ledger: None, shown: None, serves: false }))
     }
 
     /// The seal key is missing or wrong.
@@ -76,7 +76,7 @@ pub(super) async fn run(stage: Stage, sessions: Sessions, reporter: HealthReport
     let (mut sampler, mut before, mut tick) = (FleetSampler::default(), metrics::Raft::default(), interval(EVERY));
     loop {
         tick.tick().await;
-        let Seen { sealed, ledger, shown, serves } = stage.0.borrow().clone();
+        let HealthInputs { sealed, ledger, shown, serves } = stage.0.borrow().clone();
         metrics::sealed(sealed.is_some());
         let status = ledger.as_ref().map(Ledger::status);
         let silence = ledger.as_ref().and_then(Ledger::unconfirmed_for).filter(|_| serves);

@@ -8,7 +8,7 @@ use muster_storage::directory::DataDirectory;
 use crate::{
     config::Config,
     identity::{
-        Identity, Standing,
+        Identity, MembershipStatus,
         marker::{self, Marker},
     },
 };
@@ -46,7 +46,7 @@ impl Start {
 /// If this host must not start as it is; the sentence says what to do.
 pub(super) fn look(config: &Config) -> anyhow::Result<Start> {
     let (data_dir, marker) = (&config.server.data_dir, marker::path(config));
-    let places = Places { data_dir, marker: &marker };
+    let places = DataPaths { data_dir, marker: &marker };
     let start = decide(Identity::read(data_dir)?, DataDirectory::was_used(data_dir), Marker::read(&marker), places)?;
     check_id(config.server.id, &start)?;
     Ok(start)
@@ -54,7 +54,7 @@ pub(super) fn look(config: &Config) -> anyhow::Result<Start> {
 
 /// What a refusal names.
 #[derive(Clone, Copy)]
-struct Places<'a> {
+struct DataPaths<'a> {
     data_dir: &'a Path,
     marker: &'a Path,
 }
@@ -63,11 +63,11 @@ fn decide(
     identity: Option<Identity>,
     was_used: bool,
     marker: Option<Marker>,
-    places: Places<'_>,
+    places: DataPaths<'_>,
 ) -> anyhow::Result<Start> {
     let data_dir = places.data_dir.display();
     match (identity, was_used, marker) {
-        (Some(identity), _, _) if *identity.standing() == Standing::Applicant => bail!(
+        (Some(identity), _, _) if *identity.standing() == MembershipStatus::Applicant => bail!(
             "{data_dir} holds a request to join a fleet that was not granted yet: run the same `muster server join …` again, and \
              `muster serve` when it has ended well"
         ),
@@ -87,7 +87,7 @@ fn decide(
 }
 
 /// A server that forgot what it acknowledged must not come back under its number, nor found another fleet by mistake.
-fn gone(was: &Marker, Places { data_dir, marker }: Places<'_>) -> String {
+fn gone(was: &Marker, DataPaths { data_dir, marker }: DataPaths<'_>) -> String {
     let (server, data_dir, marker) = (was.server, data_dir.display(), marker.display());
     format!(
         "This host was {was}, and its data is gone. To make it a server of a fleet again, empty {data_dir} and run \
@@ -122,7 +122,7 @@ mod tests {
     use super::*;
     use crate::identity::Membership;
 
-    fn mk_identity(standing: Standing) -> Identity {
+    fn mk_identity(standing: MembershipStatus) -> Identity {
         let home = tempfile::tempdir().unwrap();
         Identity::create(home.path(), SealKey::from_bytes(&[1; 32]).unwrap(), standing).unwrap().0
     }
@@ -130,15 +130,15 @@ mod tests {
     fn mk_member(server: u64) -> Identity {
         let (fleet, intermediates, servers) = ("f".into(), BTreeMap::new(), BTreeMap::new());
         let (root, chain) = (Default::default(), Vec::new());
-        mk_identity(Standing::Member(Membership { server, fleet, root, intermediates, chain, servers }))
+        mk_identity(MembershipStatus::Member(Membership { server, fleet, root, intermediates, chain, servers }))
     }
 
     fn mk_marker() -> Option<Marker> {
         Some(Marker { server: 3, fleet: "f".into() })
     }
 
-    fn mk_places() -> Places<'static> {
-        Places { data_dir: Path::new("/data"), marker: Path::new("/data-seal/member") }
+    fn mk_places() -> DataPaths<'static> {
+        DataPaths { data_dir: Path::new("/data"), marker: Path::new("/data-seal/member") }
     }
 
     fn refusal(identity: Option<Identity>, was_used: bool, marker: Option<Marker>) -> String {
@@ -155,7 +155,7 @@ mod tests {
     #[test]
     fn a_start_that_was_cut_off_goes_on() {
         for standing in [true, false] {
-            let founder = decide(Some(mk_identity(Standing::Founder)), standing, None, mk_places()).unwrap();
+            let founder = decide(Some(mk_identity(MembershipStatus::Founder)), standing, None, mk_places()).unwrap();
             assert_eq!(founder.server(), 1);
         }
         assert!(matches!(decide(Some(mk_member(3)), false, None, mk_places()), Ok(Start::Resume(_))));
@@ -188,7 +188,7 @@ mod tests {
 
     #[test]
     fn a_request_to_join_is_no_server_yet() {
-        let told = refusal(Some(mk_identity(Standing::Applicant)), false, None);
+        let told = refusal(Some(mk_identity(MembershipStatus::Applicant)), false, None);
         assert!(told.contains("muster server join"), "{told}");
     }
 

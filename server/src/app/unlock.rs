@@ -9,7 +9,7 @@ use muster_storage::directory::DataDirectory;
 use super::{Progress, observe::Stage, start_mode::Start};
 use crate::{
     config::Config,
-    identity::{Identity, IdentityError, Private, Standing, seal_key},
+    identity::{Identity, IdentityError, MembershipStatus, Private, seal_key},
 };
 
 /// How often a sealed server looks for its key again.
@@ -70,7 +70,7 @@ fn unlock(
             match Identity::read(data_dir)? {
                 Some(identity) => identity,
                 None => {
-                    let (identity, private) = Identity::create(data_dir, key, Standing::Founder)?;
+                    let (identity, private) = Identity::create(data_dir, key, MembershipStatus::Founder)?;
                     return Ok(Ok(Unlocked { identity, private }));
                 }
             }

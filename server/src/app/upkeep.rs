@@ -7,7 +7,7 @@ use tokio::{sync::mpsc, time::sleep};
 
 use crate::{
     ledger::Ledger,
-    operations::{Unsealed, group, renew_authorities, reseal_secrets},
+    operations::{Server, group, renew_authorities, reseal_secrets},
     peers::Peer,
 };
 
@@ -25,8 +25,8 @@ const RESEAL_EVERY: Duration = Duration::from_secs(2);
 const SNAPSHOT_EVERY: Duration = Duration::from_secs(30);
 
 /// Has authorities of clusters whose machines are still to come stay valid until then, on the leader.
-pub(super) async fn authorities(server: Unsealed) {
-    let lead = async |server: Unsealed| {
+pub(super) async fn authorities(server: Server) {
+    let lead = async |server: Server| {
         loop {
             if let Err(err) = renew_authorities::run(&server).await {
                 tracing::warn!(err = %format!("{err:#}"), "authorities of clusters could not be certified anew");
@@ -34,7 +34,7 @@ pub(super) async fn authorities(server: Unsealed) {
             sleep(AUTHORITIES_EVERY).await;
         }
     };
-    server.ledger.while_leading(|ledger| lead(Unsealed { ledger, ..server.clone() })).await;
+    server.ledger.while_leading(|ledger| lead(Server { ledger, ..server.clone() })).await;
 }
 
 /// Tells the log and the fleet of processes that say they are a server which runs already: machines that were copied, with their disk. They
@@ -56,7 +56,7 @@ pub(super) async fn copies(ledger: Ledger, mut seen: mpsc::Receiver<(u64, Peer)>
 
 /// Looks whether a majority of the voters answers the leader, so that health and answers to operators can say when none does. A leader that
 /// was cut off does not notice by itself, and a server that follows it even less.
-pub(super) async fn majority(server: Unsealed) {
+pub(super) async fn majority(server: Server) {
     loop {
         let moment = Instant::now();
         if group::view(&server).await.is_ok_and(|seen| seen.has_majority(ANSWERS_WITHIN_MS)) {
@@ -68,7 +68,7 @@ pub(super) async fn majority(server: Unsealed) {
 
 /// Saves a snapshot as soon as another version of the state is in force. The program after the next need not know the one before, which it would
 /// meet in the log otherwise.
-pub(super) async fn version(server: Unsealed) {
+pub(super) async fn version(server: Server) {
     let mut watch = server.ledger.watch(|change| *change == Change::Fleet);
     // Not what is in force now: this server may have stopped before that was saved.
     let mut saved = Version::default();
@@ -92,7 +92,7 @@ pub(super) async fn version(server: Unsealed) {
 
 /// After the seal key of this server was changed: puts what the state holds under the one before under the present one, and says so when it is
 /// done. Nothing on a server whose settings name no key from before.
-pub(super) async fn reseal(server: Unsealed) {
+pub(super) async fn reseal(server: Server) {
     while server.keyring.own().before.is_some() {
         match reseal_secrets::replace_copies(&server).await {
             Ok(true) => {
@@ -113,11 +113,11 @@ mod tests {
     use tokio::time::timeout;
 
     use super::*;
-    use crate::operations::{founded::Founded, urls::Places};
+    use crate::operations::{founded::Founded, urls::UrlSettings};
 
     #[tokio::test(flavor = "multi_thread")]
     async fn the_version_in_force_is_saved_though_it_was_put_in_force_before_this_start() {
-        let founded = Founded::start(Places::default()).await;
+        let founded = Founded::start(UrlSettings::default()).await;
         let server = founded.server.clone();
         assert_eq!(server.ledger.status().snapshot_index, None);
         let saved = async {

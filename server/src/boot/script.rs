@@ -9,7 +9,7 @@ const BYTES_MAX: usize = 1024;
 /// The query of `/boot/ipxe`: the operator's own kernel, image and further kernel arguments.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(super) struct Asked {
+pub(super) struct ScriptQuery {
     /// URL of the kernel.
     pub(super) kernel: String,
     /// URL of the image, an initramfs.
@@ -33,7 +33,7 @@ impl Script {
     ///
     /// # Errors
     /// What is wrong with the question, in a sentence.
-    pub(super) fn answer(&self, asked: &Asked) -> Result<String, String> {
+    pub(super) fn answer(&self, asked: &ScriptQuery) -> Result<String, String> {
         check("kernel", &asked.kernel, is_of_url)?;
         check("initrd", &asked.initrd, is_of_url)?;
         check("args", &asked.args, |byte| byte == b' ' || is_of_argument(byte))?;

@@ -7,7 +7,7 @@ use sha2::{Digest as _, Sha256};
 use super::*;
 use crate::operations::{
     founded::Founded,
-    urls::{BootPlace, Places, Urls},
+    urls::{BootPlace, UrlSettings, Urls},
 };
 
 const AGENT: &[u8] = b"an agent";
@@ -20,9 +20,9 @@ async fn get(pages: &BootPages, path: &str) -> (u16, String) {
     (status, String::from_utf8(answer.into_body().collect().await.unwrap().to_bytes().to_vec()).unwrap())
 }
 
-fn mk_places() -> Places {
+fn mk_places() -> UrlSettings {
     let own = Urls { enrolment: vec!["https://192.0.2.5:9443".into()], ..Urls::default() };
-    Places { own, boot: BootPlace { port: 9080, ..BootPlace::default() }, ..Places::default() }
+    UrlSettings { own, boot: BootPlace { port: 9080, ..BootPlace::default() }, ..UrlSettings::default() }
 }
 
 /// The folder of a package with one agent and one archive.
@@ -95,7 +95,7 @@ fn what_ipxe_would_not_take_literally_never_reaches_a_script() {
         boot: vec!["http://a:9080".into()],
         pin: "sha256:00".into(),
     };
-    let asked = |kernel: &str, initrd: &str, args: &str| Asked {
+    let asked = |kernel: &str, initrd: &str, args: &str| ScriptQuery {
         kernel: kernel.into(),
         initrd: initrd.into(),
         args: args.into(),

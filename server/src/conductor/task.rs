@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 use super::plan::{Planned, View, plan};
 use crate::{
     ledger::{Ledger, ProposeError},
-    operations::{OperationError, Unsealed, mint_token},
+    operations::{OperationError, Server, mint_token},
 };
 
 /// Time passes without changes too: retries and expiries are looked for this often.
@@ -28,11 +28,11 @@ const SETTLE: Duration = Duration::from_millis(5);
 const LOOKS_SHARE: u32 = 10;
 
 /// Plans and proposes, in each term in which this server leads.
-pub async fn run(server: Unsealed) {
-    server.ledger.while_leading(|ledger| conduct_term(Unsealed { ledger, ..server.clone() })).await;
+pub async fn run(server: Server) {
+    server.ledger.while_leading(|ledger| conduct_term(Server { ledger, ..server.clone() })).await;
 }
 
-async fn conduct_term(server: Unsealed) {
+async fn conduct_term(server: Server) {
     let mut watch = server.ledger.watch(|change| !matches!(change, Change::Event(_)));
     let mut swept: Option<Instant> = None;
     loop {
@@ -50,7 +50,7 @@ async fn conduct_term(server: Unsealed) {
 }
 
 /// Carries out one plan; gives the time that it took to make it.
-async fn conduct(server: &Unsealed, sweeps: bool) -> Duration {
+async fn conduct(server: &Server, sweeps: bool) -> Duration {
     let live = live(&server.ledger);
     let (began, now_ms) = (Instant::now(), server.ledger.now_ms());
     let planned = server.ledger.read(|state| {
@@ -58,7 +58,7 @@ async fn conduct(server: &Unsealed, sweeps: bool) -> Duration {
         plan(View { state, now_ms, attached: &attached, sweeps })
     });
     let looked = began.elapsed();
-    // Together, so that the batcher folds them into one entry; each verb checks for itself. They end with the term.
+    // Together, so that the batcher folds them into one entry; each command checks for itself. They end with the term.
     let mut tasks = JoinSet::new();
     for planned in planned {
         let server = server.clone();
@@ -82,17 +82,17 @@ fn attached(state: &State, live: &BTreeSet<u64>) -> BTreeSet<NodeId> {
     state.nodes.values().filter(has).map(|node| node.id.clone()).collect()
 }
 
-async fn carry_out(server: &Unsealed, planned: Planned) {
+async fn carry_out(server: &Server, planned: Planned) {
     let ledger = &server.ledger;
     let result = match planned {
-        Planned::Judge(verb) => ledger.propose(verb).await,
-        Planned::Grant(verb) => ledger.propose(verb).await,
-        Planned::DropLearner(verb) => ledger.propose(verb).await,
-        Planned::Instruct(verb) => ledger.propose(verb).await.map(|_attempt| ()),
-        Planned::Retry(verb) => ledger.propose(verb).await,
-        Planned::CustodianTask(verb) => ledger.propose(verb).await.map(|_number| ()),
-        Planned::EndTask(verb) => ledger.propose(verb).await,
-        Planned::Sweep(verb) => ledger.propose(verb).await,
+        Planned::Judge(command) => ledger.propose(command).await,
+        Planned::Grant(command) => ledger.propose(command).await,
+        Planned::DropLearner(command) => ledger.propose(command).await,
+        Planned::Instruct(command) => ledger.propose(command).await.map(|_attempt| ()),
+        Planned::Retry(command) => ledger.propose(command).await,
+        Planned::CustodianTask(command) => ledger.propose(command).await.map(|_number| ()),
+        Planned::EndTask(command) => ledger.propose(command).await,
+        Planned::Sweep(command) => ledger.propose(command).await,
         Planned::Mint { cluster, node } => mint(server, cluster, node).await,
     };
     match result {
@@ -106,7 +106,7 @@ async fn carry_out(server: &Unsealed, planned: Planned) {
 }
 
 async fn mint(
-    server: &Unsealed,
+    server: &Server,
     cluster: muster_state::ClusterId,
     node: muster_state::NodeId,
 ) -> Result<(), ProposeError> {

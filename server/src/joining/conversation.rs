@@ -50,12 +50,12 @@ pub struct Applicant<'a> {
     /// A token for servers; nothing if the server asked before.
     pub token: Option<Zeroizing<String>>,
     /// Where this server will be reached.
-    pub places: Places,
+    pub places: ServerAddresses,
 }
 
 /// Where a server is reached.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Places {
+pub struct ServerAddresses {
     /// `host:port` of its peer listener.
     pub address: String,
     /// https URLs of its enrolment listener.
@@ -168,7 +168,7 @@ impl Applicant<'_> {
 
     fn proof(&self, challenge: Challenge) -> Result<Proof, JoinError> {
         let own = |err: &dyn std::fmt::Display| JoinError::Own(anyhow::anyhow!("{err}"));
-        let Places { address, enrolment, nodes, operators } = self.places.clone();
+        let ServerAddresses { address, enrolment, nodes, operators } = self.places.clone();
         let statement = ServerStatement {
             nonce: challenge.nonce,
             fleet: challenge.fleet,

@@ -73,7 +73,7 @@ async fn leave(config: &Config, identity: &Identity, joins: Pin, give_up: bool) 
         );
         return Err(Failure::new(Exit::Conflict, why).with_next(next).into());
     }
-    let found = Found::read(config, id).await?;
+    let found = LogSummary::read(config, id).await?;
     if give_up && found.is_unused() {
         eprintln!("Gave up {}.", found.words());
         return clear(data_dir);
@@ -96,7 +96,7 @@ fn delete(data_dir: &Path) -> String {
 }
 
 /// What a stopped server has in its log.
-struct Found {
+struct LogSummary {
     id: u64,
     founded: String,
     clusters: usize,
@@ -104,7 +104,7 @@ struct Found {
     other_servers: usize,
 }
 
-impl Found {
+impl LogSummary {
     async fn read(config: &Config, id: u64) -> anyhow::Result<Self> {
         let options = Options::new(&config.server.data_dir, id);
         let log = match Stopped::<State>::open(options).await {

@@ -20,7 +20,7 @@ use zeroize::Zeroizing;
 use super::{secrets, trouble::Trouble};
 use crate::{
     ledger::ProposeError,
-    operations::{Unsealed, certificates_object, sealed_secret::Secret},
+    operations::{Server, certificates_object, sealed_secret::Secret},
 };
 
 /// Looked for this often, beside every change: time alone makes an upload old.
@@ -38,7 +38,7 @@ enum Due {
 }
 
 /// Keeps `kubeadm-certs` as it has to be, until something goes wrong.
-pub(super) async fn keep(client: Client, server: &Unsealed, cluster: &ClusterId) -> Result<Infallible, Trouble> {
+pub(super) async fn keep(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, Trouble> {
     let mut watch = server.ledger.watch(|_| true);
     loop {
         let now_ms = server.ledger.now_ms();
@@ -73,7 +73,7 @@ fn failing(err: &anyhow::Error) -> Trouble {
 }
 
 /// The owner first: without it nothing would end the Secret if Muster never came back.
-async fn upload(client: &Client, server: &Unsealed, cluster: &Cluster) -> Result<(), Trouble> {
+async fn upload(client: &Client, server: &Server, cluster: &Cluster) -> Result<(), Trouble> {
     let owner = certificates_object::owner(&cluster.id, server.ledger.clock_ms()).map_err(|err| failing(&err))?;
     let name = owner.name().to_owned();
     let uid = secrets::put(client, &name, owner.to_body()).await?;
@@ -84,27 +84,27 @@ async fn upload(client: &Client, server: &Unsealed, cluster: &Cluster) -> Result
 }
 
 /// A window that has opened again meanwhile is left as it is.
-async fn end_window(server: &Unsealed, cluster: &Cluster) -> Result<(), Trouble> {
-    let verb = next_key(server, &cluster.id).map_err(|err| failing(&err))?;
-    match server.ledger.propose(verb).await {
+async fn end_window(server: &Server, cluster: &Cluster) -> Result<(), Trouble> {
+    let command = next_key(server, &cluster.id).map_err(|err| failing(&err))?;
+    match server.ledger.propose(command).await {
         Ok(()) | Err(ProposeError::Refused(_)) => Ok(()),
         Err(err) => Err(err.into()),
     }
 }
 
-fn next_key(server: &Unsealed, cluster: &ClusterId) -> anyhow::Result<ReplaceCertificateKey> {
+fn next_key(server: &Server, cluster: &ClusterId) -> anyhow::Result<ReplaceCertificateKey> {
     let key = CertificateKey::generate().map_err(|err| anyhow!(err))?;
     let sealer = &server.keys()?.sealer;
     let certificate_key = Secret::CertificateKey(cluster).seal(sealer, 1, key.expose().expose().as_bytes())?;
     Ok(ReplaceCertificateKey { cluster: cluster.clone(), certificate_key })
 }
 
-async fn delete(client: &Client, server: &Unsealed, cluster: &Cluster) -> Result<(), Trouble> {
+async fn delete(client: &Client, server: &Server, cluster: &Cluster) -> Result<(), Trouble> {
     secrets::delete(client, NAME).await?;
     secrets::delete(client, &object_name(&certificates_object::owner_id(&cluster.id))).await?;
     moved(server, &cluster.id, CertificatesStep::Removed).await
 }
 
-async fn moved(server: &Unsealed, cluster: &ClusterId, to: CertificatesStep) -> Result<(), Trouble> {
+async fn moved(server: &Server, cluster: &ClusterId, to: CertificatesStep) -> Result<(), Trouble> {
     Ok(server.ledger.propose(MoveCertificates { cluster: cluster.clone(), to }).await?)
 }

@@ -12,7 +12,7 @@ use muster_state::{
 };
 
 use super::{call::raw, of_cluster, trouble::Trouble};
-use crate::operations::Unsealed;
+use crate::operations::Server;
 
 /// Somebody may open it again: looked at this often.
 const TICK: Duration = Duration::from_secs(600);
@@ -37,7 +37,7 @@ fn binding() -> String {
 pub(super) async fn keep(
     client: &Client,
     everybody: &Client,
-    server: &Unsealed,
+    server: &Server,
     id: &ClusterId,
 ) -> Result<Infallible, Trouble> {
     loop {
@@ -60,7 +60,7 @@ fn is_to_be_closed(state: &State, id: &ClusterId) -> bool {
     state.clusters.get(id).is_some_and(|cluster| cluster.spec.has_closed_cluster_info())
 }
 
-async fn until_asked(server: &Unsealed, id: &ClusterId) -> Result<(), Trouble> {
+async fn until_asked(server: &Server, id: &ClusterId) -> Result<(), Trouble> {
     let mut watch = server.ledger.watch(of_cluster(id));
     while !server.ledger.read(|state| is_to_be_closed(state, id)) {
         watch.changed().await.map_err(|_| Trouble::Undecided("the server stops".into()))?;
@@ -96,12 +96,12 @@ async fn close(client: &Client) -> Result<(), Trouble> {
     }
 }
 
-async fn tell(server: &Unsealed, id: &ClusterId, public: bool) -> Result<(), Trouble> {
+async fn tell(server: &Server, id: &ClusterId, public: bool) -> Result<(), Trouble> {
     let known = |cluster: &Cluster| cluster.link.as_ref().and_then(|link| link.cluster_info_public);
     if server.ledger.read(|state| state.clusters.get(id).and_then(known)) == Some(public) {
         return Ok(());
     }
     let (condition, message) = (LinkCondition::Connected, String::new());
-    let verb = RecordLink { cluster: id.clone(), condition, message, cluster_info_public: Some(public) };
-    Ok(server.ledger.propose(verb).await?)
+    let command = RecordLink { cluster: id.clone(), condition, message, cluster_info_public: Some(public) };
+    Ok(server.ledger.propose(command).await?)
 }

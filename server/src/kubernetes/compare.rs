@@ -20,7 +20,7 @@ use super::{
     tokens::{call, one},
     trouble::Trouble,
 };
-use crate::operations::Unsealed;
+use crate::operations::Server;
 
 /// Between two rounds.
 const ROUND: Duration = Duration::from_secs(10 * 60);
@@ -34,7 +34,7 @@ const SETTLED_MS: u64 = 15 * 1000;
 const LATELY_MS: u64 = 60 * 60 * 1000;
 
 /// Compares at once and every ten minutes, until something goes wrong.
-pub(super) async fn keep(client: Client, server: &Unsealed, cluster: &ClusterId) -> Result<Infallible, Trouble> {
+pub(super) async fn keep(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, Trouble> {
     let mut swept = BTreeSet::new();
     loop {
         let now_ms = server.ledger.now_ms();
@@ -91,7 +91,7 @@ async fn ask(client: &Client, id: &TokenId, state: BootstrapTokenState) -> Resul
 
 /// Only what is news.
 async fn tell(
-    server: &Unsealed,
+    server: &Server,
     cluster: &ClusterId,
     seen: Vec<(TokenId, Option<TokenDifference>)>,
 ) -> Result<(), Trouble> {

@@ -28,7 +28,7 @@ use super::{
 };
 use crate::{
     ledger::{ProposeError, Watch},
-    operations::{Unsealed, link_identity},
+    operations::{Server, link_identity},
 };
 
 /// Between two looks when nobody waits for one.
@@ -49,7 +49,7 @@ const PER_MACHINE: usize = 3;
 const CLIENT_PORT: u16 = 2379;
 
 /// Looks at the etcd of one cluster for as long as it is polled.
-pub(super) async fn keep(server: Unsealed, id: ClusterId) {
+pub(super) async fn keep(server: Server, id: ClusterId) {
     let mut watch = server.ledger.watch(of_cluster(&id));
     let mut watcher = Watcher { server, id, client: None, failures: 0 };
     let mut pace = Pace::new();
@@ -78,7 +78,7 @@ enum Turn {
 }
 
 struct Watcher {
-    server: Unsealed,
+    server: Server,
     id: ClusterId,
     client: Option<(Client, Instant)>,
     /// Looks in a row that showed nothing.
@@ -126,9 +126,9 @@ impl Watcher {
     }
 
     async fn note(&self, after: u64, seen: EtcdSeen) -> Result<(), ProposeError> {
-        let verb = ObserveEtcd { cluster: self.id.clone(), after, seen };
-        if self.server.ledger.read(|state| verb.is_news(state)) {
-            self.server.ledger.propose(verb).await?;
+        let command = ObserveEtcd { cluster: self.id.clone(), after, seen };
+        if self.server.ledger.read(|state| command.is_news(state)) {
+            self.server.ledger.propose(command).await?;
         }
         Ok(())
     }
@@ -168,8 +168,8 @@ impl Watcher {
     }
 
     async fn end(&self, removal: EtcdRemoval, problem: String) -> Result<(), ProposeError> {
-        let verb = EndEtcdRemoval { cluster: self.id.clone(), member: removal.member, problem };
-        self.server.ledger.propose(verb).await
+        let command = EndEtcdRemoval { cluster: self.id.clone(), member: removal.member, problem };
+        self.server.ledger.propose(command).await
     }
 
     /// Until the next look: a while, or until something about the cluster has changed.
@@ -196,7 +196,7 @@ fn is_busy(state: &State, id: &ClusterId) -> bool {
     decided || held || state.nodes_of(id).any(|node| node.phase == Phase::WaitingForEtcdPermit)
 }
 
-fn connect(server: &Unsealed, cluster: &Cluster) -> anyhow::Result<Client> {
+fn connect(server: &Server, cluster: &Cluster) -> anyhow::Result<Client> {
     let identity = link_identity::issue_for_etcd(server, cluster)?;
     let identity = identity.ok_or_else(|| anyhow::anyhow!("the key of etcd's authority is not here"))?;
     let authority = link_identity::etcd_authority(cluster).unwrap_or_default();

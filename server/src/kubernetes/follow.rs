@@ -33,7 +33,7 @@ const WATCH_SECONDS: u32 = 240;
 const WATCH_GRACE: Duration = Duration::from_secs(20);
 
 /// What is there, or has become of it.
-pub(super) enum Told<K> {
+pub(super) enum ObjectEvent<K> {
     /// All there is.
     All(Vec<K>),
     /// This one is new or different.
@@ -45,7 +45,7 @@ pub(super) enum Told<K> {
 /// Receives the objects of a list and the changes after it.
 pub(super) trait Follower<K> {
     /// Does what is to be done about it before the next is told.
-    fn told(&mut self, told: Told<K>) -> impl Future<Output = Result<(), Trouble>> + Send;
+    fn told(&mut self, told: ObjectEvent<K>) -> impl Future<Output = Result<(), Trouble>> + Send;
 
     /// How long after the last look at what time brings the next one is due; `None` while time brings nothing.
     fn looks_after(&self) -> Option<Duration> {
@@ -60,12 +60,12 @@ pub(super) trait Follower<K> {
 
 /// What is told of has been listed once: then a link is up.
 #[derive(Default)]
-pub(super) struct Listed {
+pub(super) struct InitialLists {
     kinds: AtomicUsize,
     up: Notify,
 }
 
-impl Listed {
+impl InitialLists {
     /// One kind of object was listed for the first time.
     pub(super) fn note(&self) {
         self.kinds.fetch_add(1, Ordering::Relaxed);
@@ -83,7 +83,7 @@ impl Listed {
 /// Tells of all objects and of every change, until something goes wrong.
 pub(super) async fn follow<K>(
     api: &Api<K>,
-    listed: &Listed,
+    listed: &InitialLists,
     mut follower: impl Follower<K>,
 ) -> Result<Infallible, Trouble>
 where
@@ -92,7 +92,7 @@ where
     let (mut pace, mut first) = (Pace::new(), true);
     loop {
         let (all, version) = list(api).await?;
-        follower.told(Told::All(all)).await?;
+        follower.told(ObjectEvent::All(all)).await?;
         if std::mem::take(&mut first) {
             listed.note();
         }
@@ -185,11 +185,11 @@ where
             match event {
                 WatchEvent::Added(object) | WatchEvent::Modified(object) => {
                     version = object.resource_version().unwrap_or(version);
-                    follower.told(Told::Changed(object)).await?;
+                    follower.told(ObjectEvent::Changed(object)).await?;
                 }
                 WatchEvent::Deleted(object) => {
                     version = object.resource_version().unwrap_or(version);
-                    follower.told(Told::Gone(object)).await?;
+                    follower.told(ObjectEvent::Gone(object)).await?;
                 }
                 WatchEvent::Bookmark(mark) => version = mark.metadata.resource_version,
                 WatchEvent::Error(status) => return Err(kube::Error::Api(status).into()),

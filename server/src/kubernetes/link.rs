@@ -13,14 +13,14 @@ use muster_state::{
 use super::{
     call::answer,
     certificates, cluster_info, compare,
-    follow::Listed,
+    follow::InitialLists,
     nodes, of_cluster,
     pace::Pace,
     requests, rights, tokens,
     transport::{self, Target},
     trouble::Trouble,
 };
-use crate::operations::{Unsealed, link_identity};
+use crate::operations::{Server, link_identity};
 
 /// Who shows a certificate of an hour connects anew with a fresh one after this: two thirds of its life.
 pub(super) const RENEW_AFTER: Duration = Duration::from_millis(muster_secrets::pki::LINK_LIFETIME_MS / 3 * 2);
@@ -30,7 +30,7 @@ const HEARTBEAT: Duration = Duration::from_secs(10);
 const OTHERS_MAX: usize = 8;
 
 /// Keeps the link of one cluster for as long as it is polled.
-pub(super) async fn keep(server: Unsealed, id: ClusterId) {
+pub(super) async fn keep(server: Server, id: ClusterId) {
     let mut pace = Pace::new();
     loop {
         let Err(trouble) = Box::pin(session(&server, &id)).await;
@@ -56,7 +56,7 @@ pub(super) async fn keep(server: Unsealed, id: ClusterId) {
 }
 
 /// What is not recorded now is recorded by the next try.
-async fn record(server: &Unsealed, id: &ClusterId, condition: LinkCondition, message: String) {
+async fn record(server: &Server, id: &ClusterId, condition: LinkCondition, message: String) {
     if let Err(err) =
         server.ledger.propose(RecordLink { cluster: id.clone(), condition, message, cluster_info_public: None }).await
     {
@@ -64,7 +64,7 @@ async fn record(server: &Unsealed, id: &ClusterId, condition: LinkCondition, mes
     }
 }
 
-async fn session(server: &Unsealed, id: &ClusterId) -> Result<Infallible, Trouble> {
+async fn session(server: &Server, id: &ClusterId) -> Result<Infallible, Trouble> {
     let cluster = server.ledger.read(|state| state.clusters.get(id).cloned()).ok_or(Trouble::Absent)?;
     if !cluster.spec.is_linked() {
         return Err(Trouble::Absent);
@@ -75,7 +75,7 @@ async fn session(server: &Unsealed, id: &ClusterId) -> Result<Infallible, Troubl
     }
     let approves = cluster.spec.csr_approval().is_musters();
     let makes_secrets = !cluster.secrets_by_custodian();
-    let (listed, kinds) = (Listed::default(), 1 + usize::from(approves));
+    let (listed, kinds) = (InitialLists::default(), 1 + usize::from(approves));
     let work = async {
         tokio::try_join!(
             nodes::watch(client.clone(), &server.ledger, id, &listed),
@@ -100,7 +100,7 @@ async fn session(server: &Unsealed, id: &ClusterId) -> Result<Infallible, Troubl
 }
 
 /// Until an operator has brought other credentials, or another endpoint.
-async fn replaced(server: &Unsealed, id: &ClusterId, cluster: &Cluster) {
+async fn replaced(server: &Server, id: &ClusterId, cluster: &Cluster) {
     let mut watch = server.ledger.watch(of_cluster(id));
     let revision = |cluster: &Cluster| cluster.credentials.as_ref().map(|given| given.secret.revision);
     let is_as_it_was = |now: &Cluster| {
@@ -127,7 +127,7 @@ async fn heartbeat(client: &Client) -> Result<Infallible, Trouble> {
 }
 
 /// A client with the link's certificate, and one without any.
-fn connect(server: &Unsealed, cluster: &Cluster) -> Result<(Client, Client), Trouble> {
+fn connect(server: &Server, cluster: &Cluster) -> Result<(Client, Client), Trouble> {
     let failing = |err: anyhow::Error| Trouble::down(LinkCondition::Failing, format!("{err:#}"));
     let Some(identity) = link_identity::issue(server, cluster).map_err(failing)? else {
         return Err(Trouble::down(

@@ -18,19 +18,19 @@ use muster_state::{
 
 use super::{
     call::answer,
-    follow::{Follower, Listed, Told, follow},
+    follow::{Follower, InitialLists, ObjectEvent, follow},
     trouble::Trouble,
 };
 use crate::ledger::Ledger;
 
-type Seen = BTreeMap<NodeName, Option<ApiNode>>;
+type ApiNodes = BTreeMap<NodeName, Option<ApiNode>>;
 
 /// Passes on what Nodes say until something goes wrong.
 pub(super) async fn watch(
     client: Client,
     ledger: &Ledger,
     cluster: &ClusterId,
-    listed: &Listed,
+    listed: &InitialLists,
 ) -> Result<Infallible, Trouble> {
     let api = Api::all(client);
     follow(&api, listed, Nodes { api: &api, ledger, cluster }).await
@@ -43,16 +43,20 @@ struct Nodes<'a> {
 }
 
 impl Follower<Node> for Nodes<'_> {
-    async fn told(&mut self, told: Told<Node>) -> Result<(), Trouble> {
+    async fn told(&mut self, told: ObjectEvent<Node>) -> Result<(), Trouble> {
         let bare: Vec<_> = match &told {
-            Told::All(nodes) => nodes.iter().filter_map(|node| self.lacks(node)).collect(),
-            Told::Changed(node) => self.lacks(node).into_iter().collect(),
-            Told::Gone(_) => Vec::new(),
+            ObjectEvent::All(nodes) => nodes.iter().filter_map(|node| self.lacks(node)).collect(),
+            ObjectEvent::Changed(node) => self.lacks(node).into_iter().collect(),
+            ObjectEvent::Gone(_) => Vec::new(),
         };
         let (seen, all) = match told {
-            Told::All(nodes) => (nodes.iter().filter_map(|node| Some((name(node)?, Some(read(node))))).collect(), true),
-            Told::Changed(node) => (name(&node).map(|name| (name, Some(read(&node)))).into_iter().collect(), false),
-            Told::Gone(node) => (name(&node).map(|name| (name, None)).into_iter().collect(), false),
+            ObjectEvent::All(nodes) => {
+                (nodes.iter().filter_map(|node| Some((name(node)?, Some(read(node))))).collect(), true)
+            }
+            ObjectEvent::Changed(node) => {
+                (name(&node).map(|name| (name, Some(read(&node)))).into_iter().collect(), false)
+            }
+            ObjectEvent::Gone(node) => (name(&node).map(|name| (name, None)).into_iter().collect(), false),
         };
         note(self.ledger, self.cluster, seen, all).await?;
         for (node, labels) in bare {
@@ -111,7 +115,7 @@ pub(super) async fn find(api: &Api<Node>, name: &NodeName) -> Result<Option<ApiN
 }
 
 /// Proposes what differs from what is known. `all`: a node that is not among them is gone.
-async fn note(ledger: &Ledger, cluster: &ClusterId, mut seen: Seen, all: bool) -> Result<(), Trouble> {
+async fn note(ledger: &Ledger, cluster: &ClusterId, mut seen: ApiNodes, all: bool) -> Result<(), Trouble> {
     let news: Vec<(NodeName, Option<ApiNode>)> = ledger.read(|state| {
         if all {
             let known = state.nodes_of(cluster).filter(|node| node.api.is_some()).filter_map(Record::placement);

@@ -24,7 +24,7 @@ use muster_state::{
 use super::{
     call::answer,
     claim,
-    follow::{Follower, LISTED_MAX, Listed, Told, follow, list, too_many},
+    follow::{Follower, InitialLists, LISTED_MAX, ObjectEvent, follow, list, too_many},
     nodes,
     trouble::Trouble,
 };
@@ -47,7 +47,7 @@ pub(super) async fn watch(
     client: Client,
     ledger: &Ledger,
     cluster: &ClusterId,
-    listed: &Listed,
+    listed: &InitialLists,
 ) -> Result<Infallible, Trouble> {
     let (api, nodes) = (Api::all(client.clone()), Api::all(client));
     let (waiting, held, fading) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
@@ -62,7 +62,7 @@ struct Requests<'a> {
     /// Requests that a person has to decide upon, by uid.
     waiting: BTreeSet<String>,
     /// Requests that are held, by uid: one for each machine that joins, and each printed line.
-    held: BTreeMap<String, Held>,
+    held: BTreeMap<String, HeldRequest>,
     /// Since when it is known here that their tokens are gone, by uid and by a clock that nobody sets: servers may differ in what
     /// time it is.
     fading: BTreeMap<String, Instant>,
@@ -70,15 +70,15 @@ struct Requests<'a> {
 
 /// A held request as it was looked at last.
 #[derive(Clone)]
-struct Held {
+struct HeldRequest {
     request: CertificateSigningRequest,
     claim: CsrClaim,
 }
 
 impl Follower<CertificateSigningRequest> for Requests<'_> {
-    async fn told(&mut self, told: Told<CertificateSigningRequest>) -> Result<(), Trouble> {
+    async fn told(&mut self, told: ObjectEvent<CertificateSigningRequest>) -> Result<(), Trouble> {
         match told {
-            Told::All(requests) => {
+            ObjectEvent::All(requests) => {
                 // What is not there any more is held no more.
                 self.held.clear();
                 for request in requests {
@@ -86,8 +86,8 @@ impl Follower<CertificateSigningRequest> for Requests<'_> {
                 }
                 self.fading.retain(|uid, _| self.held.contains_key(uid));
             }
-            Told::Changed(request) => self.settle(request, Round::Any).await?,
-            Told::Gone(request) => self.forget(&request.uid().unwrap_or_default()),
+            ObjectEvent::Changed(request) => self.settle(request, Round::Any).await?,
+            ObjectEvent::Gone(request) => self.forget(&request.uid().unwrap_or_default()),
         }
         Ok(())
     }
@@ -99,7 +99,7 @@ impl Follower<CertificateSigningRequest> for Requests<'_> {
     async fn look(&mut self) -> Result<(), Trouble> {
         let now_ms = self.ledger.now_ms();
         let looks: Vec<(String, NextAction)> = self.ledger.read(|state| {
-            let look = |(uid, held): (&String, &Held)| {
+            let look = |(uid, held): (&String, &HeldRequest)| {
                 (uid.clone(), state.next_csr_action(self.cluster, uid, &held.claim, now_ms))
             };
             self.held.iter().map(look).collect()
@@ -151,7 +151,7 @@ impl Requests<'_> {
     }
 
     /// A watch tells of one after the other, and so of more than a list may have.
-    fn hold(&mut self, uid: String, held: Held) -> Result<(), Trouble> {
+    fn hold(&mut self, uid: String, held: HeldRequest) -> Result<(), Trouble> {
         self.held.insert(uid, held);
         if self.held.len() > LISTED_MAX { Err(too_many(self.api)) } else { Ok(()) }
     }
@@ -181,7 +181,7 @@ impl Requests<'_> {
             NextAction::Decide => false,
         };
         if waits {
-            return self.hold(uid, Held { request, claim });
+            return self.hold(uid, HeldRequest { request, claim });
         }
         self.held.remove(&uid);
         let first_look = self.ledger.read(|state| state.judge_csr(self.cluster, &uid, &claim));
@@ -208,7 +208,7 @@ impl Requests<'_> {
                 }
                 Ok(())
             }
-            CsrDecision::Hold(_) => self.hold(uid, Held { request, claim }),
+            CsrDecision::Hold(_) => self.hold(uid, HeldRequest { request, claim }),
             CsrDecision::Ignore => Ok(()),
         }
     }

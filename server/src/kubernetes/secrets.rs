@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 use super::{call::raw, trouble::Trouble};
 
 #[derive(Deserialize)]
-struct Made {
+struct CreatedObject {
     metadata: Metadata,
 }
 
@@ -25,7 +25,7 @@ pub(super) async fn put(client: &Client, name: &str, body: Zeroizing<Vec<u8>>) -
         Err(Trouble::Absent) => call(client, Method::POST, &all(), body).await,
         other => other,
     };
-    let made: Result<Made, _> = serde_json::from_str(&made?);
+    let made: Result<CreatedObject, _> = serde_json::from_str(&made?);
     // Not the error itself: it may quote what could not be read.
     made.map(|made| made.metadata.uid)
         .map_err(|_| Trouble::down(LinkCondition::Failing, format!("the answer on Secret {name} can't be read")))

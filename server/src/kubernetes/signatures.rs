@@ -21,7 +21,7 @@ use muster_state::{
 };
 
 use super::{call::answer, trouble::Trouble};
-use crate::operations::Unsealed;
+use crate::operations::Server;
 
 /// The signer takes a fraction of a second; this much later something is wrong with it.
 const SIGNED_WITHIN: Duration = Duration::from_secs(5);
@@ -43,7 +43,7 @@ struct Waiting {
 }
 
 /// What `cluster-info` shows.
-enum Shown {
+enum ClusterInfoData {
     /// Its data.
     Data(BTreeMap<String, String>),
     /// Nothing: there is none.
@@ -77,7 +77,7 @@ impl Unsigned {
     pub(super) async fn look(
         &mut self,
         client: &Client,
-        server: &Unsealed,
+        server: &Server,
         cluster: &ClusterId,
     ) -> Result<Vec<TokenId>, Trouble> {
         // One that was ended meanwhile is deleted; one that ran out, and its Secret with it, is made again.
@@ -100,10 +100,10 @@ impl Unsigned {
         Ok(signed)
     }
 
-    async fn tell(&self, server: &Unsealed, cluster: &ClusterId, shown: &Shown) -> Result<(), Trouble> {
+    async fn tell(&self, server: &Server, cluster: &ClusterId, shown: &ClusterInfoData) -> Result<(), Trouble> {
         let word = Some(match shown {
-            Shown::Data(_) | Shown::Nothing => TokenDifference::Unsigned,
-            Shown::Hidden => TokenDifference::Unreadable,
+            ClusterInfoData::Data(_) | ClusterInfoData::Nothing => TokenDifference::Unsigned,
+            ClusterInfoData::Hidden => TokenDifference::Unreadable,
         });
         let overdue = self.waiting.iter().filter(|(_, waiting)| waiting.made.elapsed() >= SIGNED_WITHIN);
         let news: Vec<TokenId> = server.ledger.read(|state| {
@@ -118,7 +118,7 @@ impl Unsigned {
     }
 }
 
-impl Shown {
+impl ClusterInfoData {
     fn signs(&self, token: &BootstrapToken) -> bool {
         let Self::Data(data) = self else { return false };
         let signature = data.get(&jws::data_key(token.id()));
@@ -128,12 +128,12 @@ impl Shown {
 }
 
 /// A link whose rights were installed before it had to read this goes on with all else.
-async fn read(client: &Client) -> Result<Shown, Trouble> {
+async fn read(client: &Client) -> Result<ClusterInfoData, Trouble> {
     let all: Api<ConfigMap> = Api::namespaced(client.clone(), CLUSTER_INFO_NAMESPACE);
     match answer(CLUSTER_INFO, all.get(CLUSTER_INFO)).await {
-        Ok(object) => Ok(Shown::Data(object.data.unwrap_or_default())),
-        Err(Trouble::Absent) => Ok(Shown::Nothing),
-        Err(trouble) if trouble.is_forbidden() => Ok(Shown::Hidden),
+        Ok(object) => Ok(ClusterInfoData::Data(object.data.unwrap_or_default())),
+        Err(Trouble::Absent) => Ok(ClusterInfoData::Nothing),
+        Err(trouble) if trouble.is_forbidden() => Ok(ClusterInfoData::Hidden),
         Err(other) => Err(other),
     }
 }

@@ -15,7 +15,7 @@ use super::{
     transport::{self, Target},
     trouble::Trouble,
 };
-use crate::operations::{Unsealed, link_identity};
+use crate::operations::{Server, link_identity};
 
 /// What the cluster says of itself; `None` if the kubeconfig's user may not read it, or kubeadm has not made the cluster.
 ///
@@ -37,7 +37,7 @@ pub async fn survey(kubeconfig: &Kubeconfig) -> Result<Option<ClusterConfigurati
 ///
 /// # Errors
 /// A sentence: what it says instead, or why it could not be asked.
-pub async fn confirm_endpoint(server: &Unsealed, cluster: &Cluster, endpoint: &Endpoint) -> Result<(), String> {
+pub async fn confirm_endpoint(server: &Server, cluster: &Cluster, endpoint: &Endpoint) -> Result<(), String> {
     let shown = link_identity::issue(server, cluster).map_err(|err| format!("{err:#}"))?;
     let shown = shown.ok_or("the key of the cluster's authority is not here (external CA)")?;
     let authority = link_identity::authority(cluster).unwrap_or_default();

@@ -6,18 +6,18 @@ use muster_state::{Change, ClusterId, State, record::Cluster};
 use tokio::task::{AbortHandle, JoinSet};
 
 use super::{etcd, link};
-use crate::operations::Unsealed;
+use crate::operations::Server;
 
 /// Looked at this often, beside every change: a server may get its keys after it began to lead.
 const TICK: Duration = Duration::from_secs(5);
 
 /// Keeps links, in each term in which this server leads.
-pub async fn run(server: Unsealed) {
-    server.ledger.while_leading(|ledger| keep_links(Unsealed { ledger, ..server.clone() })).await;
+pub async fn run(server: Server) {
+    server.ledger.while_leading(|ledger| keep_links(Server { ledger, ..server.clone() })).await;
 }
 
 /// Dropped with the term, and all links with it.
-async fn keep_links(server: Unsealed) {
+async fn keep_links(server: Server) {
     let mut watch = server.ledger.watch(|change| matches!(change, Change::Cluster(_)));
     let (mut tasks, mut links) = (JoinSet::new(), BTreeMap::<ClusterId, AbortHandle>::new());
     loop {
@@ -42,7 +42,7 @@ async fn keep_links(server: Unsealed) {
 }
 
 /// Both ends only with the term.
-async fn hold(server: Unsealed, id: ClusterId) {
+async fn hold(server: Server, id: ClusterId) {
     tokio::join!(link::keep(server.clone(), id.clone()), etcd::keep(server, id));
 }
 

@@ -19,7 +19,7 @@ use zeroize::Zeroizing;
 
 use super::{nodes, secrets, signatures::Unsigned, trouble::Trouble};
 use crate::operations::{
-    Unsealed,
+    Server,
     token_object::{self, TokenObject},
 };
 
@@ -29,7 +29,7 @@ const ROUND: usize = 64;
 const TICK: Duration = Duration::from_secs(5);
 
 /// Makes and deletes tokens until something goes wrong.
-pub(super) async fn keep(client: Client, server: &Unsealed, cluster: &ClusterId) -> Result<Infallible, Trouble> {
+pub(super) async fn keep(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, Trouble> {
     let (mut watch, mut unsigned) = (server.ledger.watch(|_| true), Unsigned::default());
     let mut looked = Instant::now();
     loop {
@@ -60,7 +60,7 @@ fn to_make(state: &State, cluster: &ClusterId, now_ms: u64, also: impl Fn(&Token
 }
 
 /// Whether names that were taken still are.
-async fn look_again(client: &Client, server: &Unsealed, cluster: &ClusterId) -> Result<(), Trouble> {
+async fn look_again(client: &Client, server: &Server, cluster: &ClusterId) -> Result<(), Trouble> {
     let now_ms = server.ledger.now_ms();
     let taken = |state: &State| {
         let waits = |id: &TokenId| holder(state, id).is_some_and(Node::finds_its_name_taken);
@@ -81,7 +81,7 @@ fn holder<'a>(state: &'a State, token: &TokenId) -> Option<&'a Node> {
     state.nodes.get(state.bootstrap_tokens.get(token)?.purpose.node()?)
 }
 
-async fn note(server: &Unsealed, cluster: &ClusterId, tokens: &[TokenId], to: TokenStep) -> Result<(), Trouble> {
+async fn note(server: &Server, cluster: &ClusterId, tokens: &[TokenId], to: TokenStep) -> Result<(), Trouble> {
     for part in tokens.chunks(limits::TASK_TOKENS_MAX) {
         server.ledger.propose(MoveTokens { cluster: cluster.clone(), tokens: part.to_vec(), to }).await?;
     }
@@ -89,7 +89,7 @@ async fn note(server: &Unsealed, cluster: &ClusterId, tokens: &[TokenId], to: To
 }
 
 /// Has the log say in what one of them differs.
-async fn differ(server: &Unsealed, cluster: &ClusterId, id: &TokenId, word: TokenDifference) -> Result<(), Trouble> {
+async fn differ(server: &Server, cluster: &ClusterId, id: &TokenId, word: TokenDifference) -> Result<(), Trouble> {
     let tokens = [(id.clone(), Some(word))].into();
     Ok(server.ledger.propose(CompareTokens { cluster: cluster.clone(), tokens }).await?)
 }
@@ -97,7 +97,7 @@ async fn differ(server: &Unsealed, cluster: &ClusterId, id: &TokenId, word: Toke
 /// Makes some Secrets. Those that need no signature are there then; the others are once they are signed.
 async fn make(
     client: &Client,
-    server: &Unsealed,
+    server: &Server,
     cluster: &ClusterId,
     unsigned: &mut Unsigned,
 ) -> Result<usize, Trouble> {
@@ -141,7 +141,7 @@ async fn make(
 }
 
 /// Gives a later end to Secrets whose nodes are not through yet.
-async fn renew(client: &Client, server: &Unsealed, cluster: &ClusterId) -> Result<usize, Trouble> {
+async fn renew(client: &Client, server: &Server, cluster: &ClusterId) -> Result<usize, Trouble> {
     let (is_there, now_ms) = (|node: &Node| node.attached.is_some(), server.ledger.now_ms());
     let due = |state: &State| -> Vec<TokenId> {
         state.tokens_to_renew(cluster, now_ms, is_there).take(ROUND).cloned().collect()
@@ -168,7 +168,7 @@ async fn renew(client: &Client, server: &Unsealed, cluster: &ClusterId) -> Resul
 
 /// The Secret of a token as the log has it now, its end included; `None` if it is not due any more.
 fn object(
-    server: &Unsealed,
+    server: &Server,
     cluster: &ClusterId,
     id: &TokenId,
     is_due: impl Fn(&BootstrapToken) -> bool,
@@ -193,7 +193,7 @@ async fn put(client: &Client, id: &TokenId, body: Zeroizing<Vec<u8>>) -> Result<
     }
 }
 
-async fn delete(client: &Client, server: &Unsealed, cluster: &ClusterId) -> Result<usize, Trouble> {
+async fn delete(client: &Client, server: &Server, cluster: &ClusterId) -> Result<usize, Trouble> {
     let ending = |state: &State| -> Vec<TokenId> {
         let cluster = state.clusters.get(cluster).into_iter();
         cluster.flat_map(|cluster| state.tokens_to_delete(cluster)).take(ROUND).cloned().collect()

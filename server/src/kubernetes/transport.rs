@@ -50,7 +50,7 @@ use super::{
     bounded::BoundedAnswers,
     trouble::{ConnectError, Trouble},
 };
-use crate::operations::link_identity::Shown;
+use crate::operations::link_identity::LinkCredential;
 
 /// One address may take this long, TLS included, before the next is tried.
 const CONNECT_WITHIN: Duration = Duration::from_secs(4);
@@ -78,15 +78,15 @@ impl Target {
 ///
 /// # Errors
 /// If what is known of the cluster can't be used; nothing is connected yet.
-pub(super) fn client(targets: Vec<Target>, authority: &str, shown: Option<Shown>) -> Result<Client, Trouble> {
+pub(super) fn client(targets: Vec<Target>, authority: &str, shown: Option<LinkCredential>) -> Result<Client, Trouble> {
     let unusable = |what: &str| Trouble::down(LinkCondition::Failing, format!("{what} can't be used"));
     let first = targets.first().ok_or_else(|| unusable("the endpoint"))?;
     let host = if first.host.contains(':') { format!("[{}]", first.host) } else { first.host.clone() };
     let base: Uri = format!("https://{host}:{}", first.port).parse().map_err(|_| unusable("the endpoint"))?;
     let bearer = bearer(shown.as_ref()).map_err(|_| unusable("the token"))?;
     let identity = shown.and_then(|shown| match shown {
-        Shown::Certificate(identity) => Some(identity),
-        Shown::Token(_) => None,
+        LinkCredential::Certificate(identity) => Some(identity),
+        LinkCredential::Token(_) => None,
     });
     let tls = tls(authority, identity, b"http/1.1").ok_or_else(|| unusable("the authority or the certificate"))?;
     let connector = Connector { tls: TlsConnector::from(Arc::new(tls)), targets: targets.into(), good: Arc::default() };
@@ -105,8 +105,8 @@ pub(super) fn client(targets: Vec<Target>, authority: &str, shown: Option<Shown>
 }
 
 /// The header of a token; it is shown to nobody but who has proved to be the cluster.
-fn bearer(shown: Option<&Shown>) -> Result<Option<HeaderValue>, InvalidHeaderValue> {
-    let Some(Shown::Token(token)) = shown else { return Ok(None) };
+fn bearer(shown: Option<&LinkCredential>) -> Result<Option<HeaderValue>, InvalidHeaderValue> {
+    let Some(LinkCredential::Token(token)) = shown else { return Ok(None) };
     let text = Zeroizing::new(format!("Bearer {}", token.expose()));
     let mut value = HeaderValue::from_str(&text)?;
     value.set_sensitive(true);

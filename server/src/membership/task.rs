@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     ledger::Peer,
-    operations::{OperationError, Unsealed, hand_data_keys, reseal_secrets, start_epoch},
+    operations::{OperationError, Server, hand_data_keys, reseal_secrets, start_epoch},
 };
 
 /// How often the group is looked at: who lags and who is silent changes no record.
@@ -22,11 +22,11 @@ const AFTER_FAILURE: Duration = Duration::from_secs(3);
 
 /// Brings the group to what the state wants, in each term in which this server leads. A learner gets its vote after it has kept up for
 /// `promote_after`.
-pub async fn run(server: Unsealed, promote_after: Duration) {
-    server.ledger.while_leading(|ledger| lead(Unsealed { ledger, ..server.clone() }, promote_after)).await;
+pub async fn run(server: Server, promote_after: Duration) {
+    server.ledger.while_leading(|ledger| lead(Server { ledger, ..server.clone() }, promote_after)).await;
 }
 
-async fn lead(server: Unsealed, promote_after: Duration) {
+async fn lead(server: Server, promote_after: Duration) {
     let mut watch = server.ledger.watch(|change| matches!(change, Change::Server(_)));
     let (began, mut pace, mut told) = (Instant::now(), Pace::default(), String::new());
     let mut certified = BTreeSet::new();
@@ -55,7 +55,7 @@ async fn lead(server: Unsealed, promote_after: Duration) {
 }
 
 /// Whether all was done. What goes wrong is said when it is not what was `told` last: it may go wrong every few seconds for days.
-async fn carry_out(server: &Unsealed, steps: Vec<Step>, told: &mut String) -> bool {
+async fn carry_out(server: &Server, steps: Vec<Step>, told: &mut String) -> bool {
     for step in steps {
         if let Err(error) = take(server, &step).await {
             let why = format!("{step:?}: {error:#}");
@@ -71,7 +71,7 @@ async fn carry_out(server: &Unsealed, steps: Vec<Step>, told: &mut String) -> bo
     true
 }
 
-async fn take(server: &Unsealed, step: &Step) -> Result<(), OperationError> {
+async fn take(server: &Server, step: &Step) -> Result<(), OperationError> {
     let (ledger, group) = (&server.ledger, server.ledger.group());
     let peer = |address: &String| Peer { address: address.clone() };
     match step {

@@ -10,7 +10,7 @@ use muster_cli::{
     args::LeadAloneArgs,
     exit::{Exit, Failure},
 };
-use muster_state::{Command, Stamp, State, command::RemoveServer, record::ServerRecord};
+use muster_state::{CommandEnvelope, Stamp, State, command::RemoveServer, record::ServerRecord};
 
 use super::survivor::Survivor;
 use crate::clock::now_ms;
@@ -73,12 +73,12 @@ fn describe(state: &State, id: u64, last: u64, others: &[ServerRecord]) -> Strin
 }
 
 /// The commands that remove them; tried on a copy of the state first, for in the log a refusal would be too late.
-fn removals(state: &State, id: u64, others: &[ServerRecord]) -> anyhow::Result<Vec<Command>> {
+fn removals(state: &State, id: u64, others: &[ServerRecord]) -> anyhow::Result<Vec<CommandEnvelope>> {
     let mut trial = state.clone();
     let reason = format!("lost with the majority; server {id} goes on alone");
     let mut remove = |other: &ServerRecord| {
-        let verb = RemoveServer { server: other.id, force: true, reason: reason.clone() };
-        let command = Command { request: None, verb: verb.into() };
+        let command = RemoveServer { server: other.id, force: true, reason: reason.clone() };
+        let command = CommandEnvelope { request: None, command: command.into() };
         let applied = trial.apply(Stamp { now_ms: trial.now_ms }, command.clone());
         applied
             .reply

@@ -13,7 +13,7 @@ use crate::{
     clock::now_ms,
     config::Config,
     history::{self, History},
-    identity::{Identity, Standing, seal_key},
+    identity::{Identity, MembershipStatus, seal_key},
     operations::restore_fleet::{self, Restored},
 };
 
@@ -64,7 +64,7 @@ async fn fill(config: &Config, contents: Contents) -> anyhow::Result<Restored> {
     history.keep_audit_records(&audit).context("the audit log")?;
     // Last: without it no server starts on a directory that was filled half-way.
     let _owned = DataDirectory::open(directory)?;
-    Identity::create(directory, key, Standing::Founder)?;
+    Identity::create(directory, key, MembershipStatus::Founder)?;
     Ok(restored)
 }
 

@@ -11,7 +11,7 @@ use muster_state::{
 use muster_trust::{Peer, statement::Purpose};
 use rustls_pki_types::CertificateDer;
 
-use super::{Unsealed, proof, signing};
+use super::{Server, proof, signing};
 use crate::peers::{
     ask::MemberAsk,
     backend::{ProofAsk, SignError},
@@ -42,7 +42,7 @@ pub struct Claims {
 /// # Errors
 /// [`SignError`].
 pub async fn request(
-    server: &Unsealed,
+    server: &Server,
     nonce: &[u8; 32],
     claims: Claims,
     proof: ProofAsk,
@@ -60,11 +60,11 @@ pub async fn request(
 ///
 /// # Errors
 /// [`SignError`].
-pub async fn admit(server: &Unsealed, claims: Claims, proof: ProofAsk) -> Result<ServerRequested, SignError> {
+pub async fn admit(server: &Server, claims: Claims, proof: ProofAsk) -> Result<ServerRequested, SignError> {
     let Claims { nonce: _, fleet, csr_der, sealing_key, address, urls, version, knows } = claims;
-    let asked = proof::Asked { fleet: &fleet, csr_der: &csr_der, sealing_key: &sealing_key };
+    let asked = proof::StatementFields { fleet: &fleet, csr_der: &csr_der, sealing_key: &sealing_key };
     let proved = proof::verify(server, Purpose::Server, &asked, &proof)?;
-    let verb = RequestServer {
+    let command = RequestServer {
         token: proved.token.clone(),
         key: proved.key,
         csr: Bytes(csr_der),
@@ -75,7 +75,7 @@ pub async fn admit(server: &Unsealed, claims: Claims, proof: ProofAsk) -> Result
         knows,
         from: proof.from.clone(),
     };
-    let requested = server.ledger.propose(verb).await.map_err(SignError::from);
+    let requested = server.ledger.propose(command).await.map_err(SignError::from);
     if let Err(SignError::Refused(Refusal::ServerTokenSpent(_) | Refusal::ServerTokenExpired(_))) = &requested {
         proof::tell_of_misuse(server, proved, proof.from).await;
     }
@@ -87,7 +87,7 @@ pub async fn admit(server: &Unsealed, claims: Claims, proof: ProofAsk) -> Result
 ///
 /// # Errors
 /// [`SignError`]; [`SignError::Unavailable`] if this server can't sign.
-pub async fn certificate(server: &Unsealed, id: u64) -> Result<Certificate, SignError> {
+pub async fn certificate(server: &Server, id: u64) -> Result<Certificate, SignError> {
     let record = server.ledger.read(|state| state.server(id).cloned())?;
     let now_ms = server.ledger.clock_ms();
     if let Some(stored) = record.certificate.clone().filter(|stored| !is_due(stored, now_ms)) {
@@ -97,11 +97,11 @@ pub async fn certificate(server: &Unsealed, id: u64) -> Result<Certificate, Sign
     if record.certificate.is_some_and(|stored| now_ms < stored.not_after_ms) {
         return Ok(signed);
     }
-    let verb = IssueServerCertificate { server: id, key: record.key, certificate: signed };
-    Ok(server.ledger.propose(verb).await?)
+    let command = IssueServerCertificate { server: id, key: record.key, certificate: signed };
+    Ok(server.ledger.propose(command).await?)
 }
 
-fn sign(server: &Unsealed, record: &ServerRecord) -> Result<Certificate, SignError> {
+fn sign(server: &Server, record: &ServerRecord) -> Result<Certificate, SignError> {
     if !record.standing.is_member() {
         return Err(Refusal::not_approved(record.id).into());
     }

@@ -9,7 +9,7 @@ use muster_state::{
 };
 
 use super::{
-    OperationError, Unsealed, cluster_spec, cluster_version,
+    OperationError, Server, cluster_spec, cluster_version,
     create_cluster::{self, Pki},
 };
 use crate::ledger::ProposeError;
@@ -54,7 +54,7 @@ pub struct ApplyOrder {
 }
 
 /// Applies a spec.
-pub async fn run(server: &Unsealed, request: Request, order: ApplyOrder) -> Result<Applied, OperationError> {
+pub async fn run(server: &Server, request: Request, order: ApplyOrder) -> Result<Applied, OperationError> {
     let ApplyOrder { mut spec, tokens, dry_run, force, endpoint_confirmed } = order;
     let known = server.ledger.read(|state| state.cluster_named(&spec.name).cloned());
     match &known {
@@ -79,18 +79,18 @@ pub async fn run(server: &Unsealed, request: Request, order: ApplyOrder) -> Resu
         notes.extend(server.ledger.read(|state| lines_that_are_out(state, &cluster.id)));
     }
     let (id, revision) = (cluster.id.clone(), cluster.revision);
-    let verb = UpdateCluster { id, revision, spec, custodian_secrets, tokens, endpoint_confirmed };
+    let command = UpdateCluster { id, revision, spec, custodian_secrets, tokens, endpoint_confirmed };
     let now_ms = server.ledger.now_ms();
-    let lost = server.ledger.read(|state| left_behind::tokens(state, &cluster, &verb.spec, now_ms));
+    let lost = server.ledger.read(|state| left_behind::tokens(state, &cluster, &command.spec, now_ms));
     if dry_run || lost.is_some() {
-        server.ledger.read(|state| verb.check(state)).map_err(ProposeError::Refused)?;
+        server.ledger.read(|state| command.check(state)).map_err(ProposeError::Refused)?;
     }
     match lost {
         Some(lost) if !dry_run && !force => return Err(ProposeError::Refused(Refusal::NeedsForce(lost)).into()),
         lost => notes.extend(lost),
     }
     if !dry_run {
-        server.ledger.propose_for(request, verb).await?;
+        server.ledger.propose_for(request, command).await?;
     }
     Ok(Applied { cluster: Some(cluster.id), outcome, changes, notes })
 }
@@ -143,7 +143,7 @@ fn inherit(spec: &mut ClusterSpec, cluster: &Cluster) {
 }
 
 async fn create(
-    server: &Unsealed,
+    server: &Server,
     request: Request,
     spec: ClusterSpec,
     tokens: NodeTokens,

@@ -9,7 +9,7 @@ use muster_state::{
 };
 use tokio::time::timeout;
 
-use super::Unsealed;
+use super::Server;
 
 /// Two short looks of kubectl, and the way there and back.
 const ANSWER_WITHIN: Duration = Duration::from_secs(25);
@@ -18,7 +18,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(25);
 ///
 /// # Errors
 /// A sentence: why it failed, or why nobody could be asked.
-pub async fn run(server: &Unsealed, cluster: &ClusterId, kind: TaskKind) -> Result<(), String> {
+pub async fn run(server: &Server, cluster: &ClusterId, kind: TaskKind) -> Result<(), String> {
     let custodian = server.ledger.read(|state| {
         let attached = state.custodians(cluster).filter(|node| node.attached.is_some());
         attached.min_by_key(|node| node.missed_tasks).map(|node| node.id.clone())

@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use muster_secrets::audit::SignedHead;
 use muster_state::{Digest, State, record::AuditRecord};
 
-use super::{OperationError, Unsealed};
+use super::{OperationError, Server};
 use crate::history::History;
 
 /// Between two looks at what is new. The state holds the latest sixteen thousand records, which are written with no second of delay.
@@ -15,7 +15,7 @@ const LOOK: Duration = Duration::from_secs(1);
 const PAGE: usize = 512;
 
 /// Writes new records down until it is dropped.
-pub async fn keep(server: Unsealed) {
+pub async fn keep(server: Server) {
     let mut last_error = String::new();
     loop {
         match catch_up(&server).await {
@@ -34,7 +34,7 @@ pub async fn keep(server: Unsealed) {
 ///
 /// # Errors
 /// If the disk refuses.
-pub async fn after(server: &Unsealed, sequence: u64) -> io::Result<Vec<AuditRecord>> {
+pub async fn after(server: &Server, sequence: u64) -> io::Result<Vec<AuditRecord>> {
     let kept = server.history.audit_records_after(sequence, PAGE).await?;
     Ok(if kept.is_empty() { server.ledger.read(|state| page(state, sequence)) } else { kept })
 }
@@ -54,14 +54,14 @@ pub fn all(state: &State, history: &History) -> io::Result<String> {
 ///
 /// # Errors
 /// [`OperationError::NotAVoter`]: nobody takes a relay's word for it.
-pub fn sign_head(server: &Unsealed, last: Option<&AuditRecord>) -> Result<SignedHead, OperationError> {
+pub fn sign_head(server: &Server, last: Option<&AuditRecord>) -> Result<SignedHead, OperationError> {
     server.keys()?;
     let end = last.map_or((0, Digest([0; 32])), |last| (last.sequence, last.digest()));
     let signed = SignedHead::sign(&server.identity, server.fleet.as_str(), end, server.ledger.clock_ms());
     signed.context("signing the audit log").map_err(OperationError::Internal)
 }
 
-async fn catch_up(server: &Unsealed) -> io::Result<()> {
+async fn catch_up(server: &Server) -> io::Result<()> {
     loop {
         let last = server.history.last_audit_record().await?;
         let (sequence, head) = last.as_ref().map_or((0, Digest([0; 32])), |last| (last.sequence, last.digest()));
@@ -103,7 +103,7 @@ fn follows(end: (u64, Digest), records: &[AuditRecord]) -> bool {
 
 /// Records that this server has missed, from whoever has them. If all other servers say that they have none, the log goes on with a gap, which
 /// `muster audit verify` finds.
-async fn missing(server: &Unsealed, end: (u64, Digest), new: Vec<AuditRecord>) -> io::Result<Vec<AuditRecord>> {
+async fn missing(server: &Server, end: (u64, Digest), new: Vec<AuditRecord>) -> io::Result<Vec<AuditRecord>> {
     let status = server.ledger.status();
     let mut silent = None;
     for (id, member) in status.members.iter().filter(|(id, _)| **id != status.id) {

@@ -14,7 +14,7 @@ use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
-use super::{Unsealed, payload::open_certificate_key, sealed_secret::Secret};
+use super::{Server, payload::open_certificate_key, sealed_secret::Secret};
 
 /// Life of an upload, as kubeadm has it (`DefaultCertTokenDuration`): whatever becomes of Muster, it ends by itself.
 const LIFETIME_MS: u64 = 2 * 60 * 60 * 1000;
@@ -50,7 +50,7 @@ pub fn owner(cluster: &ClusterId, now_ms: u64) -> anyhow::Result<SecretManifest>
 ///
 /// # Errors
 /// If this server has no keys, or what is stored is damaged.
-pub fn render(server: &Unsealed, cluster: &Cluster, owner: &Owner) -> anyhow::Result<Value> {
+pub fn render(server: &Server, cluster: &Cluster, owner: &Owner) -> anyhow::Result<Value> {
     let keys = server.keys()?;
     let topology = etcd_topology(&cluster.spec.kubeadm);
     let mut files = Files::new();

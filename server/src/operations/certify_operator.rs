@@ -7,14 +7,14 @@ use muster_state::{
     record::OperatorRole,
 };
 
-use super::{OperationError, Unsealed};
+use super::{OperationError, Server};
 
 /// Lets somebody command the fleet. A retry gets another certificate for the same key.
 ///
 /// # Errors
 /// [`OperationError::Invalid`] for a request that names somebody else, [`OperationError::NotAVoter`] on a server that can't sign.
 pub async fn add(
-    server: &Unsealed,
+    server: &Server,
     request: Request,
     (name, role): (String, OperatorRole),
     csr: &[u8],
@@ -28,14 +28,14 @@ pub async fn add(
 ///
 /// # Errors
 /// As [`add`].
-pub async fn renew(server: &Unsealed, request: Request, name: String, csr: &[u8]) -> Result<Certified, OperationError> {
+pub async fn renew(server: &Server, request: Request, name: String, csr: &[u8]) -> Result<Certified, OperationError> {
     let (key, certified) = sign(server, &name, csr)?;
     server.ledger.propose_for(request, RenewOperator { name, key }).await?;
     Ok(certified)
 }
 
 /// Signed before it is decided, so that what can't be signed is not told as done. The certificate leaves this file only after.
-fn sign(server: &Unsealed, name: &str, csr: &[u8]) -> Result<(Digest, Certified), OperationError> {
+fn sign(server: &Server, name: &str, csr: &[u8]) -> Result<(Digest, Certified), OperationError> {
     let keys = server.keys()?;
     let invalid = |error: &dyn std::fmt::Display| OperationError::invalid("csr_der", error);
     let wanted = CertificateRequest::parse(csr).map_err(|error| invalid(&error))?;

@@ -14,7 +14,7 @@ use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use super::sealed_secret::Secret;
 
 /// The parts of a cluster's record that come from its PKI.
-pub struct Stored {
+pub struct StoredPki {
     /// Public certificates with pins and expiry.
     pub certificates: Vec<CaCertificate>,
     /// Public half of the service-account key.
@@ -24,8 +24,9 @@ pub struct Stored {
 }
 
 /// Seals the keys of a PKI for a cluster.
-pub fn store(sealer: &Sealer, cluster: &ClusterId, pki: &ClusterPki) -> anyhow::Result<Stored> {
-    let mut stored = Stored { certificates: Vec::new(), service_account_public: String::new(), keys: BTreeMap::new() };
+pub fn store(sealer: &Sealer, cluster: &ClusterId, pki: &ClusterPki) -> anyhow::Result<StoredPki> {
+    let mut stored =
+        StoredPki { certificates: Vec::new(), service_account_public: String::new(), keys: BTreeMap::new() };
     for (name, content) in &pki.files {
         match content {
             PkiFile::Secret(key) => {

@@ -111,9 +111,9 @@ mod tests {
     /// A cluster whose control planes and workers run these versions.
     fn mk_running(control_planes: &[&str], workers: &[&str]) -> State {
         let mut state = mk_state();
-        let joined = |state: &mut State, id: muster_state::NodeId, version: &str, verb: StepKind| {
+        let joined = |state: &mut State, id: muster_state::NodeId, version: &str, kind: StepKind| {
             let node = state.nodes.get_mut(&id).unwrap();
-            node.steps = vec![Step { state: StepState::Done, ..Step::waiting(verb) }];
+            node.steps = vec![Step { state: StepState::Done, ..Step::waiting(kind) }];
             node.preflight = Some(Preflight { kubelet_version: version.into(), ..Preflight::default() });
         };
         for (number, version) in control_planes.iter().enumerate() {

@@ -12,7 +12,7 @@ use muster_state::{
 };
 use zeroize::Zeroize;
 
-use super::{OperationError, Unsealed, cluster_pki, cluster_spec, sealed_secret::Secret, set_credentials};
+use super::{OperationError, Server, cluster_pki, cluster_spec, sealed_secret::Secret, set_credentials};
 
 /// Lifetime of the token that `kubeadm init` creates: kubeadm's own default.
 const FIRST_TOKEN_TTL_MS: u64 = 24 * 3600 * 1000;
@@ -48,7 +48,7 @@ impl Drop for PkiFiles {
 /// Creates the record, with a PKI, a certificate key and a first token. A retried request is answered with the first
 /// one's cluster: what was minted for the retry is dropped.
 pub async fn run(
-    server: &Unsealed,
+    server: &Server,
     request: Request,
     mut spec: ClusterSpec,
     tokens: NodeTokens,
@@ -74,7 +74,7 @@ pub async fn run(
             Some((public, secret))
         }
     };
-    let verb = CreateCluster {
+    let command = CreateCluster {
         id,
         spec,
         custodian_secrets,
@@ -89,7 +89,7 @@ pub async fn run(
         credentials,
         workers_only,
     };
-    Ok(server.ledger.propose_for(request, verb).await?)
+    Ok(server.ledger.propose_for(request, command).await?)
 }
 
 struct Ready {

@@ -2,7 +2,7 @@
 
 use muster_state::{Refusal, Request, command::DeleteCluster, record::TaskKind};
 
-use super::{Unsealed, ask_custodian};
+use super::{Server, ask_custodian};
 use crate::ledger::ProposeError;
 
 /// Forgets a cluster. Before that, a custodian gives it back its own approval of renewals, where Muster had taken that away.
@@ -10,20 +10,20 @@ use crate::ledger::ProposeError;
 ///
 /// # Errors
 /// [`ProposeError`].
-pub async fn run(server: &Unsealed, request: Request, verb: DeleteCluster) -> Result<bool, ProposeError> {
+pub async fn run(server: &Server, request: Request, command: DeleteCluster) -> Result<bool, ProposeError> {
     let is_due = server.ledger.read(|state| {
-        verb.check(state)?;
-        Ok::<_, Refusal>(state.cluster(&verb.id)?.needs_muster_for_renewals())
+        command.check(state)?;
+        Ok::<_, Refusal>(state.cluster(&command.id)?.needs_muster_for_renewals())
     });
     let mut is_restored = false;
     if is_due == Ok(true) {
-        match ask_custodian::run(server, &verb.id, TaskKind::RestoreRenewals).await {
+        match ask_custodian::run(server, &command.id, TaskKind::RestoreRenewals).await {
             Ok(()) => is_restored = true,
             Err(why) => {
-                tracing::warn!(cluster = %verb.id, why, "a cluster is left that approves no renewals of kubelets")
+                tracing::warn!(cluster = %command.id, why, "a cluster is left that approves no renewals of kubelets")
             }
         }
     }
-    server.ledger.propose_for(request, verb).await?;
+    server.ledger.propose_for(request, command).await?;
     Ok(is_restored)
 }

@@ -19,7 +19,7 @@ use muster_state::{
 };
 use tokio::time::Instant;
 
-use super::{NotAVoter, Unsealed, payload::open_token};
+use super::{NotAVoter, Server, payload::open_token};
 use crate::ledger::ProposeError;
 
 /// A file that was recorded as given goes to the same address with the same token again without another record for so long: who
@@ -52,13 +52,13 @@ pub enum NoFile {
 
 /// Gives discovery files.
 pub struct DiscoveryFiles {
-    server: Unsealed,
+    server: Server,
     // Held for a map operation, never over an await.
     recorded: Mutex<BTreeMap<(TokenId, IpAddr), Instant>>,
 }
 
 /// What of a cluster stands in its file.
-struct Place {
+struct ClusterAddress {
     cluster: ClusterId,
     endpoint: String,
     ca_pem: String,
@@ -67,7 +67,7 @@ struct Place {
 impl DiscoveryFiles {
     /// Of the clusters that this server knows.
     #[must_use]
-    pub fn new(server: Unsealed) -> Self {
+    pub fn new(server: Server) -> Self {
         Self { server, recorded: Mutex::default() }
     }
 
@@ -90,13 +90,13 @@ impl DiscoveryFiles {
         Ok(file.file_with_token(shown))
     }
 
-    fn place(&self, name: &str) -> Option<Place> {
+    fn place(&self, name: &str) -> Option<ClusterAddress> {
         self.server.ledger.read(|state| {
             let cluster = state.clusters.values().find(|cluster| cluster.spec.name == name)?;
             let ca = cluster.certificates.iter().find(|ca| ca.name == "ca.crt")?;
             let (cluster, endpoint, ca_pem) =
                 (cluster.id.clone(), cluster.spec.kubernetes.endpoint.clone(), ca.pem.clone());
-            Some(Place { cluster, endpoint, ca_pem })
+            Some(ClusterAddress { cluster, endpoint, ca_pem })
         })
     }
 

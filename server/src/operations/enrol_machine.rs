@@ -12,7 +12,7 @@ use muster_state::{
 use muster_trust::{Peer, Role, statement::Purpose};
 use rustls_pki_types::{CertificateDer, UnixTime};
 
-use super::{Unsealed, proof, signing};
+use super::{Server, proof, signing};
 use crate::peers::{
     ask::MemberAsk,
     backend::{ProofAsk, SignError},
@@ -45,7 +45,7 @@ pub fn nonce() -> anyhow::Result<[u8; 32]> {
 ///
 /// # Errors
 /// [`SignError`].
-pub async fn run(server: &Unsealed, nonce: &[u8; 32], claims: Claims, proof: ProofAsk) -> Result<Enrolled, SignError> {
+pub async fn run(server: &Server, nonce: &[u8; 32], claims: Claims, proof: ProofAsk) -> Result<Enrolled, SignError> {
     proof::check_nonce(&claims.nonce, nonce)?;
     if server.keys().is_ok() {
         return admit(server, claims, proof).await;
@@ -60,13 +60,13 @@ pub async fn run(server: &Unsealed, nonce: &[u8; 32], claims: Claims, proof: Pro
 ///
 /// # Errors
 /// [`SignError`].
-pub async fn admit(server: &Unsealed, claims: Claims, proof: ProofAsk) -> Result<Enrolled, SignError> {
+pub async fn admit(server: &Server, claims: Claims, proof: ProofAsk) -> Result<Enrolled, SignError> {
     let Claims { nonce: _, fleet, csr_der, sealing_key, facts, certificate } = claims;
-    let asked = proof::Asked { fleet: &fleet, csr_der: &csr_der, sealing_key: &sealing_key };
+    let asked = proof::StatementFields { fleet: &fleet, csr_der: &csr_der, sealing_key: &sealing_key };
     let proved = proof::verify(server, Purpose::Machine, &asked, &proof)?;
     check_token_is_known(server, &proved).await?;
     notice_rollback(server, proved.key, certificate).await?;
-    let verb = Enrol {
+    let command = Enrol {
         candidate: NodeId(uuid::Uuid::new_v4().to_string()),
         token: proved.token.clone(),
         key: proved.key,
@@ -75,7 +75,7 @@ pub async fn admit(server: &Unsealed, claims: Claims, proof: ProofAsk) -> Result
         facts,
         from: proof.from.clone(),
     };
-    let enrolled = server.ledger.propose(verb).await.map_err(SignError::from);
+    let enrolled = server.ledger.propose(command).await.map_err(SignError::from);
     if let Err(SignError::Refused(Refusal::TokenSpent(_) | Refusal::TokenExpired(_) | Refusal::TokenRevoked(_))) =
         &enrolled
     {
@@ -85,7 +85,7 @@ pub async fn admit(server: &Unsealed, claims: Claims, proof: ProofAsk) -> Result
 }
 
 /// Refuses a token that the fleet has never made before anything is written: anybody can make one up.
-async fn check_token_is_known(server: &Unsealed, proved: &proof::Proved) -> Result<(), SignError> {
+async fn check_token_is_known(server: &Server, proved: &proof::ProvenIdentity) -> Result<(), SignError> {
     let Some((id, key_sha256)) = &proved.token else { return Ok(()) };
     let is_for_log = |state: &State| {
         // Of a machine that was decided upon, no token is looked at.
@@ -104,16 +104,16 @@ async fn check_token_is_known(server: &Unsealed, proved: &proof::Proved) -> Resu
 }
 
 /// Records it if the fleet has certified the machine's key and does not remember that. The certificate may have run out since.
-async fn notice_rollback(server: &Unsealed, key: Digest, certificate: Vec<u8>) -> Result<(), SignError> {
+async fn notice_rollback(server: &Server, key: Digest, certificate: Vec<u8>) -> Result<(), SignError> {
     let leaf = CertificateDer::from(certificate);
     let Ok(shown) = Peer::of_certificate(&leaf) else { return Ok(()) };
-    let verb = RecordRollback { node: shown.spiffe.id().into(), key, not_after_ms: shown.not_after_ms };
+    let command = RecordRollback { node: shown.spiffe.id().into(), key, not_after_ms: shown.not_after_ms };
     let then = UnixTime::since_unix_epoch(Duration::from_millis(shown.not_before_ms));
     let is_proof = shown.spki_fingerprint.as_bytes() == &key.0
-        && server.ledger.read(|state| verb.is_proof(state))
+        && server.ledger.read(|state| command.is_proof(state))
         && server.anchors.get().role_verifier(Role::Node).and_then(|verifier| verifier.check(&leaf, then)).is_ok();
     if is_proof {
-        server.ledger.propose(verb).await?;
+        server.ledger.propose(command).await?;
         let now_ms = server.ledger.now_ms();
         if let Some(warning) = server.ledger.read(|state| state.rollback_warning(now_ms)) {
             tracing::error!(node = shown.spiffe.id(), "{warning}");

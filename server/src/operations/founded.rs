@@ -11,9 +11,9 @@ use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    Unsealed, found_fleet,
+    Server, found_fleet,
     keyring::{self, Keyring},
-    urls::Places,
+    urls::UrlSettings,
 };
 use crate::{
     clock::now_ms,
@@ -29,13 +29,13 @@ const SOON: Duration = Duration::from_secs(40);
 
 /// Stop it at the end of a test: a log whose folder is gone ends the process.
 pub(crate) struct Founded {
-    pub(crate) server: Unsealed,
+    pub(crate) server: Server,
     consensus: Consensus<State>,
     home: Option<TempDir>,
 }
 
 impl Founded {
-    pub(crate) async fn start(places: Places) -> Self {
+    pub(crate) async fn start(places: UrlSettings) -> Self {
         let home = tempfile::tempdir().unwrap();
         let consensus = fleet::open(muster_consensus::Options::new(home.path(), 1), Arc::new(NoPeers)).await.unwrap();
         consensus.initialize(muster_consensus::Peer { address: "127.0.0.1:1".into() }).await.unwrap();
@@ -48,7 +48,7 @@ impl Founded {
         let keyring = Keyring::new(1, Arc::new(own));
         assert!(keyring.refresh(&fleet, now_ms()).unwrap());
         let shown = keyring.keys().unwrap().pki.issue(&LeafTerms::voter("1", Vec::new()), now_ms()).unwrap();
-        let server = Unsealed {
+        let server = Server {
             identity: Arc::new(IdentityCell::new(shown.to_tls()).unwrap()),
             history: History::default(),
             spiffe: SpiffeId::new(fleet.id.as_str(), Role::Server, "1").unwrap().to_string(),

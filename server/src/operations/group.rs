@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{NotHere, OperationError, Unsealed};
+use super::{NotHere, OperationError, Server};
 use crate::ledger::{MembershipError, Peer, ReadError, Role, Status};
 
 /// The leader knows it without asking anybody.
@@ -14,7 +14,7 @@ const HAND_OVER_WITHIN: Duration = Duration::from_secs(15);
 ///
 /// # Errors
 /// [`NotHere`] if this server does not lead and the leader does not say.
-pub async fn view(server: &Unsealed) -> Result<Status, NotHere> {
+pub async fn view(server: &Server) -> Result<Status, NotHere> {
     let own = server.ledger.status();
     if own.role == Role::Leader {
         return Ok(own);
@@ -32,7 +32,7 @@ pub async fn view(server: &Unsealed) -> Result<Status, NotHere> {
 
 /// The group as its leader sees it, or else as this server does, which is no lie but less; and whether a majority has confirmed that
 /// the state here is up to date.
-pub async fn look(server: &Unsealed) -> (Status, Result<(), ReadError>) {
+pub async fn look(server: &Server) -> (Status, Result<(), ReadError>) {
     let (seen, confirmed) = tokio::join!(view(server), server.ledger.confirm());
     (seen.unwrap_or_else(|_| server.ledger.status()), confirmed)
 }
@@ -41,7 +41,7 @@ pub async fn look(server: &Unsealed) -> (Status, Result<(), ReadError>) {
 ///
 /// # Errors
 /// [`OperationError::Group`], or [`OperationError::NotHere`] if the leader is not reached.
-pub async fn hand_over(server: &Unsealed, to: u64) -> Result<(), OperationError> {
+pub async fn hand_over(server: &Server, to: u64) -> Result<(), OperationError> {
     let own = server.ledger.status();
     if own.role == Role::Leader {
         return Ok(server.ledger.group().hand_over_leadership(to).await?);
@@ -71,7 +71,7 @@ const LOOK: Duration = Duration::from_millis(20);
 ///
 /// # Errors
 /// [`OperationError::Timeout`] if it is not there in time.
-pub async fn take_snapshot(server: &Unsealed) -> Result<u64, OperationError> {
+pub async fn take_snapshot(server: &Server) -> Result<u64, OperationError> {
     let wanted = server.ledger.status().applied_index.unwrap_or_default();
     let made = || server.ledger.status().snapshot_index.filter(|index| *index >= wanted);
     if let Some(index) = made() {

@@ -7,13 +7,13 @@ use muster_secrets::seal::{DataKey, StoredDataKey, WrapContext, hand_over};
 use muster_state::{Bytes, Refusal, command::HandDataKeys};
 use muster_trust::sealing::SealingPublicKey;
 
-use super::{OperationError, Unsealed};
+use super::{OperationError, Server};
 
 /// Seals the data keys to the server and puts them to the ledger, which takes them only for a server that is to vote.
 ///
 /// # Errors
 /// [`OperationError::NotAVoter`] on a server that has no data keys itself.
-pub async fn run(server: &Unsealed, to: u64) -> Result<(), OperationError> {
+pub async fn run(server: &Server, to: u64) -> Result<(), OperationError> {
     let keys = server.keys()?;
     let recipient = recipient(server, to)?;
     let mut sealed = BTreeMap::new();
@@ -32,7 +32,7 @@ pub(super) struct Recipient {
 }
 
 /// The server as the state knows it.
-pub(super) fn recipient(server: &Unsealed, id: u64) -> Result<Recipient, OperationError> {
+pub(super) fn recipient(server: &Server, id: u64) -> Result<Recipient, OperationError> {
     let known = server.ledger.read(|state| state.servers.get(&id).map(|record| record.sealing_key.clone()));
     let Some(sealing_key) = known else { return Err(refused(Refusal::not_found("server", id))) };
     let sealing_key = SealingPublicKey::from_bytes(&sealing_key.0)

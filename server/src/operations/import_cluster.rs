@@ -11,7 +11,7 @@ use muster_state::{
 };
 
 use super::{
-    OperationError, Unsealed,
+    OperationError, Server,
     create_cluster::{self, Brought, Pki, PkiFiles},
 };
 
@@ -31,7 +31,7 @@ pub struct Import {
 ///
 /// # Errors
 /// If what was brought does not fit together, or the cluster says otherwise.
-pub async fn run(server: &Unsealed, request: Request, import: Import) -> Result<ClusterId, OperationError> {
+pub async fn run(server: &Server, request: Request, import: Import) -> Result<ClusterId, OperationError> {
     let Import { mut spec, mut files, kubeconfig, found } = import;
     let mut workers_only = String::new();
     if let Some(kubeconfig) = &kubeconfig {

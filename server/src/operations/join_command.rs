@@ -19,7 +19,7 @@ use muster_state::{
 };
 
 use super::{
-    OperationError, Unsealed,
+    OperationError, Server,
     payload::{open_certificate_key, open_token},
     urls::DiscoveryPlace,
 };
@@ -114,7 +114,7 @@ impl Approval {
 /// # Errors
 /// If no such line can be had, and why.
 pub async fn run(
-    server: &Unsealed,
+    server: &Server,
     id: &ClusterId,
     order: JoinCommandOrder,
 ) -> Result<PrintedJoinCommand, OperationError> {
@@ -166,7 +166,7 @@ fn role(cluster: &Cluster, order: &JoinCommandOrder) -> Result<Role, OperationEr
     }
 }
 
-fn cluster(server: &Unsealed, id: &ClusterId) -> Result<Cluster, OperationError> {
+fn cluster(server: &Server, id: &ClusterId) -> Result<Cluster, OperationError> {
     Ok(server.ledger.read(|state| state.cluster(id).cloned()).map_err(crate::ledger::ProposeError::Refused)?)
 }
 
@@ -198,7 +198,7 @@ fn is_closed(cluster: &Cluster) -> bool {
 }
 
 /// Where this server serves the file, for a line that needs one.
-fn place(server: &Unsealed, discovery: Discovery) -> Result<Option<&DiscoveryPlace>, OperationError> {
+fn place(server: &Server, discovery: Discovery) -> Result<Option<&DiscoveryPlace>, OperationError> {
     match (discovery, &server.places.discovery) {
         (Discovery::Token, _) => Ok(None),
         (Discovery::Https | Discovery::HttpsEmbedded, Some(place)) => Ok(Some(place)),
@@ -211,7 +211,7 @@ fn place(server: &Unsealed, discovery: Discovery) -> Result<Option<&DiscoveryPla
 }
 
 fn render(
-    server: &Unsealed,
+    server: &Server,
     cluster: &Cluster,
     record: &Record,
     discovery: Discovery,

@@ -157,7 +157,7 @@ mod tests {
 
     fn mk_fleet(own: &OwnKeys) -> Fleet {
         let mut state = State::default();
-        state.apply_verb(NOW_MS, found_fleet::make(&own.seal, 1, NOW_MS).unwrap()).unwrap();
+        state.apply_command(NOW_MS, found_fleet::make(&own.seal, 1, NOW_MS).unwrap()).unwrap();
         state.fleet.unwrap()
     }
 

@@ -12,11 +12,11 @@ use muster_state::record::{Cluster, Credentials};
 use muster_trust::TlsIdentity;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 
-use super::{Unsealed, sealed_secret::Secret};
+use super::{Server, sealed_secret::Secret};
 
 /// Who calls, in memory only.
 #[derive(Debug)]
-pub enum Shown {
+pub enum LinkCredential {
     /// By a client certificate.
     Certificate(TlsIdentity),
     /// By a bearer token.
@@ -27,11 +27,11 @@ pub enum Shown {
 ///
 /// # Errors
 /// If this server has no keys, or what is stored of the cluster does not fit together.
-pub fn issue(server: &Unsealed, cluster: &Cluster) -> anyhow::Result<Option<Shown>> {
+pub fn issue(server: &Server, cluster: &Cluster) -> anyhow::Result<Option<LinkCredential>> {
     if let Some(credentials) = &cluster.credentials {
         return Ok(Some(shown(&open(server, cluster, credentials)?.login)?));
     }
-    Ok(certified_by(server, cluster, file::CA_CRT, file::CA_KEY)?.map(Shown::Certificate))
+    Ok(certified_by(server, cluster, file::CA_CRT, file::CA_KEY)?.map(LinkCredential::Certificate))
 }
 
 /// What is shown to its etcd, which lets in whoever its own authority has certified: an identity for an hour, in memory only; `None`
@@ -39,11 +39,11 @@ pub fn issue(server: &Unsealed, cluster: &Cluster) -> anyhow::Result<Option<Show
 ///
 /// # Errors
 /// If this server has no keys, or what is stored of the authority does not fit together.
-pub fn issue_for_etcd(server: &Unsealed, cluster: &Cluster) -> anyhow::Result<Option<TlsIdentity>> {
+pub fn issue_for_etcd(server: &Server, cluster: &Cluster) -> anyhow::Result<Option<TlsIdentity>> {
     certified_by(server, cluster, file::ETCD_CA_CRT, file::ETCD_CA_KEY)
 }
 
-fn certified_by(server: &Unsealed, cluster: &Cluster, crt: &str, key: &str) -> anyhow::Result<Option<TlsIdentity>> {
+fn certified_by(server: &Server, cluster: &Cluster, crt: &str, key: &str) -> anyhow::Result<Option<TlsIdentity>> {
     let Some(sealed) = cluster.keys.get(key) else { return Ok(None) };
     let authority = pem(cluster, crt).with_context(|| format!("the cluster has no {crt}"))?;
     let key = Secret::ClusterKey(&cluster.id, key).open(&server.keys()?.sealer, sealed)?;
@@ -52,7 +52,7 @@ fn certified_by(server: &Unsealed, cluster: &Cluster, crt: &str, key: &str) -> a
     Ok(Some(issue_for_link(authority, &key, terms, server.ledger.clock_ms())?))
 }
 
-fn open(server: &Unsealed, cluster: &Cluster, credentials: &Credentials) -> anyhow::Result<Kubeconfig> {
+fn open(server: &Server, cluster: &Cluster, credentials: &Credentials) -> anyhow::Result<Kubeconfig> {
     let text = Secret::Credentials(&cluster.id).open_text(&server.keys()?.sealer, &credentials.secret)?;
     Ok(Kubeconfig::parse(&text)?)
 }
@@ -61,14 +61,14 @@ fn open(server: &Unsealed, cluster: &Cluster, credentials: &Credentials) -> anyh
 ///
 /// # Errors
 /// If its certificate or key can't be read, which was checked when it was.
-pub fn shown(login: &Login) -> anyhow::Result<Shown> {
+pub fn shown(login: &Login) -> anyhow::Result<LinkCredential> {
     match login {
-        Login::Token(token) => Ok(Shown::Token(token.clone())),
+        Login::Token(token) => Ok(LinkCredential::Token(token.clone())),
         Login::Certificate { chain, key } => {
             let chain = CertificateDer::pem_slice_iter(chain.as_bytes()).collect::<Result<_, _>>();
             let chain = chain.ok().context("its client certificate can't be read")?;
             let key = PrivateKeyDer::from_pem_slice(key.expose().as_bytes()).ok().context("its key can't be read")?;
-            Ok(Shown::Certificate(TlsIdentity { chain, key }))
+            Ok(LinkCredential::Certificate(TlsIdentity { chain, key }))
         }
     }
 }

@@ -4,14 +4,14 @@ use anyhow::anyhow;
 use muster_kubeadm::token::BootstrapToken;
 use muster_state::{ClusterId, TokenId, command::MintBootstrapToken, record::Purpose};
 
-use super::{OperationError, Unsealed, sealed_secret::Secret};
+use super::{OperationError, Server, sealed_secret::Secret};
 
 /// Lifetime of a node's own token: the slowest join seen takes 23 minutes by kubeadm's own limits.
 pub const NODE_TOKEN_TTL_MS: u64 = 60 * 60 * 1000;
 
 /// Records a new token and replies with its public id.
 pub async fn run(
-    server: &Unsealed,
+    server: &Server,
     cluster: &ClusterId,
     purpose: Purpose,
     ttl_ms: u64,
@@ -20,7 +20,7 @@ pub async fn run(
     let id = TokenId(token.id().to_owned());
     let keys = server.keys()?;
     let secret = Secret::BootstrapToken(cluster, &id).seal(&keys.sealer, 1, token.expose_secret().as_bytes())?;
-    let verb = MintBootstrapToken { id: id.clone(), cluster: cluster.clone(), purpose, secret, ttl_ms };
-    server.ledger.propose(verb).await?;
+    let command = MintBootstrapToken { id: id.clone(), cluster: cluster.clone(), purpose, secret, ttl_ms };
+    server.ledger.propose(command).await?;
     Ok(id)
 }

@@ -15,9 +15,9 @@ use muster_state::{
 };
 use zeroize::Zeroizing;
 
-pub(super) use node_inputs::Place;
+pub(super) use node_inputs::NodeSettings;
 
-use super::{Unsealed, sealed_secret::Secret};
+use super::{Server, sealed_secret::Secret};
 
 /// Where Muster's own files of a join lie on the machine: memory on every system with /run.
 const RUN_DIR: &str = "/run/muster";
@@ -66,26 +66,26 @@ struct Records {
 }
 
 /// The payload of one step of a node (a task's step id included).
-pub fn render(server: &Unsealed, node: &NodeId, step: &str) -> anyhow::Result<Payload> {
+pub fn render(server: &Server, node: &NodeId, step: &str) -> anyhow::Result<Payload> {
     let records = records(server, node, step)?;
     if let Some(task) = &records.task {
         return task::render(server, &records, task);
     }
-    let verb =
+    let kind =
         records.node.step(step).map(|step| step.kind).with_context(|| format!("node {node} has no step {step}"))?;
-    match verb {
+    match kind {
         StepKind::Init => init::render(server, &records),
         StepKind::Custodian => task::custodian(&records),
         StepKind::JoinPrepare
         | StepKind::JoinEtcd
         | StepKind::JoinFinish
         | StepKind::JoinWhole
-        | StepKind::JoinWorker => join::render(server, &records, verb),
+        | StepKind::JoinWorker => join::render(server, &records, kind),
         StepKind::WaitReady | StepKind::Reset => Ok(Payload::default()),
     }
 }
 
-fn records(server: &Unsealed, id: &NodeId, step: &str) -> anyhow::Result<Records> {
+fn records(server: &Server, id: &NodeId, step: &str) -> anyhow::Result<Records> {
     server.ledger.read(|state| {
         let node = state.node(id)?.clone();
         let place = node.placement().cloned().ok_or_else(|| anyhow!("node {id} has not been admitted"))?;
@@ -118,7 +118,7 @@ impl Records {
 }
 
 /// The kubeadm form of a stored token.
-pub(super) fn open_token(server: &Unsealed, record: &BootstrapToken) -> anyhow::Result<token::BootstrapToken> {
+pub(super) fn open_token(server: &Server, record: &BootstrapToken) -> anyhow::Result<token::BootstrapToken> {
     let keys = server.keys()?;
     let secret = Secret::BootstrapToken(&record.cluster, &record.id).open_text(&keys.sealer, &record.secret)?;
     let whole = Zeroizing::new(format!("{}.{}", record.id, *secret));
@@ -127,7 +127,7 @@ pub(super) fn open_token(server: &Unsealed, record: &BootstrapToken) -> anyhow::
 
 /// The certificate key of the present join window.
 pub(super) fn open_certificate_key(
-    server: &Unsealed,
+    server: &Server,
     id: &ClusterId,
     cluster: &Cluster,
 ) -> anyhow::Result<CertificateKey> {

@@ -9,11 +9,11 @@ use muster_trust::{
     statement::{self, Purpose},
 };
 
-use super::Unsealed;
+use super::Server;
 use crate::peers::backend::{ProofAsk, SignError};
 
 /// What a statement asks for, whoever makes it.
-pub(super) struct Asked<'a> {
+pub(super) struct StatementFields<'a> {
     pub(super) fleet: &'a str,
     /// PKCS#10, DER.
     pub(super) csr_der: &'a [u8],
@@ -22,7 +22,7 @@ pub(super) struct Asked<'a> {
 }
 
 /// Who has proved itself.
-pub(super) struct Proved {
+pub(super) struct ProvenIdentity {
     /// SHA-256 of its identity key's SPKI.
     pub(super) key: Digest,
     /// The token that it holds, and the SHA-256 of that token's public key.
@@ -39,11 +39,11 @@ pub(super) fn check_nonce(answered: &[u8], nonce: &[u8; 32]) -> Result<(), SignE
 
 /// Checks everything that could keep the certificate from being signed, before a token is used for it.
 pub(super) fn verify(
-    server: &Unsealed,
+    server: &Server,
     purpose: Purpose,
-    asked: &Asked<'_>,
+    asked: &StatementFields<'_>,
     proof: &ProofAsk,
-) -> Result<Proved, SignError> {
+) -> Result<ProvenIdentity, SignError> {
     let bad = |message: &str| SignError::Statement(message.to_owned());
     if asked.fleet != server.fleet.as_str() {
         return Err(bad("the statement is for another fleet; start again"));
@@ -58,7 +58,7 @@ pub(super) fn verify(
         return Err(bad("the sealing key is no X25519 public key"));
     }
     let token = proof.token.as_ref().map(|token| verify_token(token, purpose, &proof.statement.0)).transpose()?;
-    Ok(Proved { key: Digest(*request.pin().as_bytes()), token })
+    Ok(ProvenIdentity { key: Digest(*request.pin().as_bytes()), token })
 }
 
 fn verify_token(token: &TokenProof, purpose: Purpose, statement: &[u8]) -> Result<(TokenId, Digest), SignError> {
@@ -73,7 +73,7 @@ fn verify_token(token: &TokenProof, purpose: Purpose, statement: &[u8]) -> Resul
 
 /// A refusal leaves no trace of its own. That somebody holds a token which was used, has ended or was taken back is what an
 /// operator must hear of, whatever becomes of whoever showed it.
-pub(super) async fn tell_of_misuse(server: &Unsealed, Proved { key, token }: Proved, from: String) {
+pub(super) async fn tell_of_misuse(server: &Server, ProvenIdentity { key, token }: ProvenIdentity, from: String) {
     let Some((token, key_sha256)) = token else { return };
     let misuse = RecordTokenMisuse { token: token.clone(), key_sha256, key, from };
     if let Err(err) = server.ledger.propose(misuse).await {

@@ -8,7 +8,7 @@ use muster_state::{
     record::{ServerStanding, operator_of_host},
 };
 
-use super::{OperationError, Unsealed, own_access};
+use super::{OperationError, Server, own_access};
 use crate::ledger::Status;
 
 /// A voter that has not answered for this long is not counted on: ten times a slow heartbeat.
@@ -20,17 +20,17 @@ pub const ANSWERS_WITHIN_MS: u64 = 3_000;
 /// # Errors
 /// [`OperationError::NotNow`] if too few would remain, or `operator`, who asks, would go with it, unless it is done by force.
 pub async fn run(
-    server: &Unsealed,
+    server: &Server,
     seen: &Status,
     (operator, request): (&str, Request),
-    verb: RemoveServer,
+    command: RemoveServer,
 ) -> Result<(), OperationError> {
-    if !verb.force {
-        server.ledger.read(|state| check_remaining(state, seen, verb.server))?;
+    if !command.force {
+        server.ledger.read(|state| check_remaining(state, seen, command.server))?;
         // Second: who is told of `--force` here has passed the other check, which that skips too.
-        server.ledger.read(|state| own_access::check(state, operator, &operator_of_host(verb.server)))?;
+        server.ledger.read(|state| own_access::check(state, operator, &operator_of_host(command.server)))?;
     }
-    server.ledger.propose_for(request, verb).await?;
+    server.ledger.propose_for(request, command).await?;
     Ok(())
 }
 
@@ -74,7 +74,7 @@ mod tests {
     fn mk_state() -> State {
         let mut state = State::default();
         let key = muster_secrets::seal::SealKey::from_bytes(&[7; 32]).unwrap();
-        state.apply_verb(1, crate::operations::found_fleet::make(&key, 1, 1_795_305_600_000).unwrap()).unwrap();
+        state.apply_command(1, crate::operations::found_fleet::make(&key, 1, 1_795_305_600_000).unwrap()).unwrap();
         let founder = RecordServer {
             server: 1,
             key: Digest([1; 32]),
@@ -85,7 +85,7 @@ mod tests {
             knows: muster_state::version::newest(),
             generation: 1,
         };
-        state.apply_verb(1, founder).unwrap();
+        state.apply_command(1, founder).unwrap();
         state
     }
 

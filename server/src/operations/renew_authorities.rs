@@ -8,14 +8,14 @@ use muster_state::{
     record::{CaCertificate, Cluster, Origin},
 };
 
-use super::{OperationError, Unsealed, cluster_pki, sealed_secret::Secret};
+use super::{OperationError, Server, cluster_pki, sealed_secret::Secret};
 use crate::ledger::ProposeError;
 
 /// Certifies the authorities of clusters without machines anew where that is due, under the same keys, so that pins hold.
 ///
 /// # Errors
 /// If this server can't sign, or the log does not take it.
-pub async fn run(server: &Unsealed) -> Result<(), OperationError> {
+pub async fn run(server: &Server) -> Result<(), OperationError> {
     let (keys, now_ms) = (server.keys()?, server.ledger.clock_ms());
     let waits = |cluster: &&Cluster| cluster.origin == Origin::Created && !cluster.initialised;
     let clusters: Vec<Cluster> = server.ledger.read(|state| state.clusters.values().filter(waits).cloned().collect());
@@ -55,12 +55,12 @@ mod tests {
     use crate::operations::{
         create_cluster::{self, Pki},
         founded::Founded,
-        urls::Places,
+        urls::UrlSettings,
     };
 
     #[tokio::test(flavor = "multi_thread")]
     async fn authorities_that_a_clock_in_1970_made_are_valid_when_the_machines_come_and_their_pins_hold() {
-        let founded = Founded::start(Places::default()).await;
+        let founded = Founded::start(UrlSettings::default()).await;
         let server = &founded.server;
         let request = |id: &str| muster_state::Request {
             caller: "c".into(),
@@ -76,8 +76,8 @@ mod tests {
         // What a server with such a clock would have made of the same keys.
         let sealer = &server.keys().unwrap().sealer;
         let old = renewed(sealer, &made, server.ledger.clock_ms() + 20 * 366 * 24 * 3600 * 1000).unwrap();
-        let verb = RenewAuthorities { cluster: id.clone(), certificates: old.clone() };
-        server.ledger.propose(verb).await.unwrap();
+        let command = RenewAuthorities { cluster: id.clone(), certificates: old.clone() };
+        server.ledger.propose(command).await.unwrap();
         assert_ne!(old, made.certificates);
         run(server).await.unwrap();
         let now = cluster().certificates;

@@ -10,13 +10,13 @@ use muster_state::{
 };
 use sha2::{Digest as _, Sha256};
 
-use super::{OperationError, Unsealed, sealed_secret::Secret};
+use super::{OperationError, Server, sealed_secret::Secret};
 
 /// Goes on until nothing is sealed with an older data key. What changes meanwhile is left as it is, and looked at again.
 ///
 /// # Errors
 /// [`OperationError::NotAVoter`] on a server without data keys, [`OperationError::NotNow`] on one that has not opened the present one.
-pub async fn run(server: &Unsealed) -> Result<(), OperationError> {
+pub async fn run(server: &Server) -> Result<(), OperationError> {
     loop {
         let (epoch, old) =
             server.ledger.read(|state| (state.fleet.as_ref().map_or(0, |fleet| fleet.epoch), old(state)));
@@ -49,7 +49,7 @@ fn old(state: &State) -> Vec<(SecretName, SealedSecret)> {
 ///
 /// # Errors
 /// If the log does not take them. The epochs may have changed meanwhile; it may be tried again.
-pub async fn replace_copies(server: &Unsealed) -> Result<bool, OperationError> {
+pub async fn replace_copies(server: &Server) -> Result<bool, OperationError> {
     let own = server.keyring.own();
     let Some(fleet) = server.ledger.read(|state| state.fleet.clone()) else { return Ok(false) };
     let name = server.id.to_string();

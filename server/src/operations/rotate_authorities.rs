@@ -12,14 +12,14 @@ use muster_state::{
 };
 use muster_trust::{Anchor, Role, ServerVerifier};
 
-use super::{OperationError, Unsealed, sealed_secret::Secret};
+use super::{OperationError, Server, sealed_secret::Secret};
 
 /// Nodes that are named; further ones are counted.
 const NAMED_MAX: usize = 20;
 
 /// How far an exchange has come.
 #[derive(Debug, Default)]
-pub struct Standing {
+pub struct RotationStatus {
     /// Since when there are two sets of authorities; `None`: there is one.
     pub since_ms: Option<u64>,
     /// Pin of the root before.
@@ -34,7 +34,7 @@ pub struct Standing {
 ///
 /// # Errors
 /// [`OperationError::NotAVoter`]; a refusal if they are being exchanged already.
-pub async fn run(server: &Unsealed, request: Request) -> Result<(), OperationError> {
+pub async fn run(server: &Server, request: Request) -> Result<(), OperationError> {
     let (keys, now_ms) = (server.keys()?, server.ledger.clock_ms());
     let fleet = server.ledger.read(|state| state.fleet.clone()).context("the fleet was not founded")?;
     let revision = |role: &str| fleet.keys.get(role).map_or(1, |key| key.revision + 1);
@@ -58,9 +58,9 @@ pub async fn run(server: &Unsealed, request: Request) -> Result<(), OperationErr
 ///
 /// # Errors
 /// [`OperationError::NotNow`] while a server or a machine would be cut off by it, unless it is done by force.
-pub async fn finish(server: &Unsealed, request: Request, force: bool) -> Result<(), OperationError> {
+pub async fn finish(server: &Server, request: Request, force: bool) -> Result<(), OperationError> {
     if !force {
-        let Standing { servers_behind, nodes_behind: (nodes, names), .. } = standing(server).await?;
+        let RotationStatus { servers_behind, nodes_behind: (nodes, names), .. } = standing(server).await?;
         if !servers_behind.is_empty() {
             let why = format!(
                 "servers {servers_behind:?} have not shown a certificate of the new authorities yet, and could not come back: start them, or remove \
@@ -85,9 +85,9 @@ pub async fn finish(server: &Unsealed, request: Request, force: bool) -> Result<
 ///
 /// # Errors
 /// If the old root can't be read.
-pub async fn standing(server: &Unsealed) -> Result<Standing, OperationError> {
+pub async fn standing(server: &Server) -> Result<RotationStatus, OperationError> {
     let anchors = server.anchors.get();
-    let Some(former) = anchors.former() else { return Ok(Standing::default()) };
+    let Some(former) = anchors.former() else { return Ok(RotationStatus::default()) };
     let (since_ms, nodes_behind) = server.ledger.read(|state: &State| {
         let since_ms = state.fleet.as_ref().and_then(|fleet| fleet.former.as_ref()).map(|former| former.since_ms);
         let names = state.nodes_behind().take(NAMED_MAX).map(Node::label).collect();
@@ -101,5 +101,5 @@ pub async fn standing(server: &Unsealed) -> Result<Standing, OperationError> {
         }
     }
     let former_pin = former.pin().context("the former root")?.to_string();
-    Ok(Standing { since_ms, former_pin, servers_behind, nodes_behind })
+    Ok(RotationStatus { since_ms, former_pin, servers_behind, nodes_behind })
 }

@@ -8,7 +8,7 @@ use muster_state::{
     record::{Credentials, Origin},
 };
 
-use super::{OperationError, Unsealed, link_identity, sealed_secret::Secret};
+use super::{OperationError, Server, link_identity, sealed_secret::Secret};
 use crate::ledger::ProposeError;
 
 /// Replaces them.
@@ -16,7 +16,7 @@ use crate::ledger::ProposeError;
 /// # Errors
 /// If the kubeconfig is of another cluster or has run out, or Muster made the cluster.
 pub async fn run(
-    server: &Unsealed,
+    server: &Server,
     request: Request,
     id: &ClusterId,
     kubeconfig: &Kubeconfig,

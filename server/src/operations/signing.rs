@@ -22,7 +22,7 @@ use serde::de::DeserializeOwned;
 use zeroize::Zeroizing;
 
 use super::{
-    NotAVoter, Unsealed,
+    NotAVoter, Server,
     instruction::{StepOf, Task},
     payload::{self, File, Payload},
 };
@@ -56,7 +56,7 @@ impl From<NotAVoter> for SignError {
 ///
 /// # Errors
 /// [`SignError`].
-pub async fn certify(server: &Unsealed, ask: CertificateAsk) -> Result<(u64, Certificate), SignError> {
+pub async fn certify(server: &Server, ask: CertificateAsk) -> Result<(u64, Certificate), SignError> {
     if server.keys().is_err() {
         return ask_voters(server, MemberAsk::Certify(ask)).await;
     }
@@ -81,7 +81,7 @@ fn wrong(error: impl std::fmt::Display) -> SignError {
 }
 
 /// Binds a node's next key.
-async fn bind_next(server: &Unsealed, node: &NodeId, renewal: Renewal) -> Result<(u64, Digest, Bytes), SignError> {
+async fn bind_next(server: &Server, node: &NodeId, renewal: Renewal) -> Result<(u64, Digest, Bytes), SignError> {
     let Renewal { key, generation, csr, signature } = renewal;
     let request = CertificateRequest::parse(&csr.0).map_err(wrong)?;
     let present = server.ledger.read(|state| Ok::<_, Refusal>(state.node(node)?.identity.request_of(&key).cloned()))?;
@@ -95,8 +95,8 @@ async fn bind_next(server: &Unsealed, node: &NodeId, renewal: Renewal) -> Result
     let identity = SpiffeId::new(server.fleet.as_str(), Role::Node, node.as_str()).map_err(wrong)?;
     request.check_names(&identity).map_err(wrong)?;
     let new_key = Digest(*request.pin().as_bytes());
-    let verb = RenewIdentity { node: node.clone(), key, generation, new_key, csr: csr.clone() };
-    match server.ledger.propose(verb).await? {
+    let command = RenewIdentity { node: node.clone(), key, generation, new_key, csr: csr.clone() };
+    match server.ledger.propose(command).await? {
         0 => Err(Refusal::Locked("two different keys asked to succeed one generation".into()).into()),
         next => Ok((next, new_key, csr)),
     }
@@ -108,7 +108,7 @@ async fn bind_next(server: &Unsealed, node: &NodeId, renewal: Renewal) -> Result
 /// # Errors
 /// [`SignError::Unavailable`] if this server has no keys, or the failure could not be recorded.
 pub async fn payload(
-    server: &Unsealed,
+    server: &Server,
     node: &NodeId,
     (attempt, step): (u32, &StepOf),
     sealing_key: &Bytes,
@@ -133,7 +133,7 @@ pub async fn payload(
 }
 
 fn sealed(
-    server: &Unsealed,
+    server: &Server,
     node: &NodeId,
     (attempt, step): (u32, &str),
     sealing_key: &Bytes,
@@ -167,7 +167,7 @@ fn encode(payload: Payload) -> Zeroizing<Vec<u8>> {
 ///
 /// # Errors
 /// [`SignError`].
-pub async fn attach(server: &Unsealed, ask: AttachmentAsk) -> Result<(), SignError> {
+pub async fn attach(server: &Server, ask: AttachmentAsk) -> Result<(), SignError> {
     ask_voters::<()>(server, MemberAsk::Attach(Box::new(ask))).await?;
     catch_up(server).await
 }
@@ -176,13 +176,13 @@ pub async fn attach(server: &Unsealed, ask: AttachmentAsk) -> Result<(), SignErr
 ///
 /// # Errors
 /// [`SignError`].
-pub async fn instruction(server: &Unsealed, ask: InstructionAsk) -> Result<SignedInstruction, SignError> {
+pub async fn instruction(server: &Server, ask: InstructionAsk) -> Result<SignedInstruction, SignError> {
     ask_voters(server, MemberAsk::Instruct(ask)).await
 }
 
 /// Asks the leader, then the other voters, until one does it or knows why not. `T` is what the question's method of
 /// [`Backend`](crate::peers::backend::Backend) gives.
-pub(super) async fn ask_voters<T: DeserializeOwned>(server: &Unsealed, ask: MemberAsk) -> Result<T, SignError> {
+pub(super) async fn ask_voters<T: DeserializeOwned>(server: &Server, ask: MemberAsk) -> Result<T, SignError> {
     let status = server.ledger.status();
     let voters = status.members.iter().filter(|(id, member)| member.voter && **id != status.id);
     let mut voters: Vec<_> = voters.collect();
@@ -199,6 +199,6 @@ pub(super) async fn ask_voters<T: DeserializeOwned>(server: &Unsealed, ask: Memb
 }
 
 /// Waits until this server's own state holds what a voter has just answered.
-pub(super) async fn catch_up(server: &Unsealed) -> Result<(), SignError> {
+pub(super) async fn catch_up(server: &Server) -> Result<(), SignError> {
     server.ledger.confirm().await.map_err(|error| SignError::Unavailable(error.to_string()))
 }

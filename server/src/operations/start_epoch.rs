@@ -7,7 +7,7 @@ use muster_secrets::seal::DataKey;
 use muster_state::{Request, command::StartEpoch};
 
 use super::{
-    OperationError, Unsealed,
+    OperationError, Server,
     hand_data_keys::{Recipient, recipient},
 };
 
@@ -17,7 +17,7 @@ use super::{
 /// # Errors
 /// [`OperationError::NotAVoter`] on a server that has no data keys, [`OperationError::NotNow`] on one that has to leave: neither must
 /// know the new one.
-pub async fn run(server: &Unsealed, request: Option<Request>) -> Result<u32, OperationError> {
+pub async fn run(server: &Server, request: Option<Request>) -> Result<u32, OperationError> {
     server.keys()?;
     let (present, holders) =
         server.ledger.read(|state| (state.fleet.as_ref().map_or(0, |fleet| fleet.epoch), state.epoch_holders()));

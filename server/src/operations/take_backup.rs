@@ -7,12 +7,12 @@ use muster_state::{Digest, Request, State, command::ReleaseBackup};
 use muster_trust::sealing::SealingPublicKey;
 use sha2::{Digest as _, Sha256};
 
-use super::{OperationError, Unsealed, audit_log};
+use super::{OperationError, Server, audit_log};
 use crate::history::History;
 
 /// All that was acknowledged before the call is in it, and nothing half: it is one moment of the state, at or after the
 /// decision itself.
-pub async fn run(server: &Unsealed, request: Request, public: &SealingPublicKey) -> Result<Archive, OperationError> {
+pub async fn run(server: &Server, request: Request, public: &SealingPublicKey) -> Result<Archive, OperationError> {
     // Asked first: a server without keys decides nothing that it can't carry out.
     server.keys()?;
     let (key, caller) = (Digest(Sha256::digest(public.as_bytes()).into()), request.caller.clone());

@@ -10,7 +10,7 @@ use muster_kubeadm::{
 };
 use muster_state::record::{BootstrapToken, ClusterSpec, Discovery, Purpose, Role};
 
-use super::{Unsealed, payload::open_token};
+use super::{Server, payload::open_token};
 
 /// A token for its cluster.
 pub struct TokenObject {
@@ -26,7 +26,7 @@ pub struct TokenObject {
 ///
 /// # Errors
 /// If this server has no keys, or what is stored is damaged.
-pub fn render(server: &Unsealed, spec: &ClusterSpec, record: &BootstrapToken) -> anyhow::Result<TokenObject> {
+pub fn render(server: &Server, spec: &ClusterSpec, record: &BootstrapToken) -> anyhow::Result<TokenObject> {
     let token = open_token(server, record)?;
     let (usages, description) = match &record.purpose {
         Purpose::Node(node) => (node_usages(server, spec, node), format!("Muster: join of node {node}")),
@@ -48,7 +48,7 @@ pub fn render(server: &Unsealed, spec: &ClusterSpec, record: &BootstrapToken) ->
     Ok(TokenObject { secret: secret.manifest(&token)?, token, signing: usages.signing })
 }
 
-fn token_role(server: &Unsealed, record: &BootstrapToken) -> group::Role {
+fn token_role(server: &Server, record: &BootstrapToken) -> group::Role {
     let role = match &record.purpose {
         Purpose::JoinCommand(role) | Purpose::NamedJoinCommand(role, _) | Purpose::FileJoinCommand(role, _) => {
             Some(*role)
@@ -62,7 +62,7 @@ fn token_role(server: &Unsealed, record: &BootstrapToken) -> group::Role {
 }
 
 /// A node that discovers by token needs its token signed; all others get one that can't forge a signature.
-fn node_usages(server: &Unsealed, spec: &ClusterSpec, node: &muster_state::NodeId) -> Usages {
+fn node_usages(server: &Server, spec: &ClusterSpec, node: &muster_state::NodeId) -> Usages {
     let by_token = server.ledger.read(|state| {
         let place = state.nodes.get(node)?.placement()?;
         Some(spec.pool(&place.pool)?.discovery != Discovery::File)

@@ -24,7 +24,7 @@ pub struct Urls {
 
 /// What one server knows of it from its own settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Places {
+pub struct UrlSettings {
     /// Lists that stand over everything else; empty: the servers' own.
     pub written: Urls,
     /// This server's own listeners.
@@ -72,7 +72,7 @@ impl DiscoveryPlace {
     }
 }
 
-impl Places {
+impl UrlSettings {
     /// The lists in force: those written out, else those of all members by number, else this server's. Of this one, `id`, its settings
     /// are the truth: what it said at its last start may be another address.
     pub fn urls(&self, state: &State, id: u64) -> Urls {
@@ -146,30 +146,30 @@ mod tests {
             generation: 1,
         };
         state.fleet.as_mut().unwrap().epochs.get_mut(&1).unwrap().insert(server, Bytes(vec![1]));
-        state.apply_verb(NOW_MS, start).unwrap();
+        state.apply_command(NOW_MS, start).unwrap();
     }
 
     #[test]
     fn before_any_server_has_told_of_itself_there_is_this_one() {
-        let places = Places { own: mk_urls("a"), ..Places::default() };
+        let places = UrlSettings { own: mk_urls("a"), ..UrlSettings::default() };
         assert_eq!(places.urls(&mk_state(), 1), mk_urls("a"));
     }
 
     #[test]
     fn all_members_are_named_by_number_and_removed_ones_are_not() {
-        let (mut state, places) = (mk_state(), Places { own: mk_urls("a"), ..Places::default() });
+        let (mut state, places) = (mk_state(), UrlSettings { own: mk_urls("a"), ..UrlSettings::default() });
         for (server, host) in [(2, "b"), (1, "a"), (3, "c")] {
             record(&mut state, server, host);
         }
         let nodes = |state: &State| places.urls(state, 1).nodes;
         assert_eq!(nodes(&state), ["https://a:9444", "https://b:9444", "https://c:9444"]);
-        state.apply_verb(NOW_MS, RemoveServer { server: 2, force: false, reason: String::new() }).unwrap();
+        state.apply_command(NOW_MS, RemoveServer { server: 2, force: false, reason: String::new() }).unwrap();
         assert_eq!(nodes(&state), ["https://a:9444", "https://c:9444"]);
     }
 
     #[test]
     fn a_server_whose_address_has_changed_is_named_by_the_new_one_at_once() {
-        let (mut state, places) = (mk_state(), Places { own: mk_urls("new"), ..Places::default() });
+        let (mut state, places) = (mk_state(), UrlSettings { own: mk_urls("new"), ..UrlSettings::default() });
         record(&mut state, 1, "old");
         record(&mut state, 2, "b");
         assert_eq!(places.urls(&state, 1).operators, ["https://new:9445", "https://b:9445"]);
@@ -190,7 +190,7 @@ mod tests {
         let mut state = mk_state();
         record(&mut state, 1, "a");
         let written = Urls { nodes: vec!["https://balancer:9444".into()], ..Urls::default() };
-        let urls = Places { own: mk_urls("a"), written, ..Places::default() }.urls(&state, 1);
+        let urls = UrlSettings { own: mk_urls("a"), written, ..UrlSettings::default() }.urls(&state, 1);
         assert_eq!((urls.nodes, urls.operators), (vec!["https://balancer:9444".to_owned()], mk_urls("a").operators));
     }
 
@@ -203,7 +203,7 @@ mod tests {
         relay.standing = ServerStanding::Learner;
         relay.urls.enrolment = (1..9).map(|port| format!("https://relay:{port}")).collect();
         let boot = BootPlace { written: Vec::new(), port: 9080 };
-        let mut places = Places { own: mk_urls("a"), boot, ..Places::default() };
+        let mut places = UrlSettings { own: mk_urls("a"), boot, ..UrlSettings::default() };
         let urls = places.urls(&state, 1);
         assert_eq!((urls.enrolment.len(), urls.operators), (1 + RELAY_URLS_MAX, mk_urls("a").operators));
         assert_eq!(places.boot_urls(&state, 1), ["http://a:9080"]);

@@ -15,25 +15,25 @@ const SERVERS_MAX: usize = 64;
 
 /// Addresses of servers that moved. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub struct PeerAddresses(Arc<Mutex<Heard>>);
+pub struct PeerAddresses(Arc<Mutex<AddressBook>>);
 
 #[derive(Debug, Default)]
-struct Heard {
-    moved: BTreeMap<ServerId, Moved>,
+struct AddressBook {
+    moved: BTreeMap<ServerId, AddressChange>,
     /// Used for announcements of a start, and for nothing else before one is answered.
     hints: BTreeMap<ServerId, Vec<Peer>>,
 }
 
 /// A server that is reached elsewhere than the log has it. When the log has another address, that is newer.
 #[derive(Debug)]
-struct Moved {
+struct AddressChange {
     logged: Option<Peer>,
     to: Peer,
 }
 
 impl PeerAddresses {
     // Held for a map operation, never over an await.
-    fn heard(&self) -> MutexGuard<'_, Heard> {
+    fn heard(&self) -> MutexGuard<'_, AddressBook> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -51,7 +51,7 @@ impl PeerAddresses {
         heard.hints.remove(&server);
         heard.moved.remove(&server);
         if logged != Some(at) {
-            heard.moved.insert(server, Moved { logged: logged.cloned(), to: at.clone() });
+            heard.moved.insert(server, AddressChange { logged: logged.cloned(), to: at.clone() });
         }
     }
 

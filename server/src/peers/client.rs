@@ -47,7 +47,7 @@ struct Inner {
     over: watch::Sender<Over>,
     // Both held for a map operation, never over an await.
     credentials: RwLock<Option<Arc<Credentials>>>,
-    connections: Mutex<BTreeMap<(ServerId, Lane, String), Kept>>,
+    connections: Mutex<BTreeMap<(ServerId, Lane, String), CachedConnection>>,
 }
 
 /// Who says that this start is over.
@@ -58,7 +58,7 @@ struct Over {
 }
 
 /// A connection, and when it was asked for last.
-struct Kept {
+struct CachedConnection {
     connection: Arc<Connection>,
     used: Instant,
 }
@@ -194,7 +194,7 @@ impl Client {
             Some(connection) => connection.clone(),
             None => Connection::new(Target { id: to, peer, credentials }),
         };
-        connections.insert(key, Kept { connection: connection.clone(), used: now });
+        connections.insert(key, CachedConnection { connection: connection.clone(), used: now });
         Ok((connection, envelope))
     }
 

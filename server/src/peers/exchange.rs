@@ -14,14 +14,14 @@ use tonic::{Request, Response, Status, Streaming};
 use super::service::Caller;
 
 /// Answers to the messages of one stream.
-pub(super) type Answers<A> = Pin<Box<dyn Stream<Item = Result<A, Status>> + Send>>;
+pub(super) type ResponseStream<A> = Pin<Box<dyn Stream<Item = Result<A, Status>> + Send>>;
 
 /// Answers the messages of a stream as they come. The first that is refused ends it, and so does `stop`.
 pub(super) fn answered<Q, A, F>(
     request: Request<Streaming<Q>>,
     stop: CancellationToken,
     answer: impl Fn(Option<Caller>, Q) -> F + Send + 'static,
-) -> Response<Answers<A>>
+) -> Response<ResponseStream<A>>
 where
     Q: Send + 'static,
     A: Send + 'static,

@@ -4,7 +4,7 @@
 //! forward is what machines report that are attached to it, and word of itself. What else a machine asks for needs its own signature, at which a
 //! voter looks itself: see [`super::backend`].
 
-use muster_state::{NodeId, command::Verb};
+use muster_state::{NodeId, command::Command};
 
 use muster_consensus::ServerId;
 
@@ -19,24 +19,26 @@ pub enum Right {
     For(NodeId),
 }
 
-/// Whether member `from`, which does or does not vote, may forward this verb to the leader. Default is deny: what has no row is
+/// Whether member `from`, which does or does not vote, may forward this command to the leader. Default is deny: what has no row is
 /// for voters. Nobody tells of another server's start, or state.
 #[must_use]
-pub fn may_forward(from: ServerId, votes: bool, verb: &Verb) -> Right {
+pub fn may_forward(from: ServerId, votes: bool, command: &Command) -> Right {
     let if_so = |may| if may { Right::Yes } else { Right::No };
-    match verb {
-        Verb::RecordServer(start) => if_so(start.server == from),
-        Verb::RecordCopy(word) => if_so(votes || word.server == from),
-        Verb::CompareState(word) => if_so(votes && word.server == from),
-        Verb::ReplaceDataKeyCopies(copies) => if_so(votes && copies.server == from),
+    match command {
+        Command::RecordServer(start) => if_so(start.server == from),
+        Command::RecordCopy(word) => if_so(votes || word.server == from),
+        Command::CompareState(word) => if_so(votes && word.server == from),
+        Command::ReplaceDataKeyCopies(copies) => if_so(votes && copies.server == from),
         _ if votes => Right::Yes,
-        Verb::RecordDetached(ended) => if_so(ended.stream.server == from),
+        Command::RecordDetached(ended) => if_so(ended.stream.server == from),
         // The first hello on a stream goes another way, for the machine has signed it.
-        Verb::RecordHello(hello) if hello.key.is_none() && hello.stream.is_none_or(|stream| stream.server == from) => {
+        Command::RecordHello(hello)
+            if hello.key.is_none() && hello.stream.is_none_or(|stream| stream.server == from) =>
+        {
             Right::For(hello.node.clone())
         }
-        Verb::Report(report) => Right::For(report.node.clone()),
-        Verb::CompleteTask(done) => Right::For(done.node.clone()),
+        Command::Report(report) => Right::For(report.node.clone()),
+        Command::CompleteTask(done) => Right::For(done.node.clone()),
         _ => Right::No,
     }
 }
@@ -66,8 +68,8 @@ mod tests {
             facts: Default::default(),
             from: String::new(),
         };
-        for (verb, right) in [
-            (Verb::from(ended(2)), Right::Yes),
+        for (command, right) in [
+            (Command::from(ended(2)), Right::Yes),
             (ended(3).into(), Right::No),
             (mk_hello(&node, Default::default(), Some(ended(2).stream)).into(), Right::For(node.clone())),
             (mk_hello(&node, Default::default(), Some(ended(3).stream)).into(), Right::No),
@@ -75,14 +77,14 @@ mod tests {
             (renewal.into(), Right::No),
             (enrolment.into(), Right::No),
         ] {
-            assert_eq!(may_forward(2, false, &verb), right, "{}", verb.name());
-            assert_eq!(may_forward(2, true, &verb), Right::Yes);
+            assert_eq!(may_forward(2, false, &command), right, "{}", command.name());
+            assert_eq!(may_forward(2, true, &command), Right::Yes);
         }
     }
 
     #[test]
     fn a_server_tells_of_its_own_start_and_of_no_others() {
-        let start = Verb::from(RecordServer {
+        let start = Command::from(RecordServer {
             server: 2,
             key: Digest([0; 32]),
             sealing_key: Bytes::default(),

@@ -22,7 +22,7 @@ use tonic::{Request, Response, Status, Streaming};
 use super::ask::{self, Ask, Malformed, MemberAsk, RaftAsk};
 use super::backend::{Backend, ServerInfo};
 use super::client::Client;
-use super::exchange::{Answers, answered};
+use super::exchange::{ResponseStream, answered};
 use super::logs;
 use super::raft_access::RaftAccess;
 use super::relay_rights::Right;
@@ -72,7 +72,7 @@ pub fn service<M: Machine>(server: PeerServer<M>) -> PeerServiceServer<impl Peer
 
 #[tonic::async_trait]
 impl<M: Machine> PeerService for PeerServer<M> {
-    type ConverseStream = Answers<Answer>;
+    type ConverseStream = ResponseStream<Answer>;
 
     async fn ask(&self, request: Request<Question>) -> Result<Response<Answer>, Status> {
         let caller = request.extensions().get::<Caller>().cloned();

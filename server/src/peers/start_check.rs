@@ -135,10 +135,10 @@ impl Refused {
 
 /// What this server saw its peers acknowledge since it started. Cheap to clone; all clones are one memory.
 #[derive(Clone, Debug, Default)]
-pub struct Memory(Arc<Mutex<BTreeMap<ServerId, Seen>>>);
+pub struct Memory(Arc<Mutex<BTreeMap<ServerId, PeerHistory>>>);
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Seen {
+struct PeerHistory {
     /// Index of the last entry it acknowledged, and the term of the leader it acknowledged it to.
     acknowledged: Option<(u64, u64)>,
     vote: Option<Vote>,
@@ -147,7 +147,7 @@ struct Seen {
 
 impl Memory {
     // Held for a map operation, never over an await.
-    fn seen(&self) -> MutexGuard<'_, BTreeMap<ServerId, Seen>> {
+    fn seen(&self) -> MutexGuard<'_, BTreeMap<ServerId, PeerHistory>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -218,7 +218,7 @@ fn raise(seen: &mut Option<Vote>, vote: Vote) {
     }
 }
 
-fn stale(seen: &Seen, announcement: &Announcement, in_state: u64) -> Option<Refused> {
+fn stale(seen: &PeerHistory, announcement: &Announcement, in_state: u64) -> Option<Refused> {
     let generation = announcement.start.generation;
     // Whoever has proposed nothing can't be in the state with its own start.
     let state_is_newer = in_state > generation || (announcement.fresh && in_state == generation && in_state != 0);
@@ -231,7 +231,7 @@ fn stale(seen: &Seen, announcement: &Announcement, in_state: u64) -> Option<Refu
     Some(Refused::StaleGeneration { generation, known })
 }
 
-fn lost_vote(seen: &Seen, announcement: &Announcement) -> Option<Refused> {
+fn lost_vote(seen: &PeerHistory, announcement: &Announcement) -> Option<Refused> {
     let given = seen.vote?;
     // Votes of one term for two candidates compare as neither: that is a second vote in a term. Whether the candidate won is no promise
     // of the voter's, and one that led does not remember it.
@@ -240,7 +240,7 @@ fn lost_vote(seen: &Seen, announcement: &Announcement) -> Option<Refused> {
     if kept { None } else { Some(lost) }
 }
 
-fn lost_log(seen: &Seen, announcement: &Announcement) -> Option<Refused> {
+fn lost_log(seen: &PeerHistory, announcement: &Announcement) -> Option<Refused> {
     let (acknowledged, to_term) = seen.acknowledged?;
     // A leader of a later term may have cut entries off that no majority held.
     if announcement.last_index >= Some(acknowledged) || term(announcement.vote) > to_term {

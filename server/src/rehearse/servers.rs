@@ -138,7 +138,7 @@ impl Servers {
         let endpoint = format!("https://127.0.0.1:{}", self.processes[0].ports.enrolment);
         let mut join = self.command(&folder);
         join.args(["server", "join", &endpoint, "--ca", pin, "--token-file"]).arg(&file).arg("--config").arg(&config);
-        let mut join = Killed(join.spawn().context("`muster server join` can't be started")?);
+        let mut join = ChildGuard(join.spawn().context("`muster server join` can't be started")?);
         let server = wait_for(session, "a server asks to join", |server| server.state == "Pending").await?;
         approve(session, &server).await?;
         let ended = self.ended(&mut join.0).await?;
@@ -309,9 +309,9 @@ impl Servers {
 }
 
 /// A child that does not outlive an error.
-struct Killed(Child);
+struct ChildGuard(Child);
 
-impl Drop for Killed {
+impl Drop for ChildGuard {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();

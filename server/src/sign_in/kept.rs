@@ -16,7 +16,7 @@ pub struct NoRandomness;
 
 /// So many things at most, each for a while, by the hash of its secret.
 #[derive(Debug)]
-pub struct Kept<T> {
+pub struct ExpiringMap<T> {
     max: usize,
     things: BTreeMap<Digest, (Instant, T)>,
 }
@@ -25,7 +25,7 @@ fn hash(secret: &str) -> Digest {
     Digest(Sha256::digest(secret).into())
 }
 
-impl<T> Kept<T> {
+impl<T> ExpiringMap<T> {
     /// Nothing yet, and no more than `max` at a time.
     #[must_use]
     pub fn new(max: usize) -> Self {

@@ -59,7 +59,7 @@ fn nobody_is_sent_to_pages_whose_certificate_has_run_out() {
 
 #[tokio::test(start_paused = true)]
 async fn what_is_kept_is_bounded_and_found_by_its_secret_alone() {
-    let (mut kept, later) = (Kept::new(2), |seconds| Instant::now() + Duration::from_secs(seconds));
+    let (mut kept, later) = (ExpiringMap::new(2), |seconds| Instant::now() + Duration::from_secs(seconds));
     let secrets = [20, 10, 30].map(|seconds| kept.keep(later(seconds), seconds).unwrap());
     let found = secrets.each_ref().map(|secret| kept.find(secret, Instant::now()).copied());
     assert_eq!(found, [Some(20), None, Some(30)], "what would have ended first gave way");

@@ -14,38 +14,38 @@ const FEW: usize = 8;
 /// Room for so many connections at a time. Those from one network share a `T`, which is made with the first of them.
 /// With another `K` they are counted by that, and not by their network.
 #[derive(Debug)]
-pub struct Places<T = (), K = IpAddr> {
+pub struct ConnectionSlots<T = (), K = IpAddr> {
     all: usize,
     per_network: usize,
     /// The last so many places go only to networks that hold fewer than [`FEW`].
     reserve: usize,
     // Held for a map operation, never over an await.
-    taken: Arc<Mutex<Taken<T, K>>>,
+    taken: Arc<Mutex<SlotCounts<T, K>>>,
 }
 
 #[derive(Debug)]
-struct Taken<T, K> {
+struct SlotCounts<T, K> {
     all: usize,
     by_network: BTreeMap<K, (usize, Arc<T>)>,
 }
 
 /// A place that is taken until this is dropped.
 #[derive(Debug)]
-pub struct Place<T = (), K: Ord = IpAddr> {
-    taken: Arc<Mutex<Taken<T, K>>>,
+pub struct ConnectionSlot<T = (), K: Ord = IpAddr> {
+    taken: Arc<Mutex<SlotCounts<T, K>>>,
     network: K,
     shared: Arc<T>,
 }
 
-impl<T: Default> Places<T> {
+impl<T: Default> ConnectionSlots<T> {
     /// A place for a connection from that address, if there is one.
     #[must_use]
-    pub fn take(&self, from: IpAddr) -> Option<Place<T>> {
+    pub fn take(&self, from: IpAddr) -> Option<ConnectionSlot<T>> {
         self.take_for(network(from))
     }
 }
 
-impl<T: Default, K: Ord + Clone> Places<T, K> {
+impl<T: Default, K: Ord + Clone> ConnectionSlots<T, K> {
     /// Room for `all` connections, and for `per_network` of them from one IPv4 address or one /64 of IPv6.
     #[must_use]
     pub fn new(all: usize, per_network: usize) -> Self {
@@ -53,7 +53,7 @@ impl<T: Default, K: Ord + Clone> Places<T, K> {
             all,
             per_network,
             reserve: 0,
-            taken: Arc::new(Mutex::new(Taken { all: 0, by_network: BTreeMap::new() })),
+            taken: Arc::new(Mutex::new(SlotCounts { all: 0, by_network: BTreeMap::new() })),
         }
     }
 
@@ -65,7 +65,7 @@ impl<T: Default, K: Ord + Clone> Places<T, K> {
 
     /// A place for that network, or whatever else is counted, if there is one.
     #[must_use]
-    pub fn take_for(&self, network: K) -> Option<Place<T, K>> {
+    pub fn take_for(&self, network: K) -> Option<ConnectionSlot<T, K>> {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let same = taken.by_network.get(&network).map_or(0, |(count, _)| *count);
         let reserve = if same < FEW { 0 } else { self.reserve };
@@ -75,18 +75,18 @@ impl<T: Default, K: Ord + Clone> Places<T, K> {
         taken.all += 1;
         let (count, shared) = taken.by_network.entry(network.clone()).or_default();
         *count += 1;
-        Some(Place { taken: self.taken.clone(), network, shared: shared.clone() })
+        Some(ConnectionSlot { taken: self.taken.clone(), network, shared: shared.clone() })
     }
 }
 
-impl<T, K: Ord> Place<T, K> {
+impl<T, K: Ord> ConnectionSlot<T, K> {
     /// What all places of this network share.
     pub fn shared(&self) -> &T {
         &self.shared
     }
 }
 
-impl<T, K: Ord> Drop for Place<T, K> {
+impl<T, K: Ord> Drop for ConnectionSlot<T, K> {
     fn drop(&mut self) {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         taken.all -= 1;
@@ -105,7 +105,7 @@ mod tests {
 
     #[test]
     fn places_are_bounded_by_network_and_in_all_and_given_back() {
-        let places = Places::<()>::new(3, 2);
+        let places = ConnectionSlots::<()>::new(3, 2);
         let (a, b) = (IpAddr::from([127, 0, 0, 1]), IpAddr::from([127, 0, 0, 2]));
         let first = places.take(a);
         let second = places.take(a);
@@ -118,7 +118,7 @@ mod tests {
 
     #[test]
     fn the_addresses_of_one_ipv6_network_are_one() {
-        let places = Places::<()>::new(10, 1);
+        let places = ConnectionSlots::<()>::new(10, 1);
         let _first = places.take("2001:db8::1".parse().unwrap()).unwrap();
         assert!(places.take("2001:db8::ffff:2".parse().unwrap()).is_none());
         assert!(places.take("2001:db8:0:1::1".parse().unwrap()).is_some());
@@ -126,7 +126,7 @@ mod tests {
 
     #[test]
     fn networks_that_take_all_they_can_leave_the_reserve_to_others() {
-        let places = Places::<()>::new(100, 50).with_reserve(40);
+        let places = ConnectionSlots::<()>::new(100, 50).with_reserve(40);
         let all_of = |last| std::iter::from_fn(|| places.take(IpAddr::from([192, 0, 2, last]))).collect::<Vec<_>>();
         assert_eq!([1, 2, 3, 4].map(all_of).map(|held| held.len()), [50, 10, FEW, FEW]);
     }

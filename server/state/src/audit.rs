@@ -2,7 +2,7 @@
 //! does not, so that nobody fills it.
 
 use crate::{
-    ClusterId, Digest, NodeId, Reply, Request, State, TokenId, Verb, limits,
+    ClusterId, Command, Digest, NodeId, Reply, Request, State, TokenId, limits,
     record::{AuditRecord, Node},
 };
 
@@ -24,36 +24,36 @@ impl Action {
     }
 
     /// The words for a command, before it has changed what they name. None for one that is not audited.
-    pub(crate) fn of(state: &State, request: Option<&Request>, verb: &Verb) -> Option<Self> {
+    pub(crate) fn of(state: &State, request: Option<&Request>, command: &Command) -> Option<Self> {
         let cluster = |id: &ClusterId| state.clusters.get(id).map_or_else(|| id.to_string(), |it| it.spec.name.clone());
         let node = |id: &NodeId| {
             let name = state.nodes.get(id).filter(|node| node.placement().is_some()).map(Node::label);
             name.map_or_else(|| format!("node {id}"), |name| format!("node {name} ({id})"))
         };
         let mut by = request.map_or_else(|| "muster".to_owned(), |request| request.caller.clone());
-        let what = match verb {
-            Verb::FoundFleet(it) => format!("fleet {}", it.id),
-            Verb::CreateCluster(it) => format!("cluster {}", it.spec.name),
-            Verb::UpdateCluster(it) => format!("cluster {}", cluster(&it.id)),
-            Verb::DeleteCluster(it) => format!("cluster {}", cluster(&it.id)),
-            Verb::SetCredentials(it) => format!("cluster {}", cluster(&it.cluster)),
-            Verb::RemoveEtcdMember(it) => format!("etcd member {} of cluster {}", it.member, cluster(&it.cluster)),
-            Verb::CreateEnrolmentToken(it) => {
+        let what = match command {
+            Command::FoundFleet(it) => format!("fleet {}", it.id),
+            Command::CreateCluster(it) => format!("cluster {}", it.spec.name),
+            Command::UpdateCluster(it) => format!("cluster {}", cluster(&it.id)),
+            Command::DeleteCluster(it) => format!("cluster {}", cluster(&it.id)),
+            Command::SetCredentials(it) => format!("cluster {}", cluster(&it.cluster)),
+            Command::RemoveEtcdMember(it) => format!("etcd member {} of cluster {}", it.member, cluster(&it.cluster)),
+            Command::CreateEnrolmentToken(it) => {
                 let name = it.node_name.as_ref().map(|name| format!(" for node {name}")).unwrap_or_default();
                 format!("enrolment token {} of cluster {}{name}", it.id, cluster(&it.cluster))
             }
-            Verb::RevokeToken(it) => format!("token {}", it.id),
-            Verb::RenewEnrolmentToken(it) => format!("enrolment token {}", it.id),
-            Verb::Enrol(it) => return Some(Self::enrolment(&it.from, &it.key, &it.token.as_ref()?.0)),
-            Verb::ApproveNode(it) => format!("{} with key {}", node(&it.node), it.key),
-            Verb::DenyNode(it) => node(&it.node),
-            Verb::RetryNode(it) if !it.automatic => node(&it.node),
-            Verb::RemoveNode(it) => node(&it.node),
-            Verb::RemoveWaiting(it) => format!("{} machines that waited", it.nodes.len()),
-            Verb::RecordRollback(it) => format!("a forgotten certificate of {} for key {}", node(&it.node), it.key),
-            Verb::LockNode(it) => node(&it.node),
-            Verb::UnlockNode(it) => node(&it.node),
-            Verb::Release(it) => {
+            Command::RevokeToken(it) => format!("token {}", it.id),
+            Command::RenewEnrolmentToken(it) => format!("enrolment token {}", it.id),
+            Command::Enrol(it) => return Some(Self::enrolment(&it.from, &it.key, &it.token.as_ref()?.0)),
+            Command::ApproveNode(it) => format!("{} with key {}", node(&it.node), it.key),
+            Command::DenyNode(it) => node(&it.node),
+            Command::RetryNode(it) if !it.automatic => node(&it.node),
+            Command::RemoveNode(it) => node(&it.node),
+            Command::RemoveWaiting(it) => format!("{} machines that waited", it.nodes.len()),
+            Command::RecordRollback(it) => format!("a forgotten certificate of {} for key {}", node(&it.node), it.key),
+            Command::LockNode(it) => node(&it.node),
+            Command::UnlockNode(it) => node(&it.node),
+            Command::Release(it) => {
                 by.clone_from(&it.caller);
                 format!(
                     "secrets of step {} (attempt {}) to {} with key {}",
@@ -63,65 +63,65 @@ impl Action {
                     it.key
                 )
             }
-            Verb::ReleaseJoinCommand(it) => {
+            Command::ReleaseJoinCommand(it) => {
                 by.clone_from(&it.caller);
                 format!("a join line ({}) with token {}", it.role, it.token)
             }
-            Verb::ReleaseBackup(it) => {
+            Command::ReleaseBackup(it) => {
                 by.clone_from(&it.caller);
                 format!("a backup of everything, sealed to key {}", it.key)
             }
-            Verb::AddOperator(it) => {
+            Command::AddOperator(it) => {
                 by = it.server.map_or(by, |server| format!("server {server}"));
                 format!("operator {} ({:?}) with key {}", it.name, it.role, it.key)
             }
-            Verb::RevokeOperator(it) => it.words(state),
-            Verb::RenewOperator(it) => format!("operator {}", it.name),
-            Verb::CreateServerToken(it) => format!("server token {}", it.id),
-            Verb::ApproveServer(it) => format!("server {} with key {}", it.server, it.fingerprint),
-            Verb::PromoteServer(it) => format!("server {}", it.server),
-            Verb::RemoveServer(it) => format!("server {}", it.server),
-            Verb::HandDataKeys(it) => format!("{} data keys to server {}", it.keys.len(), it.server),
-            Verb::StartEpoch(it) => format!("data key {}", it.epoch),
-            Verb::EndEpoch(it) => format!("data key {}", it.epoch),
-            Verb::RotateAuthorities(_) | Verb::FinishRotation(_) => "the fleet's authorities".to_owned(),
-            Verb::FinishUpgrade(_) => "the version of the state".to_owned(),
-            Verb::RetryNode(_)
-            | Verb::IssueCertificate(_)
-            | Verb::ConfirmIdentity(_)
-            | Verb::RenewIdentity(_)
-            | Verb::RecordHello(_)
-            | Verb::RecordDetached(_)
-            | Verb::JudgePreflight(_)
-            | Verb::Instruct(_)
-            | Verb::GrantPermit(_)
-            | Verb::MintBootstrapToken(_)
-            | Verb::OpenTask(_)
-            | Verb::Report(_)
-            | Verb::CompleteTask(_)
-            | Verb::ReplaceCertificateKey(_)
-            | Verb::FreePermit(_)
-            | Verb::RecordTokenMisuse(_)
-            | Verb::Sweep(_)
-            | Verb::RequestServer(_)
-            | Verb::IssueServerCertificate(_)
-            | Verb::RecordServer(_)
-            | Verb::RecordCopy(_)
-            | Verb::CompareState(_)
-            | Verb::ResealSecrets(_)
-            | Verb::ReplaceDataKeyCopies(_)
-            | Verb::RecordLink(_)
-            | Verb::ObserveNodes(_)
-            | Verb::DecideCsr(_)
-            | Verb::MoveTokens(_)
-            | Verb::ObserveEtcd(_)
-            | Verb::DropEtcdLearner(_)
-            | Verb::EndEtcdRemoval(_)
-            | Verb::CompareTokens(_)
-            | Verb::MoveCertificates(_)
-            | Verb::RenewAuthorities(_) => return None,
+            Command::RevokeOperator(it) => it.words(state),
+            Command::RenewOperator(it) => format!("operator {}", it.name),
+            Command::CreateServerToken(it) => format!("server token {}", it.id),
+            Command::ApproveServer(it) => format!("server {} with key {}", it.server, it.fingerprint),
+            Command::PromoteServer(it) => format!("server {}", it.server),
+            Command::RemoveServer(it) => format!("server {}", it.server),
+            Command::HandDataKeys(it) => format!("{} data keys to server {}", it.keys.len(), it.server),
+            Command::StartEpoch(it) => format!("data key {}", it.epoch),
+            Command::EndEpoch(it) => format!("data key {}", it.epoch),
+            Command::RotateAuthorities(_) | Command::FinishRotation(_) => "the fleet's authorities".to_owned(),
+            Command::FinishUpgrade(_) => "the version of the state".to_owned(),
+            Command::RetryNode(_)
+            | Command::IssueCertificate(_)
+            | Command::ConfirmIdentity(_)
+            | Command::RenewIdentity(_)
+            | Command::RecordHello(_)
+            | Command::RecordDetached(_)
+            | Command::JudgePreflight(_)
+            | Command::Instruct(_)
+            | Command::GrantPermit(_)
+            | Command::MintBootstrapToken(_)
+            | Command::OpenTask(_)
+            | Command::Report(_)
+            | Command::CompleteTask(_)
+            | Command::ReplaceCertificateKey(_)
+            | Command::FreePermit(_)
+            | Command::RecordTokenMisuse(_)
+            | Command::Sweep(_)
+            | Command::RequestServer(_)
+            | Command::IssueServerCertificate(_)
+            | Command::RecordServer(_)
+            | Command::RecordCopy(_)
+            | Command::CompareState(_)
+            | Command::ResealSecrets(_)
+            | Command::ReplaceDataKeyCopies(_)
+            | Command::RecordLink(_)
+            | Command::ObserveNodes(_)
+            | Command::DecideCsr(_)
+            | Command::MoveTokens(_)
+            | Command::ObserveEtcd(_)
+            | Command::DropEtcdLearner(_)
+            | Command::EndEtcdRemoval(_)
+            | Command::CompareTokens(_)
+            | Command::MoveCertificates(_)
+            | Command::RenewAuthorities(_) => return None,
         };
-        Some(Self { by, name: verb.name(), what })
+        Some(Self { by, name: command.name(), what })
     }
 }
 

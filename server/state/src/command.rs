@@ -1,11 +1,79 @@
-//! The only ways in which the state changes: one verb per file, each with its input, its reply and its rule.
+//! The only ways in which the state changes: one command per file, each with its input, its reply and its rule.
 //!
-//! A verb checks first and changes after, so that a refusal leaves no trace. To add one: a file here, a line in
-//! `verbs!` with what it does to the size of the state, a golden encoding.
+//! A command checks first and changes after, so that a refusal leaves no trace. To add one: a file here, a `mod` line, a line in
+//! `commands!` with what it does to the size of the state, a golden encoding.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{Digest, Refusal, State, limits, state::Context, weight::Effect};
+
+mod add_operator;
+mod approve_node;
+mod approve_server;
+mod compare_state;
+mod compare_tokens;
+mod complete_task;
+mod confirm_identity;
+mod create_cluster;
+mod create_enrolment_token;
+mod create_server_token;
+mod decide_csr;
+mod delete_cluster;
+mod deny_node;
+mod drop_etcd_learner;
+mod end_epoch;
+mod end_etcd_removal;
+mod enrol;
+mod finish_rotation;
+mod finish_upgrade;
+mod found_fleet;
+mod free_permit;
+mod grant_permit;
+mod hand_data_keys;
+mod instruct;
+mod issue_certificate;
+mod issue_server_certificate;
+mod judge_preflight;
+mod lock_node;
+mod mint_bootstrap_token;
+mod move_certificates;
+mod move_tokens;
+mod observe_etcd;
+mod observe_nodes;
+mod open_task;
+mod promote_server;
+mod record_copy;
+mod record_detached;
+mod record_hello;
+mod record_link;
+mod record_rollback;
+mod record_server;
+mod record_token_misuse;
+mod release;
+mod release_backup;
+mod release_join_command;
+mod remove_etcd_member;
+mod remove_node;
+mod remove_server;
+mod remove_waiting;
+mod renew_authorities;
+mod renew_enrolment_token;
+mod renew_identity;
+mod renew_operator;
+mod replace_certificate_key;
+mod replace_data_key_copies;
+mod report;
+mod request_server;
+mod reseal_secrets;
+mod retry_node;
+mod revoke_operator;
+mod revoke_token;
+mod rotate_authorities;
+mod set_credentials;
+mod start_epoch;
+mod sweep;
+mod unlock_node;
+mod update_cluster;
 
 /// Who asked, so that a retry is told apart from a new request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,92 +103,93 @@ impl Request {
     }
 }
 
-/// What goes through the log: a verb, and who asked where that matters.
+/// What goes through the log: a command, and who asked where that matters.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Command {
+pub struct CommandEnvelope {
     /// Absent for Muster's own commands, which are safe to repeat.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<Request>,
     /// The change that is asked for.
-    pub verb: Verb,
+    #[serde(rename = "verb")]
+    pub command: Command,
 }
 
-impl<V: VerbOf> From<V> for Command {
-    fn from(verb: V) -> Self {
-        Self { request: None, verb: verb.into() }
+impl<V: TypedCommand> From<V> for CommandEnvelope {
+    fn from(command: V) -> Self {
+        Self { request: None, command: command.into() }
     }
 }
 
-/// A verb with its typed reply.
-pub trait VerbOf: Into<Verb> + Clone + Send + 'static {
+/// A command with its typed reply.
+pub trait TypedCommand: Into<Command> + Clone + Send + 'static {
     /// What the proposer gets.
     type Reply: Send + 'static;
 
     /// Carries it out.
     fn apply(self, state: &mut State, context: Context) -> Result<Self::Reply, Refusal>;
 
-    /// Takes the typed reply out of the one that travelled through the log; `None` for another verb's.
+    /// Takes the typed reply out of the one that travelled through the log; `None` for another command's.
     fn reply(reply: Reply) -> Option<Self::Reply>;
 }
 
-macro_rules! verbs {
-    ($($module:ident :: $verb:ident: $effect:ident -> $reply:ty),* $(,)?) => {
-        $(mod $module; pub use $module::$verb;)*
+macro_rules! commands {
+    ($($module:ident :: $command:ident: $effect:ident -> $reply:ty),* $(,)?) => {
+        $(pub use $module::$command;)*
 
-        /// All verbs. The names and fields are a stored encoding: add, never rename.
+        /// All commands. The names and fields are a stored encoding: add, never rename.
         #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
         #[allow(missing_docs, reason = "each variant is documented at its type")]
-        pub enum Verb { $($verb($verb)),* }
+        pub enum Command { $($command($command)),* }
 
         /// All replies.
         #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-        #[allow(missing_docs, reason = "each variant is documented at its verb")]
-        pub enum Reply { $($verb($reply)),* }
+        #[allow(missing_docs, reason = "each variant is documented at its command")]
+        pub enum Reply { $($command($reply)),* }
 
         impl Reply {
-            /// Name of the verb it answers.
-            pub fn verb_name(&self) -> &'static str {
-                match self { $(Self::$verb(_) => stringify!($verb)),* }
+            /// Name of the command it answers.
+            pub fn command_name(&self) -> &'static str {
+                match self { $(Self::$command(_) => stringify!($command)),* }
             }
         }
 
-        impl Verb {
-            /// Names of all verbs, in the order of their declaration.
-            pub const NAMES: &[&str] = &[$(stringify!($verb)),*];
+        impl Command {
+            /// Names of all commands, in the order of their declaration.
+            pub const NAMES: &[&str] = &[$(stringify!($command)),*];
 
-            /// Name of the verb, for logs and metrics.
+            /// Name of the command, for logs and metrics.
             pub fn name(&self) -> &'static str {
-                match self { $(Self::$verb(_) => stringify!($verb)),* }
+                match self { $(Self::$command(_) => stringify!($command)),* }
             }
 
             /// What it does to the size of the state.
             pub(crate) fn effect(&self) -> Effect {
-                match self { $(Self::$verb(_) => Effect::$effect),* }
+                match self { $(Self::$command(_) => Effect::$effect),* }
             }
 
             pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<Reply, Refusal> {
-                match self { $(Self::$verb(verb) => VerbOf::apply(verb, state, context).map(Reply::$verb)),* }
+                match self { $(Self::$command(command) => TypedCommand::apply(command, state, context).map(Reply::$command)),* }
             }
         }
 
-        $(impl From<$verb> for Verb {
-            fn from(verb: $verb) -> Self { Self::$verb(verb) }
+        $(impl From<$command> for Command {
+            fn from(command: $command) -> Self { Self::$command(command) }
         }
 
-        impl VerbOf for $verb {
+        impl TypedCommand for $command {
             type Reply = $reply;
             fn apply(self, state: &mut State, context: Context) -> Result<$reply, Refusal> {
-                $verb::apply(self, state, context)
+                $command::apply(self, state, context)
             }
             fn reply(reply: Reply) -> Option<$reply> {
-                if let Reply::$verb(reply) = reply { Some(reply) } else { None }
+                if let Reply::$command(reply) = reply { Some(reply) } else { None }
             }
         })*
     };
 }
 
-verbs! {
+commands! {
     found_fleet::FoundFleet: Spares -> (),
     create_cluster::CreateCluster: Adds -> crate::ClusterId,
     update_cluster::UpdateCluster: Adds -> u64,

@@ -81,7 +81,7 @@ pub fn mk_state() -> State {
         keys: BTreeMap::from([("root".into(), sealed(0))]),
         wrapped: BTreeMap::from([(1, Bytes(CANARIES[2].to_vec()))]),
     };
-    state.apply_verb(NOW_MS, found).unwrap();
+    state.apply_command(NOW_MS, found).unwrap();
     let certificate = |name: &str| CaCertificate {
         name: name.into(),
         pem: format!("-----BEGIN CERTIFICATE-----\n{name}\n-----END CERTIFICATE-----\n"),
@@ -103,8 +103,8 @@ pub fn mk_state() -> State {
         credentials: None,
         workers_only: String::new(),
     };
-    state.apply_verb(NOW_MS, create).unwrap();
-    state.apply_verb(NOW_MS, mk_token(TOKEN, Digest(*CANARIES[6]))).unwrap();
+    state.apply_command(NOW_MS, create).unwrap();
+    state.apply_command(NOW_MS, mk_token(TOKEN, Digest(*CANARIES[6]))).unwrap();
     let mint = MintBootstrapToken {
         id: LINE_TOKEN.into(),
         cluster: CLUSTER.into(),
@@ -112,7 +112,7 @@ pub fn mk_state() -> State {
         secret: sealed(5),
         ttl_ms: 3_600_000,
     };
-    state.apply_verb(NOW_MS, mint).unwrap();
+    state.apply_command(NOW_MS, mint).unwrap();
     state
 }
 
@@ -165,18 +165,18 @@ pub fn mk_hello(node: &NodeId, facts: Facts, stream: Option<Attachment>) -> Reco
 
 /// A machine that waits for an operator.
 pub fn pending(state: &mut State, id: &str) -> NodeId {
-    state.apply_verb(NOW_MS, mk_enrol(id, None)).unwrap().node
+    state.apply_command(NOW_MS, mk_enrol(id, None)).unwrap().node
 }
 
 /// A worker that a token of its pool admitted.
 pub fn worker(state: &mut State, id: &str) -> NodeId {
-    state.apply_verb(NOW_MS, mk_enrol(id, Some((TOKEN.into(), Digest(*CANARIES[6]))))).unwrap().node
+    state.apply_command(NOW_MS, mk_enrol(id, Some((TOKEN.into(), Digest(*CANARIES[6]))))).unwrap().node
 }
 
 /// A control plane that an operator approved under a name.
 pub fn control_plane(state: &mut State, id: &str, name: &str) -> NodeId {
     let node = pending(state, id);
-    state.apply_verb(NOW_MS, mk_approval(state, &node, "cp", name)).unwrap();
+    state.apply_command(NOW_MS, mk_approval(state, &node, "cp", name)).unwrap();
     node
 }
 

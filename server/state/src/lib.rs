@@ -5,7 +5,7 @@
 //!
 //! `clippy.toml` here forbids what would differ between replicas.
 //!
-//! Reading order: [`State`] and its `apply`, then [`command`] (one verb per file), then [`record`]. [`version`] is for whoever changes one of these.
+//! Reading order: [`State`] and its `apply`, then [`command`] (one command per file), then [`record`]. [`version`] is for whoever changes one of these.
 
 #![deny(clippy::disallowed_types, clippy::disallowed_methods, reason = "see clippy.toml")]
 #![deny(clippy::wildcard_enum_match_arm, reason = "a new variant must be thought about everywhere")]
@@ -46,7 +46,7 @@ pub mod version;
 mod weight;
 
 pub use bytes::{Bytes, Digest, Sealed};
-pub use command::{Command, Reply, Request, Verb, VerbOf};
+pub use command::{Command, CommandEnvelope, Reply, Request, TypedCommand};
 pub use id::{ClusterId, FleetId, NodeId, TokenId};
 pub use muster_cluster::NodeName;
 pub use node_tokens::{NodeToken, NodeTokens};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    NodeTokens, Request, State, TokenId, Verb,
+    Command, NodeTokens, Request, State, TokenId,
     record::{BootstrapToken, BootstrapTokenState, Made, TokenStanding},
 };
 
@@ -25,23 +25,23 @@ pub enum Grant {
 }
 
 /// The operator behind a command, and what it makes if it succeeds.
-#[expect(clippy::wildcard_enum_match_arm, reason = "most verbs hand nothing out; the audit log has a row for each")]
-pub(crate) fn of(request: Option<&Request>, verb: &Verb) -> Option<(String, Made)> {
+#[expect(clippy::wildcard_enum_match_arm, reason = "most commands hand nothing out; the audit log has a row for each")]
+pub(crate) fn of(request: Option<&Request>, command: &Command) -> Option<(String, Made)> {
     let token = |id: &TokenId| Made { tokens: [id.clone()].into(), ..Made::default() };
     let tokens =
         |all: &NodeTokens| Made { tokens: all.tokens.iter().map(|it| it.id.clone()).collect(), ..Made::default() };
     let server = |id: u64| Made { servers: [id].into(), ..Made::default() };
-    let (caller, made) = match verb {
-        Verb::CreateEnrolmentToken(it) => (&request?.caller, token(&it.id)),
-        Verb::RenewEnrolmentToken(it) => (&request?.caller, token(&it.id)),
-        Verb::CreateServerToken(it) => (&request?.caller, token(&it.id)),
-        Verb::CreateCluster(it) => (&request?.caller, tokens(&it.tokens)),
-        Verb::UpdateCluster(it) => (&request?.caller, tokens(&it.tokens)),
-        Verb::ApproveServer(it) => (&request?.caller, server(it.server)),
-        Verb::PromoteServer(it) => (&request?.caller, server(it.server)),
-        Verb::AddOperator(it) => (&request?.caller, Made { operators: [it.name.clone()].into(), ..Made::default() }),
-        Verb::ReleaseJoinCommand(it) => (&it.caller, token(&it.token)),
-        Verb::ReleaseBackup(it) => (&it.caller, Made { backups: 1, ..Made::default() }),
+    let (caller, made) = match command {
+        Command::CreateEnrolmentToken(it) => (&request?.caller, token(&it.id)),
+        Command::RenewEnrolmentToken(it) => (&request?.caller, token(&it.id)),
+        Command::CreateServerToken(it) => (&request?.caller, token(&it.id)),
+        Command::CreateCluster(it) => (&request?.caller, tokens(&it.tokens)),
+        Command::UpdateCluster(it) => (&request?.caller, tokens(&it.tokens)),
+        Command::ApproveServer(it) => (&request?.caller, server(it.server)),
+        Command::PromoteServer(it) => (&request?.caller, server(it.server)),
+        Command::AddOperator(it) => (&request?.caller, Made { operators: [it.name.clone()].into(), ..Made::default() }),
+        Command::ReleaseJoinCommand(it) => (&it.caller, token(&it.token)),
+        Command::ReleaseBackup(it) => (&it.caller, Made { backups: 1, ..Made::default() }),
         _ => return None,
     };
     Some((caller.split_once("/operator/")?.1.to_owned(), made))

@@ -1,4 +1,4 @@
-//! Where a node is and why: a pure function of the records, so that no verb has to remember to say it.
+//! Where a node is and why: a pure function of the records, so that no command has to remember to say it.
 
 use muster_cluster::claim;
 

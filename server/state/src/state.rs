@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClusterId, Command, NodeId, NodeName, Phase, Refusal, Reply, TokenId, Verb, VerbOf,
+    ClusterId, Command, CommandEnvelope, NodeId, NodeName, Phase, Refusal, Reply, TokenId, TypedCommand,
     bytes::Digest,
     command::Request,
     index::Index,
@@ -15,7 +15,6 @@ use crate::{
     record::{
         AuditLog, BootstrapToken, BootstrapTokenState, Cluster, Comparison, CustodianTask, EnrolmentToken, Event,
         Fleet, Node, Operator, PhaseEntry, RemovedNode, Rollback, ServerRecord, ServerStanding, ServerToken, Standing,
-        StepState,
     },
     version::Version,
     weight::Weight,
@@ -60,7 +59,7 @@ pub struct Applied {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct StoredReply {
-    pub(crate) verb: String,
+    pub(crate) command: String,
     pub(crate) digest: Digest,
     pub(crate) at_ms: u64,
     pub(crate) reply: Result<Reply, Refusal>,
@@ -99,7 +98,7 @@ pub struct State {
     pub tasks: BTreeMap<u64, CustodianTask>,
     /// Number of the last task.
     pub last_task: u64,
-    /// Muster's own servers by number. Nothing is written while there are none, as before there were any.
+    /// Muster's own servers by number.
     pub servers: BTreeMap<u64, ServerRecord>,
     /// The highest number that a server ever had; none is used twice.
     pub last_server: u64,
@@ -107,8 +106,7 @@ pub struct State {
     pub server_tokens: BTreeMap<TokenId, ServerToken>,
     /// Who commands the fleet, by name. Those who were revoked stay, so that their keys never count again.
     pub operators: BTreeMap<String, Operator>,
-    /// What voters said of their states, by the last entry of each window. Nothing is written while there is none, as before
-    /// they were compared.
+    /// What voters said of their states, by the last entry of each window.
     pub comparisons: BTreeMap<u64, Comparison>,
     /// The latest events, oldest first.
     pub events: VecDeque<Event>,
@@ -117,7 +115,7 @@ pub struct State {
     /// Who did what, and who was given which secret.
     pub audit: AuditLog,
     pub(crate) replies: BTreeMap<String, StoredReply>,
-    /// Nothing is written while nothing is known of it, as before it was looked at.
+    /// How large the state is.
     pub(crate) weight: Weight,
     /// The same keys by age, rebuilt from `replies`.
     #[serde(skip)]
@@ -129,10 +127,10 @@ pub struct State {
     pub(crate) changes: Vec<Change>,
 }
 
-/// What a verb may know besides its own input.
+/// What a command may know besides its own input.
 #[derive(Clone, Copy, Debug)]
 pub struct Context {
-    /// The state's time while the verb runs.
+    /// The state's time while the command runs.
     pub now_ms: u64,
     /// Bytes that a snapshot may have.
     pub(crate) room: u64,
@@ -140,34 +138,34 @@ pub struct Context {
 
 impl State {
     /// Carries out one committed command.
-    pub fn apply(&mut self, stamp: Stamp, command: Command) -> Applied {
-        self.apply_within(limits::STATE_BYTES_MAX, stamp, command)
+    pub fn apply(&mut self, stamp: Stamp, envelope: CommandEnvelope) -> Applied {
+        self.apply_within(limits::STATE_BYTES_MAX, stamp, envelope)
     }
 
     /// The same where a snapshot may have `room` bytes; for tests.
-    pub fn apply_within(&mut self, room: u64, stamp: Stamp, command: Command) -> Applied {
+    pub fn apply_within(&mut self, room: u64, stamp: Stamp, envelope: CommandEnvelope) -> Applied {
         self.now_ms = self.now_ms.max(stamp.now_ms);
         let context = Context { now_ms: self.now_ms, room };
-        let reply = match command.request {
-            None => self.carry_out(None, command.verb, context),
-            Some(request) => self.apply_once(request, command.verb, context),
+        let reply = match envelope.request {
+            None => self.carry_out(None, envelope.command, context),
+            Some(request) => self.apply_once(request, envelope.command, context),
         };
         Applied { reply, changes: std::mem::take(&mut self.changes) }
     }
 
-    /// Carries out a verb for a request that may come again: done once, answered alike each time.
-    fn apply_once(&mut self, request: Request, verb: Verb, context: Context) -> Result<Reply, Refusal> {
+    /// Carries out a command for a request that may come again: done once, answered alike each time.
+    fn apply_once(&mut self, request: Request, command: Command, context: Context) -> Result<Reply, Refusal> {
         request.check()?;
         self.forget_replies();
         let key = request.key();
         if let Some(stored) = self.replies.get(&key).filter(|_| !is_planted(Bug::RequestRepeated)) {
-            let same = stored.digest == request.digest && stored.verb == verb.name();
+            let same = stored.digest == request.digest && stored.command == command.name();
             return if same { stored.reply.clone() } else { Err(Refusal::RequestReused(request.id)) };
         }
-        let name = verb.name().to_owned();
-        let reply = self.carry_out(Some(&request), verb, context);
+        let name = command.name().to_owned();
+        let reply = self.carry_out(Some(&request), command, context);
         self.replies_by_age.insert((self.now_ms, key.clone()));
-        let stored = StoredReply { verb: name, digest: request.digest, at_ms: self.now_ms, reply: reply.clone() };
+        let stored = StoredReply { command: name, digest: request.digest, at_ms: self.now_ms, reply: reply.clone() };
         self.replies.insert(key, stored);
         reply
     }
@@ -230,10 +228,10 @@ impl State {
         self.nodes.get(self.index.by_key(key)?)
     }
 
-    /// Carries out a verb outside of a command; for tests. Whom it would wake is forgotten.
-    pub fn apply_verb<V: VerbOf>(&mut self, now_ms: u64, verb: V) -> Result<V::Reply, Refusal> {
+    /// Carries out a command outside of a command; for tests. Whom it would wake is forgotten.
+    pub fn apply_command<V: TypedCommand>(&mut self, now_ms: u64, command: V) -> Result<V::Reply, Refusal> {
         self.now_ms = self.now_ms.max(now_ms);
-        let reply = verb.apply(self, Context { now_ms: self.now_ms, room: limits::STATE_BYTES_MAX });
+        let reply = command.apply(self, Context { now_ms: self.now_ms, room: limits::STATE_BYTES_MAX });
         self.changes.clear();
         reply
     }
@@ -258,11 +256,6 @@ impl State {
         self.nodes.values().filter(move |node| node.placement().is_some_and(|place| place.cluster == *cluster))
     }
 
-    /// The node that is, or is about to be, known by that key.
-    pub fn node_by_key(&self, key: &Digest) -> Option<&Node> {
-        self.nodes.values().find(|node| node.owns_key(key))
-    }
-
     /// A control plane that has joined and can do tasks: the one that left fewest undone of late, then the first by id.
     pub fn custodian<'a>(&'a self, cluster: &'a ClusterId) -> Option<&'a Node> {
         self.custodian_among(cluster, |_| true)
@@ -281,8 +274,8 @@ impl State {
     }
 
     /// The node holds the permit its step needs, or its step needs none.
-    pub fn may_run(&self, node: &Node, verb: crate::record::StepKind) -> bool {
-        let Some(kind) = verb.permit() else { return true };
+    pub fn may_run(&self, node: &Node, command: crate::record::StepKind) -> bool {
+        let Some(kind) = command.permit() else { return true };
         let Some(cluster) = node.placement().and_then(|place| self.clusters.get(&place.cluster)) else { return false };
         let permit = cluster.permit(kind);
         permit.holder.as_ref() == Some(&node.id) && permit.attempt == node.attempt
@@ -386,10 +379,5 @@ impl State {
             // What its node waits for was said of this token.
             shown.iter().for_each(|node| self.touch(node));
         }
-    }
-
-    /// A step of the current attempt runs or waits, as opposed to done or failed.
-    pub fn is_under_way(node: &Node) -> bool {
-        node.steps.iter().any(|step| matches!(step.state, StepState::Running | StepState::Waiting))
     }
 }

@@ -1,7 +1,7 @@
 //! Versions of the replicated state: which ones this program applies, and what belongs to which. Nothing else in Muster knows that.
 //!
 //! Servers of two revisions work side by side, and have to apply each entry of the log alike. So whatever an earlier revision does not know
-//! (a verb, a field, a value, another effect, other words of an event) belongs to a new version, and waits until
+//! (a command, a field, a value, another effect, other words of an event) belongs to a new version, and waits until
 //! [`FinishUpgrade`](crate::command::FinishUpgrade) has put that version in force. From then on no earlier revision takes part.
 //! CONTRIBUTING.md says how to add something.
 
@@ -9,7 +9,7 @@ use std::{collections::BTreeSet, fmt};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Refusal, State, Verb, record::ServerRecord};
+use crate::{Command, Refusal, State, record::ServerRecord};
 
 /// A version. Zero: none yet, before a fleet is founded.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -29,8 +29,8 @@ pub const OLDEST: Version = Version(5);
 /// The newest that it applies, with which a fleet is founded.
 const NEWEST: Version = Version(5);
 
-/// Does a verb use what belongs to a version?
-type Uses = fn(&Verb) -> bool;
+/// Does a command use what belongs to a version?
+type Uses = fn(&Command) -> bool;
 
 /// What came with which version, oldest first. A line is there for as long as Muster: an entry of the log says by it what its reader must know.
 const CAME_WITH: &[(Version, Uses)] = &[];
@@ -41,10 +41,10 @@ pub fn newest() -> Version {
     played::newest().unwrap_or(NEWEST)
 }
 
-/// The version that a program must know to read and apply this verb.
+/// The version that a program must know to read and apply this command.
 #[must_use]
-pub fn needed(verb: &Verb) -> Version {
-    let used = CAME_WITH.iter().chain(played::CAME_WITH).filter(|(_, uses)| uses(verb));
+pub fn needed(command: &Command) -> Version {
+    let used = CAME_WITH.iter().chain(played::CAME_WITH).filter(|(_, uses)| uses(command));
     used.map(|(version, _)| *version).max().unwrap_or(FIRST)
 }
 
@@ -109,8 +109,8 @@ impl State {
     ///
     /// # Errors
     /// [`Refusal::NotYet`].
-    pub fn check_version(&self, verb: &Verb) -> Result<(), Refusal> {
-        let needed = needed(verb);
+    pub fn check_version(&self, command: &Command) -> Result<(), Refusal> {
+        let needed = needed(command);
         if needed <= self.version.max(FIRST) {
             return Ok(());
         }
@@ -125,7 +125,7 @@ mod played {
     use std::sync::LazyLock;
 
     use super::{NEWEST, Uses, Version};
-    use crate::Verb;
+    use crate::Command;
 
     const NEXT: Version = Version(NEWEST.0 + 1);
 
@@ -134,7 +134,7 @@ mod played {
         LazyLock::new(|| std::env::var("MUSTER_TESTS_STATE_VERSION").ok()?.parse().ok().map(Version));
 
     pub(super) const CAME_WITH: &[(Version, Uses)] =
-        &[(NEXT, |verb| PLAYED.is_some() && matches!(verb, Verb::RenewEnrolmentToken(_)))];
+        &[(NEXT, |command| PLAYED.is_some() && matches!(command, Command::RenewEnrolmentToken(_)))];
 
     pub(super) fn newest() -> Option<Version> {
         *PLAYED

@@ -8,7 +8,7 @@ use std::io;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Refusal, Reply, Request, State, Verb, audit::Action, limits, state::Context};
+use crate::{Command, Refusal, Reply, Request, State, audit::Action, limits, state::Context};
 
 /// What is known of the size of the state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,8 +46,8 @@ impl Effect {
         }
     }
 
-    fn of(verb: &Verb, state: &State) -> Self {
-        if let Verb::Enrol(enrol) = verb {
+    fn of(command: &Command, state: &State) -> Self {
+        if let Command::Enrol(enrol) = command {
             let is_known = state.node_of_key(&enrol.key).is_some();
             return if is_known {
                 Self::Changes
@@ -57,27 +57,27 @@ impl Effect {
                 Self::Adds
             };
         }
-        if let Verb::UpdateCluster(update) = verb {
+        if let Command::UpdateCluster(update) = command {
             let present = state.clusters.get(&update.id).map_or(0, |cluster| bytes_of(&cluster.spec));
             return if bytes_of(&update.spec) <= present { Self::Spares } else { Self::Adds };
         }
-        verb.effect()
+        command.effect()
     }
 }
 
 impl State {
-    /// Carries out a verb, if there is room for it.
+    /// Carries out a command, if there is room for it.
     pub(crate) fn carry_out(
         &mut self,
         request: Option<&Request>,
-        verb: Verb,
+        command: Command,
         context: Context,
     ) -> Result<Reply, Refusal> {
-        self.check_version(&verb)?;
-        self.check_room(&verb, context)?;
-        let (bytes, action) = (bytes_of(&verb), Action::of(self, request, &verb));
-        let made = crate::made::of(request, &verb);
-        let reply = verb.apply(self, context)?;
+        self.check_version(&command)?;
+        self.check_room(&command, context)?;
+        let (bytes, action) = (bytes_of(&command), Action::of(self, request, &command));
+        let made = crate::made::of(request, &command);
+        let reply = command.apply(self, context)?;
         if !self.changes.is_empty() {
             if let Some((operator, made)) = made {
                 self.note_made(&operator, made);
@@ -91,11 +91,11 @@ impl State {
     }
 
     /// Refuses a command for which the state is too large.
-    fn check_room(&mut self, verb: &Verb, Context { now_ms, room }: Context) -> Result<(), Refusal> {
+    fn check_room(&mut self, command: &Command, Context { now_ms, room }: Context) -> Result<(), Refusal> {
         if self.weight.bytes <= Effect::Unasked.limit(room) {
             return Ok(());
         }
-        let limit = Effect::of(verb, self).limit(room);
+        let limit = Effect::of(command, self).limit(room);
         // Something may have been taken away since.
         if self.weight.bytes > limit && now_ms.saturating_sub(self.weight.at_ms) >= limits::WEIGHED_AGAIN_MS {
             self.weigh(now_ms);

@@ -1,7 +1,7 @@
 //! The audit log: what goes into it, who can't fill it, and that it can be checked.
 
 use muster_state::{
-    Command, Digest, Refusal, Request,
+    CommandEnvelope, Digest, Refusal, Request,
     command::{CreateEnrolmentToken, RemoveNode, RevokeToken},
     limits,
     record::AuditRecord,
@@ -9,9 +9,9 @@ use muster_state::{
 
 use crate::world::{self, World, digest, enrol, facts};
 
-fn by_ann(id: &str, verb: impl Into<muster_state::Verb>) -> Command {
+fn by_ann(id: &str, command: impl Into<muster_state::Command>) -> CommandEnvelope {
     let caller = "spiffe://muster/fleet/operator/ann".to_owned();
-    Command { request: Some(Request { caller, id: id.into(), digest: digest(1) }), verb: verb.into() }
+    CommandEnvelope { request: Some(Request { caller, id: id.into(), digest: digest(1) }), command: command.into() }
 }
 
 fn latest(world: &World) -> (u64, String) {

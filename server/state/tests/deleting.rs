@@ -1,7 +1,7 @@
 //! A cluster that is deleted: all of it goes, its name and its machines are free, and who still comes is told.
 
 use muster_state::{
-    Command, Phase, Refusal, Verb,
+    Command, CommandEnvelope, Phase, Refusal,
     command::{DeleteCluster, RecordHello, RemoveNode},
     record::{Attachment, Standing},
 };
@@ -90,22 +90,24 @@ fn nodes_that_wait_hear_of_a_new_control_plane_once_it_begins_to_join() {
     world.settle();
     let (new, worker) = (world.control_plane(2, "cp2"), world.worker(3));
     let instruct = (0..100).find_map(|_| match friendly::next_for(&world.state, world.node(&new)) {
-        Some(instruct @ Verb::Instruct(_)) => Some(instruct),
+        Some(instruct @ Command::Instruct(_)) => Some(instruct),
         own => {
             let others = friendly::next(&world.state).into_iter();
-            let tasks = others.filter(|verb| matches!(verb, Verb::OpenTask(_) | Verb::CompleteTask(_)));
-            own.into_iter().chain(tasks).for_each(|verb| drop(world.command(Command { request: None, verb })));
+            let tasks = others.filter(|command| matches!(command, Command::OpenTask(_) | Command::CompleteTask(_)));
+            own.into_iter()
+                .chain(tasks)
+                .for_each(|command| drop(world.command(CommandEnvelope { request: None, command })));
             None
         }
     });
     world.done(RemoveNode { node: old, reason: String::new(), force: true });
     while world.node(&worker).phase != Phase::WaitingForCustodian {
-        let verb = friendly::next_for(&world.state, world.node(&worker)).expect("it has something to do");
-        world.command(Command { request: None, verb }).reply.expect("it may");
+        let command = friendly::next_for(&world.state, world.node(&worker)).expect("it has something to do");
+        world.command(CommandEnvelope { request: None, command }).reply.expect("it may");
     }
     let is_told_to_delete = |world: &World| world.node(&worker).message.contains("muster cluster delete c1");
     assert!(is_told_to_delete(&world), "{}", world.node(&worker).message);
-    let verb = instruct.expect("its token is in the cluster");
-    world.command(Command { request: None, verb }).reply.expect("its token is still there");
+    let command = instruct.expect("its token is in the cluster");
+    world.command(CommandEnvelope { request: None, command }).reply.expect("its token is still there");
     assert!(!is_told_to_delete(&world), "a control plane is on its way");
 }

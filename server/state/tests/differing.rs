@@ -1,7 +1,7 @@
 //! Where a linked cluster's own store of bootstrap tokens differs from the records.
 
 use muster_state::{
-    Command, NodeId, TokenId,
+    CommandEnvelope, NodeId, TokenId,
     command::{
         CompareTokens, CompleteTask, MintBootstrapToken, MoveTokens, RevokeToken, Sweep, TaskOutcome, TokenStep,
     },
@@ -22,8 +22,8 @@ fn mk_waiting() -> (World, NodeId, TokenId) {
             return (world, id, token);
         }
         let next = friendly::next_for(&world.state, world.node(&id)).into_iter();
-        for verb in next.chain(friendly::task_for(&world.state, &"c1".into()).map(Into::into)).collect::<Vec<_>>() {
-            let _ = world.command(Command { request: None, verb });
+        for command in next.chain(friendly::task_for(&world.state, &"c1".into()).map(Into::into)).collect::<Vec<_>>() {
+            let _ = world.command(CommandEnvelope { request: None, command });
         }
         for task in world.state.open_tasks(&first).cloned().collect::<Vec<_>>() {
             let outcome = TaskOutcome::Done(None);

@@ -32,7 +32,7 @@ fn redemption_is_one_step() {
     let at_the_same_time: Vec<Enrol> = (1..=64).map(|machine| enrol(machine, Some(token.clone()))).collect();
     let replies: Vec<_> = at_the_same_time
         .into_iter()
-        .map(|enrol| world.state.apply_verb(world.now_ms, enrol).map(|enrolled| enrolled.admitted))
+        .map(|enrol| world.state.apply_command(world.now_ms, enrol).map(|enrolled| enrolled.admitted))
         .collect();
     assert_eq!(replies.iter().filter(|reply| **reply == Ok(true)).count(), 1, "exactly one machine wins");
     let losers = replies.iter().filter(|reply| **reply == Err(Refusal::TokenSpent("t".into())));
@@ -64,7 +64,7 @@ fn a_refused_enrolment_does_not_take_the_token() {
         other.candidate = format!("flood-{number}").as_str().into();
         other.key.0[..8].copy_from_slice(&(number as u64 + 1_000_000).to_be_bytes());
         other.facts = muster_state::facts::Facts::default();
-        world.state.apply_verb(world.now_ms, other).unwrap();
+        world.state.apply_command(world.now_ms, other).unwrap();
     }
     let full = world.enrol(1, Some(token.clone())).unwrap_err();
     assert_eq!(full.word(), "QueueFull");
@@ -85,7 +85,7 @@ fn machines_that_wait_are_counted_by_network() {
         Enrol { from, ..other }
     };
     for number in 0..limits::PENDING_PER_ADDRESS_MAX {
-        world.state.apply_verb(world.now_ms, from(number, format!("2001:db8::{number:x}"))).unwrap();
+        world.state.apply_command(world.now_ms, from(number, format!("2001:db8::{number:x}"))).unwrap();
     }
     let full = world.apply(from(9_000, "2001:db8::ffff:1".into())).unwrap_err();
     assert_eq!(full.word(), "QueueFull", "whoever has one address of a network has all of them");
@@ -359,7 +359,7 @@ fn asking_again_wakes_nobody() {
     let mut world = World::new();
     let node = world.pending(1);
     let revision = world.node(&node).revision;
-    let again = muster_state::Command { request: None, verb: enrol(1, None).into() };
+    let again = muster_state::CommandEnvelope { request: None, command: enrol(1, None).into() };
     assert_eq!(world.command(again).changes, vec![]);
     assert_eq!(world.node(&node).revision, revision);
 }

@@ -363,9 +363,9 @@ fn a_machine_whose_old_voter_is_listed_waits_with_the_command_to_run_and_holds_u
     let (old, new) = (machine(&mut world, 3), machine(&mut world, 4));
     for node in [&old, &new] {
         while world.node(node).current_step().is_none_or(|step| step.kind != StepKind::JoinEtcd) {
-            for verb in crate::world::friendly::next(&world.state) {
-                if !matches!(&verb, muster_state::Verb::GrantPermit(_)) {
-                    let _ = world.command(muster_state::Command { request: None, verb });
+            for command in crate::world::friendly::next(&world.state) {
+                if !matches!(&command, muster_state::Command::GrantPermit(_)) {
+                    let _ = world.command(muster_state::CommandEnvelope { request: None, command });
                 }
             }
             world.now_ms += 1_000;

@@ -9,7 +9,7 @@ pub(crate) mod samples;
 use std::{collections::BTreeSet, fs, path::PathBuf};
 
 use muster_state::{
-    Command, Refusal, Reply, State, Verb,
+    Command, CommandEnvelope, Refusal, Reply, State,
     version::{Version, newest},
 };
 use serde::{Serialize, de::DeserializeOwned};
@@ -48,22 +48,22 @@ fn frozen<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(name: &
 fn every_command_is_written_as_it_always_was() {
     let mut seen = BTreeSet::new();
     for (name, command) in samples::commands() {
-        assert!(name.starts_with(command.verb.name()), "{name} is no {}", command.verb.name());
-        seen.insert(command.verb.name());
+        assert!(name.starts_with(command.command.name()), "{name} is no {}", command.command.name());
+        seen.insert(command.command.name());
         frozen(&format!("command/{name}"), &command);
     }
-    let all: BTreeSet<&str> = Verb::NAMES.iter().copied().collect();
-    assert_eq!(seen, all, "a verb without a golden file");
+    let all: BTreeSet<&str> = Command::NAMES.iter().copied().collect();
+    assert_eq!(seen, all, "a command without a golden file");
 }
 
 #[test]
 fn every_reply_is_written_as_it_always_was() {
     let mut seen = BTreeSet::new();
     for (name, reply) in samples::replies() {
-        seen.insert(reply.verb_name());
+        seen.insert(reply.command_name());
         frozen(&format!("reply/{name}"), &Ok::<Reply, Refusal>(reply));
     }
-    let all: BTreeSet<&str> = Verb::NAMES.iter().copied().collect();
+    let all: BTreeSet<&str> = Command::NAMES.iter().copied().collect();
     assert_eq!(seen, all, "a reply without a golden file");
 }
 
@@ -111,6 +111,6 @@ fn an_entry_that_is_not_known_is_not_read() {
         r#"{"verb":{"Sweep":{}},"later":1}"#,
         r#"{"request":{"caller":"a","id":"b"},"verb":{"Sweep":{}}}"#,
     ] {
-        assert!(serde_json::from_str::<Command>(bad).is_err(), "{bad}");
+        assert!(serde_json::from_str::<CommandEnvelope>(bad).is_err(), "{bad}");
     }
 }

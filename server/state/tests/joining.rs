@@ -37,9 +37,9 @@ fn two_at_etcd() -> (World, NodeId, NodeId) {
     let (holder, waiting) = (world.control_plane(2, "cp2"), world.control_plane(3, "cp3"));
     world.advance_to(&holder, StepKind::JoinEtcd);
     while world.node(&waiting).phase != Phase::WaitingForEtcdPermit {
-        for verb in crate::world::friendly::next(&world.state) {
-            if !matches!(&verb, muster_state::Verb::Report(report) if report.node == holder) {
-                let _ = world.command(muster_state::Command { request: None, verb });
+        for command in crate::world::friendly::next(&world.state) {
+            if !matches!(&command, muster_state::Command::Report(report) if report.node == holder) {
+                let _ = world.command(muster_state::CommandEnvelope { request: None, command });
             }
         }
     }
@@ -208,20 +208,20 @@ fn a_failed_join_is_retried_after_its_pause_and_not_for_ever() {
 
 #[test]
 fn a_failure_after_the_join_undoes_nothing() {
-    for (step, verb) in [("custodian", StepKind::Custodian), ("ready", StepKind::WaitReady)] {
+    for (step, kind) in [("custodian", StepKind::Custodian), ("ready", StepKind::WaitReady)] {
         let mut world = World::new();
         let node = world.control_plane(1, "cp1");
-        world.advance_to(&node, verb);
+        world.advance_to(&node, kind);
         world.report(&node, failure("Unknown", true));
         let noted = world.node(&node).failure.clone().unwrap();
         assert_eq!((noted.rule, noted.step.as_str()), (Rule::RetryAsIs, step));
         assert_eq!(world.node(&node).phase, Phase::Failed);
         assert_eq!(world.node(&node).steps[0].state, StepState::Done);
-        assert_eq!(world.state.custodian(&c1()).is_some(), verb == StepKind::WaitReady);
+        assert_eq!(world.state.custodian(&c1()).is_some(), kind == StepKind::WaitReady);
         assert!(permit(&world, PermitKind::Init).holder.is_some(), "init never moves once it has succeeded");
         world.now_ms = noted.retry_at_ms;
         world.done(RetryNode { node: node.clone(), automatic: true });
-        assert_eq!((world.node(&node).attempt, world.node(&node).current_step().unwrap().kind), (2, verb));
+        assert_eq!((world.node(&node).attempt, world.node(&node).current_step().unwrap().kind), (2, kind));
         world.settle();
         assert_eq!(world.node(&node).phase, Phase::Ready);
     }
@@ -368,7 +368,7 @@ fn a_verdict_is_on_the_report_that_was_seen_and_said_once() {
     world.done(verdict.clone());
     assert!(world.node(&node).message.contains("too new"));
     assert_eq!(world.apply(grant(PermitKind::Init, &node)).unwrap_err().word(), "WrongPhase");
-    let again = world.command(muster_state::Command { request: None, verb: verdict.into() });
+    let again = world.command(muster_state::CommandEnvelope { request: None, command: verdict.into() });
     assert_eq!(again.changes, vec![]);
     world.done(JudgePreflight { node: node.clone(), revision: 1, problem: String::new() });
     assert!(world.node(&node).preflight_passed);

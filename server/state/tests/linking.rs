@@ -255,8 +255,8 @@ fn ready_is_what_the_api_says_of_a_joined_node() {
     let (mut world, id, _) = mk_joining();
     let name = world.node(&id).placement().unwrap().name.clone();
     for _ in 0..20 {
-        let Some(verb) = world::friendly::next_for(&world.state, world.node(&id)) else { break };
-        world.command(muster_state::Command { request: None, verb });
+        let Some(command) = world::friendly::next_for(&world.state, world.node(&id)) else { break };
+        world.command(muster_state::CommandEnvelope { request: None, command });
     }
     assert_eq!(world.node(&id).phase, Phase::Ready, "its agent says so, and nobody else anything");
     let seen = |ready: bool, uid: &str| {

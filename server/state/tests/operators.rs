@@ -1,7 +1,7 @@
 //! Who commands the fleet, and who does not any more.
 
 use muster_state::{
-    Command, Refusal, Request, Verb,
+    Command, CommandEnvelope, Refusal, Request,
     command::{AddOperator, RemoveServer, RenewOperator, RevokeOperator, Sweep},
     made::Grant,
     record::OperatorRole::{self, Administer, Approve, Look},
@@ -98,10 +98,10 @@ fn whoever_is_root_on_a_removed_servers_host_commands_nothing_any_more() {
     assert!(world.state.events.iter().any(|event| event.reason == "OperatorKept"));
 }
 
-fn by(world: &mut World, operator: &str, verb: impl Into<Verb>) {
+fn by(world: &mut World, operator: &str, command: impl Into<Command>) {
     let (caller, id) = (format!("spiffe://f/operator/{operator}"), world.state.last_event.to_string());
     world
-        .command(Command { request: Some(Request { caller, id, digest: digest(0) }), verb: verb.into() })
+        .command(CommandEnvelope { request: Some(Request { caller, id, digest: digest(0) }), command: command.into() })
         .reply
         .unwrap();
 }

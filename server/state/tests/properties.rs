@@ -2,7 +2,7 @@
 //! is broken (`world/invariants.rs` looks after every command).
 
 use muster_state::{
-    Bytes, ClusterId, Command, Digest, NodeId, Stamp, State, TokenId, Verb,
+    Bytes, ClusterId, Command, CommandEnvelope, Digest, NodeId, Stamp, State, TokenId,
     command::{
         ApproveNode, ApproveServer, CompleteTask, ConfirmIdentity, DenyNode, EndEpoch, FreePermit, GrantPermit,
         Instruct, IssueCertificate, IssueServerCertificate, JudgePreflight, LockNode, MintBootstrapToken, OpenTask,
@@ -59,17 +59,17 @@ fn cluster(state: &State, by: u8) -> ClusterId {
 }
 
 /// The command that a choice means in a state.
-fn command(state: &State, choice: Choice) -> Command {
-    let verb = verb(state, choice.what % 58, choice.picks);
+fn envelope(state: &State, choice: Choice) -> CommandEnvelope {
+    let command = command(state, choice.what % 58, choice.picks);
     let request = choice.request.map(|id| Request {
         caller: format!("spiffe://fleet/operator/{}", id % 2),
         id: format!("request-{id}"),
         digest: world::digest(choice.picks[2] % 2),
     });
-    Command { request, verb }
+    CommandEnvelope { request, command }
 }
 
-fn verb(state: &State, what: u8, picks: [u8; 3]) -> Verb {
+fn command(state: &State, what: u8, picks: [u8; 3]) -> Command {
     match what {
         // Half of all choices take something forward, else no history would get far.
         0..24 | 54.. => pick(friendly::next(state), picks[0]).unwrap_or_else(|| Sweep {}.into()),
@@ -81,7 +81,7 @@ fn verb(state: &State, what: u8, picks: [u8; 3]) -> Verb {
 }
 
 /// What is asked of Muster's own servers: by themselves, by operators, by the leader.
-fn servers(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Verb {
+fn servers(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
     let server = pick(state.servers.keys().copied(), a).unwrap_or(1);
     let known = state.servers.get(&server);
     let key = known.map_or(world::digest(b), |server| server.key);
@@ -135,7 +135,7 @@ fn servers(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Verb {
     }
 }
 
-fn machines(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Verb {
+fn machines(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
     let id = node(state, a);
     let known = state.nodes.get(&id);
     let key = known.map_or(world::digest(b), |node| node.identity.key);
@@ -176,7 +176,7 @@ fn machines(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Verb {
 }
 
 /// Some report of a node: on any of its steps, of this attempt or the one before, good or bad.
-fn reported(node: Option<&Node>, b: u8, c: u8) -> Option<Verb> {
+fn reported(node: Option<&Node>, b: u8, c: u8) -> Option<Command> {
     let node = node?;
     let step = pick(&node.steps, b).map(|step| step.kind).or(Some(StepKind::JoinEtcd))?;
     let outcome = match c % 6 {
@@ -199,7 +199,7 @@ fn keys(state: &State) -> impl Iterator<Item = Digest> {
     })
 }
 
-fn operators(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Verb {
+fn operators(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
     let id = node(state, a);
     let pools = ["control", "workers", "queue"];
     match what {
@@ -260,7 +260,7 @@ fn operators(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Verb {
     }
 }
 
-fn conductors(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Verb {
+fn conductors(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
     let id = node(state, a);
     let cluster = cluster(state, b);
     let known = state.nodes.get(&id);
@@ -327,11 +327,11 @@ fn conductors(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Verb {
 }
 
 /// Plays choices on a world, watched, and gives the history that came of it.
-pub(crate) fn play(world: &mut World, choices: &[Choice]) -> Vec<(Stamp, Command)> {
+pub(crate) fn play(world: &mut World, choices: &[Choice]) -> Vec<(Stamp, CommandEnvelope)> {
     let mut history = Vec::new();
     for choice in choices {
         world.now_ms = world.state.now_ms.saturating_add_signed(choice.skip_ms);
-        let (stamp, command) = (Stamp { now_ms: world.now_ms }, command(&world.state, *choice));
+        let (stamp, command) = (Stamp { now_ms: world.now_ms }, envelope(&world.state, *choice));
         history.push((stamp, command.clone()));
         world.command(command);
     }

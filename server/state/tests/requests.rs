@@ -1,7 +1,7 @@
 //! Requests that come again, and the time.
 
 use muster_state::{
-    Command, Refusal, Reply, Request, Stamp, State,
+    CommandEnvelope, Refusal, Reply, Request, Stamp, State,
     command::{LockNode, Sweep, UnlockNode},
     limits,
 };
@@ -12,8 +12,8 @@ fn request(id: &str, body: u8) -> Request {
     Request { caller: "spiffe://fleet/operator/anna".into(), id: id.into(), digest: digest(body) }
 }
 
-fn create(id: &str, body: u8, cluster: &str) -> Command {
-    Command { request: Some(request(id, body)), verb: world::create(cluster).into() }
+fn create(id: &str, body: u8, cluster: &str) -> CommandEnvelope {
+    CommandEnvelope { request: Some(request(id, body)), command: world::create(cluster).into() }
 }
 
 #[test]
@@ -31,11 +31,11 @@ fn the_same_request_is_answered_alike_and_done_once() {
 }
 
 #[test]
-fn a_request_id_with_another_body_or_verb_is_refused() {
+fn a_request_id_with_another_body_or_command_is_refused() {
     let mut world = World::new();
     world.command(create("r1", 1, "c2")).reply.unwrap();
     assert_eq!(world.command(create("r1", 2, "c3")).reply, Err(Refusal::RequestReused("r1".into())));
-    let other = Command { request: Some(request("r1", 1)), verb: Sweep {}.into() };
+    let other = CommandEnvelope { request: Some(request("r1", 1)), command: Sweep {}.into() };
     assert_eq!(world.command(other).reply, Err(Refusal::RequestReused("r1".into())));
     let mut elsewhere = create("r1", 2, "c3");
     elsewhere.request.as_mut().unwrap().caller = "spiffe://fleet/operator/bert".into();
@@ -46,7 +46,8 @@ fn a_request_id_with_another_body_or_verb_is_refused() {
 fn a_refusal_is_remembered_like_any_reply() {
     let mut world = World::new();
     let node = "01node".into();
-    let lock = || Command { request: Some(request("r1", 1)), verb: UnlockNode { node: "01node".into() }.into() };
+    let lock =
+        || CommandEnvelope { request: Some(request("r1", 1)), command: UnlockNode { node: "01node".into() }.into() };
     let refused = world.command(lock()).reply;
     assert_eq!(refused, Err(Refusal::not_found("node", "01node")));
     world.worker(1);
@@ -68,7 +69,7 @@ fn stored_replies_are_forgotten_by_age_and_by_number() {
     let mut state = World::new().state;
     let mut now_ms = world::START_MS;
     let ask = |state: &mut State, id: u64, now_ms| {
-        let command = Command { request: Some(request(&id.to_string(), 1)), verb: Sweep {}.into() };
+        let command = CommandEnvelope { request: Some(request(&id.to_string(), 1)), command: Sweep {}.into() };
         state.apply(Stamp { now_ms }, command).reply.unwrap();
     };
     let kept = |state: &State| {

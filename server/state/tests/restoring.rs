@@ -158,7 +158,7 @@ fn a_machine_with_a_key_that_the_backup_does_not_know_is_shown_as_such() {
 impl World {
     /// The hardware of `machine` enrols under another id and with the key of that number, and remembers which node it was.
     fn enrol_as(&mut self, machine: u8, id: &str, key: u8, token: Option<&str>) -> muster_state::command::Enrolled {
-        let verb = muster_state::command::Enrol {
+        let command = muster_state::command::Enrol {
             candidate: id.into(),
             key: digest(key),
             csr: Bytes(vec![key]),
@@ -166,7 +166,7 @@ impl World {
             facts: Facts { was_node: format!("{machine:02x}node"), ..world::facts(machine) },
             ..enrol(machine, token.map(shown))
         };
-        self.done(verb)
+        self.done(command)
     }
 
     fn approve(&mut self, id: &NodeId, change: impl FnOnce(&mut ApproveNode)) -> Result<(), Refusal> {
@@ -218,8 +218,8 @@ fn a_machine_that_was_made_anew_since_the_backup_joins_anew_in_its_old_place() {
     world.settle();
     let place = world.node(&"04node".into()).placement().cloned().expect("admitted");
     restore(&mut world);
-    let verb = muster_state::command::Enrol { candidate: "04again".into(), key: digest(104), ..enrol(4, None) };
-    let enrolled = world.done(verb);
+    let command = muster_state::command::Enrol { candidate: "04again".into(), key: digest(104), ..enrol(4, None) };
+    let enrolled = world.done(command);
     assert!(enrolled.message.contains("joins anew"), "{}", enrolled.message);
     world.approve(&enrolled.node, |_| ()).expect("approved");
     let node = world.node(&enrolled.node);
@@ -309,8 +309,8 @@ fn servers_and_their_tokens_are_of_the_old_fleet_and_its_first_server_registers_
     assert!(state.servers.is_empty() && state.last_server == last);
     assert!(state.server_tokens.values().all(|token| !token.is_live(state.now_ms)));
     let stranger = world::record_server(2);
-    assert!(state.apply_verb(state.now_ms, stranger).is_err());
-    state.apply_verb(state.now_ms, world::record_server(1)).expect("it registers itself");
+    assert!(state.apply_command(state.now_ms, stranger).is_err());
+    state.apply_command(state.now_ms, world::record_server(1)).expect("it registers itself");
     assert_eq!(state.servers.keys().copied().collect::<Vec<_>>(), [1]);
 }
 
@@ -333,5 +333,5 @@ fn a_backup_is_decided_in_the_log_and_told() {
     world.done(release());
     let event = world.state.events.back().expect("an event");
     assert!(event.reason == "BackupReleased" && event.warning && event.message.contains("operator/a"));
-    assert_eq!(State::default().apply_verb(1, release()).unwrap_err().word(), "Fleet");
+    assert_eq!(State::default().apply_command(1, release()).unwrap_err().word(), "Fleet");
 }

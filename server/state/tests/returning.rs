@@ -2,7 +2,7 @@
 //! their own, control planes one by one.
 
 use muster_state::{
-    Command, NodeId, Refusal, Verb,
+    Command, CommandEnvelope, NodeId, Refusal,
     command::{
         ApproveNode, CompleteTask, Enrol, LockNode, OpenTask, RecordDetached, RecordHello, RemoveNode, RevokeToken,
         Sweep, TaskOutcome,
@@ -198,9 +198,9 @@ fn one_that_lost_power_while_it_joined_etcd_goes_on_with_the_learner_that_it_lef
         let (cluster, kind) = ("c1".into(), TaskKind::ListEtcdMembers(old));
         let number = world.done(OpenTask { cluster, kind, custodian: "01node".into() });
         for _ in 0..20 {
-            let ends_look = |verb: &Verb| matches!(verb, Verb::CompleteTask(task) if task.number == number);
-            for verb in friendly::next(&world.state).into_iter().filter(|verb| !ends_look(verb)) {
-                let _ = world.command(Command { request: None, verb });
+            let ends_look = |command: &Command| matches!(command, Command::CompleteTask(task) if task.number == number);
+            for command in friendly::next(&world.state).into_iter().filter(|command| !ends_look(command)) {
+                let _ = world.command(CommandEnvelope { request: None, command });
             }
         }
         world.state.nodes.get_mut(&node).expect("it is there").facts.addresses = vec!["192.0.2.2".into()];

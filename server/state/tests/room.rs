@@ -1,7 +1,7 @@
 //! A state that grows too large: tried where a snapshot may have little.
 
 use muster_state::{
-    Bytes, Command, Refusal, Reply, Stamp, State, VerbOf,
+    Bytes, CommandEnvelope, Refusal, Reply, Stamp, State, TypedCommand,
     command::{DeleteCluster, RemoveNode, Sweep},
     limits,
 };
@@ -24,9 +24,9 @@ impl Replicas {
         Self { one: state.clone(), other: state, now_ms }
     }
 
-    fn apply(&mut self, verb: impl VerbOf) -> Result<Reply, Refusal> {
+    fn apply(&mut self, command: impl TypedCommand) -> Result<Reply, Refusal> {
         self.now_ms += 1;
-        let command = Command { request: None, verb: verb.into() };
+        let command = CommandEnvelope { request: None, command: command.into() };
         let stamp = Stamp { now_ms: self.now_ms };
         self.other = State::from_snapshot(&self.other.to_snapshot().unwrap()).unwrap();
         let reply = self.one.apply_within(ROOM, stamp, command.clone()).reply;
@@ -40,9 +40,9 @@ impl Replicas {
     }
 
     /// Does this until it is refused; gives how often it was done, and why it is no more.
-    fn until_refused<V: VerbOf>(&mut self, verb: impl Fn(u8) -> V) -> (u8, Refusal) {
+    fn until_refused<V: TypedCommand>(&mut self, command: impl Fn(u8) -> V) -> (u8, Refusal) {
         for number in 0..=u8::MAX {
-            if let Err(refusal) = self.apply(verb(number)) {
+            if let Err(refusal) = self.apply(command(number)) {
                 return (number, refusal);
             }
         }

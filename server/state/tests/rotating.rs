@@ -86,7 +86,7 @@ fn only_the_present_data_key_seals_anew_and_in_small_commands() {
     let one = all_resealed(&world.state, 2).remove(0);
     let many = vec![one; limits::RESEALED_MAX + 1];
     assert_eq!(world.apply(ResealSecrets { secrets: many }).unwrap_err().word(), "QueueFull");
-    let refused = State::default().apply_verb(1, ResealSecrets { secrets: Vec::new() });
+    let refused = State::default().apply_command(1, ResealSecrets { secrets: Vec::new() });
     assert_eq!(refused.unwrap_err().word(), "Fleet");
 }
 

@@ -283,12 +283,12 @@ fn the_oldest_gravestones_are_forgotten_and_their_numbers_stay_used() {
         let mut key = digest(7);
         key.0[..8].copy_from_slice(&round.to_be_bytes());
         let token = format!("g{}", round % 2);
-        let _ = state.apply_verb(now_ms, RevokeToken { id: token.as_str().into() });
-        state.apply_verb(now_ms, server_token(&token)).unwrap();
+        let _ = state.apply_command(now_ms, RevokeToken { id: token.as_str().into() });
+        state.apply_command(now_ms, server_token(&token)).unwrap();
         let request = RequestServer { key, ..request_server(2, Some(&token)) };
-        let server = state.apply_verb(now_ms, request).unwrap().server;
+        let server = state.apply_command(now_ms, request).unwrap().server;
         assert_eq!(server, round + 2);
-        state.apply_verb(now_ms, remove(server)).unwrap();
+        state.apply_command(now_ms, remove(server)).unwrap();
     }
     let removed = state.servers.values().filter(|server| server.standing.is_removed()).count();
     assert_eq!(removed, limits::REMOVED_SERVERS_KEPT);

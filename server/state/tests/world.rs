@@ -8,8 +8,8 @@ pub(crate) mod servers;
 use std::collections::BTreeMap;
 
 use muster_state::{
-    Applied, Bytes, ClusterId, Command, Digest, NodeId, NodeName, NodeTokens, Refusal, Sealed, Stamp, State, TokenId,
-    Verb, VerbOf,
+    Applied, Bytes, ClusterId, Command, CommandEnvelope, Digest, NodeId, NodeName, NodeTokens, Refusal, Sealed, Stamp,
+    State, TokenId, TypedCommand,
     command::{
         ApproveNode, CreateCluster, CreateEnrolmentToken, DeleteCluster, Enrol, Enrolled, FoundFleet, RecordHello,
         SetCredentials,
@@ -71,20 +71,20 @@ impl World {
     }
 
     /// Applies a command and gives all of its outcome.
-    pub(crate) fn command(&mut self, command: Command) -> Applied {
-        invariants::apply_watched(&mut self.state, Stamp { now_ms: self.now_ms }, command)
+    pub(crate) fn command(&mut self, envelope: CommandEnvelope) -> Applied {
+        invariants::apply_watched(&mut self.state, Stamp { now_ms: self.now_ms }, envelope)
     }
 
-    /// Applies a verb.
-    pub(crate) fn apply<V: VerbOf>(&mut self, verb: V) -> Result<V::Reply, Refusal> {
-        let reply = self.command(Command { request: None, verb: verb.into() }).reply?;
-        Ok(V::reply(reply).expect("a verb is answered with its own reply"))
+    /// Applies a command.
+    pub(crate) fn apply<V: TypedCommand>(&mut self, command: V) -> Result<V::Reply, Refusal> {
+        let reply = self.command(CommandEnvelope { request: None, command: command.into() }).reply?;
+        Ok(V::reply(reply).expect("a command is answered with its own reply"))
     }
 
-    /// Applies a verb that must succeed.
+    /// Applies a command that must succeed.
     #[track_caller]
-    pub(crate) fn done<V: VerbOf>(&mut self, verb: V) -> V::Reply {
-        self.apply(verb).expect("the verb is carried out")
+    pub(crate) fn done<V: TypedCommand>(&mut self, command: V) -> V::Reply {
+        self.apply(command).expect("the command is carried out")
     }
 
     /// Makes a token for a pool, or for one node of it.
@@ -244,7 +244,7 @@ pub(crate) fn brought(cluster: &str) -> CreateCluster {
 }
 
 /// A cluster that exists is brought in, or gets other credentials, which may be late, or is forgotten.
-pub(crate) fn bring(state: &State, cluster: ClusterId, by: u8) -> Verb {
+pub(crate) fn bring(state: &State, cluster: ClusterId, by: u8) -> Command {
     if by % 8 == 6 {
         return DeleteCluster { id: cluster, force: by % 16 == 6, reason: String::new() }.into();
     }

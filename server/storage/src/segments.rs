@@ -53,7 +53,7 @@ pub struct Segments {
     owner: Option<File>,
     /// Never empty, the newest last.
     segments: VecDeque<Segment>,
-    places: BTreeMap<Vec<u8>, Place>,
+    places: BTreeMap<Vec<u8>, ValueLocation>,
     /// Number of the next frame.
     sequence: u64,
     synchronised: bool,
@@ -75,7 +75,7 @@ struct Segment {
 
 /// Where a value lies.
 #[derive(Clone, Copy)]
-struct Place {
+struct ValueLocation {
     segment: u64,
     offset: u64,
     bytes: usize,
@@ -170,7 +170,7 @@ impl Segments {
                 let newest = self.newest();
                 newest.live_bytes += key.len() + bytes;
                 let segment = newest.number;
-                self.places.insert(key.to_vec(), Place { segment, offset, bytes })
+                self.places.insert(key.to_vec(), ValueLocation { segment, offset, bytes })
             }
             None => self.places.remove(key),
         };
@@ -258,7 +258,7 @@ impl Segments {
         Ok(())
     }
 
-    fn read(&self, place: &Place) -> Result<Vec<u8>, Error> {
+    fn read(&self, place: &ValueLocation) -> Result<Vec<u8>, Error> {
         let first = self.segments.front().map_or(0, |segment| segment.number);
         let at = usize::try_from(place.segment - first).unwrap_or(usize::MAX);
         let segment = self.segments.get(at).ok_or(Error::Closed)?;

@@ -11,7 +11,7 @@ use muster_proto::join::v1::join_service_client::JoinServiceClient;
 use muster_proto::join::v1::server_message::Message as Heard;
 use muster_proto::join::v1::{AgentMessage, Hello, Instruction, Preflight, ServerMessage};
 use muster_tests::Fleet;
-use muster_tests::raw::{Answer, Applicant, Certified};
+use muster_tests::raw::{Applicant, Certified, EnrolmentOutcome};
 use muster_trust::{Anchor, client_config};
 use rustls_pki_types::CertificateDer;
 use tokio::sync::{Semaphore, mpsc};
@@ -53,7 +53,7 @@ pub(crate) async fn enrol(fleet: &Arc<Fleet>, count: usize) -> Result<Vec<Identi
             let _turn = turns.acquire().await?;
             let machine = Applicant::new(&format!("bench-{number}"))?;
             let issued = match machine.enrol(&fleet.servers[0], &token).await? {
-                Answer::Issued(issued) => issued,
+                EnrolmentOutcome::Issued(issued) => issued,
                 other => bail!("machine {number} is not in: {other:?}"),
             };
             Ok((number, Identity { certified: Certified::new(&machine.key, &issued), machine, issued }))

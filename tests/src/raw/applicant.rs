@@ -29,7 +29,7 @@ pub struct Applicant {
 
 /// What a fleet answers to a proof.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Answer {
+pub enum EnrolmentOutcome {
     /// An operator decides.
     Pending(Pending),
     /// The machine is a node of the fleet and has its certificate.
@@ -38,13 +38,13 @@ pub enum Answer {
     Refused(Refused),
 }
 
-impl Answer {
+impl EnrolmentOutcome {
     /// The word of a refusal; the answer in words otherwise.
     pub fn word(&self) -> &str {
         match self {
-            Answer::Pending(_) => "(pending)",
-            Answer::Issued(_) => "(issued)",
-            Answer::Refused(refused) => &refused.reason,
+            EnrolmentOutcome::Pending(_) => "(pending)",
+            EnrolmentOutcome::Issued(_) => "(issued)",
+            EnrolmentOutcome::Refused(refused) => &refused.reason,
         }
     }
 }
@@ -128,7 +128,7 @@ impl Applicant {
     ///
     /// # Errors
     /// If the conversation breaks.
-    pub async fn enrol(&self, server: &Server, token: &str) -> Result<Answer> {
+    pub async fn enrol(&self, server: &Server, token: &str) -> Result<EnrolmentOutcome> {
         let mut conversation = Conversation::open(server).await?;
         let proof = self.proof(&conversation.challenge, token)?;
         conversation.prove(proof).await
@@ -140,7 +140,7 @@ impl Applicant {
     /// If it is not admitted.
     pub async fn admitted(&self, server: &Server, token: &str) -> Result<Certified> {
         match self.enrol(server, token).await? {
-            Answer::Issued(issued) => Ok(Certified::new(&self.key, &issued)),
+            EnrolmentOutcome::Issued(issued) => Ok(Certified::new(&self.key, &issued)),
             other => bail!("not admitted: {other:?}"),
         }
     }
@@ -176,7 +176,7 @@ impl Conversation {
     ///
     /// # Errors
     /// If the stream breaks.
-    pub async fn prove(&mut self, proof: Proof) -> Result<Answer> {
+    pub async fn prove(&mut self, proof: Proof) -> Result<EnrolmentOutcome> {
         self.say.send(EnrolRequest { message: Some(Said::Proof(proof)) }).await?;
         self.next().await
     }
@@ -185,12 +185,12 @@ impl Conversation {
     ///
     /// # Errors
     /// If the stream ends or breaks.
-    pub async fn next(&mut self) -> Result<Answer> {
+    pub async fn next(&mut self) -> Result<EnrolmentOutcome> {
         let answer = soon("an answer to a proof", self.heard.message()).await??;
         match answer.and_then(|answer| answer.message).context("the stream ended")? {
-            Heard::Pending(pending) => Ok(Answer::Pending(pending)),
-            Heard::Issued(issued) => Ok(Answer::Issued(issued)),
-            Heard::Refused(refused) => Ok(Answer::Refused(refused)),
+            Heard::Pending(pending) => Ok(EnrolmentOutcome::Pending(pending)),
+            Heard::Issued(issued) => Ok(EnrolmentOutcome::Issued(issued)),
+            Heard::Refused(refused) => Ok(EnrolmentOutcome::Refused(refused)),
             Heard::Challenge(_) => bail!("a second challenge"),
         }
     }

@@ -11,7 +11,7 @@ use anyhow::Result;
 use super::Server;
 use crate::disk::{Fault, Mains, copy_tree};
 use crate::loopback::Loopback;
-use crate::network::{Place, command_in};
+use crate::network::{NetworkHost, command_in};
 use crate::process::{Process, command};
 use crate::{Clock, binaries};
 
@@ -53,7 +53,7 @@ pub struct ServerSettings {
     /// Machines are told of this server only, as in a rack that reaches no other.
     pub alone_for_nodes: bool,
     /// Where it runs: on a loopback address of its own unless told.
-    pub place: Option<Place>,
+    pub place: Option<NetworkHost>,
     /// The folder of what it hands out to machines that boot.
     pub boot_files: Option<PathBuf>,
     /// The collector that gets its traces; empty: none.

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use muster_consensus::ProposeError;
-use muster_state::{Command, Digest, Refusal, Reply, Request};
+use muster_state::{CommandEnvelope, Digest, Refusal, Reply, Request};
 use tokio::time::Instant;
 
 use super::commands;
@@ -132,7 +132,7 @@ impl Client {
         if doubtful { Ended::Unknown } else { Ended::Nothing }
     }
 
-    async fn attempt(&self, step: &Step, attempt: usize, command: Command) -> Attempt {
+    async fn attempt(&self, step: &Step, attempt: usize, command: CommandEnvelope) -> Attempt {
         let within = Duration::from_millis(step.within_ms);
         let server = self.group.at(step.server + attempt);
         let (object, ask) = (step.object, step.ask);
@@ -168,7 +168,7 @@ impl Client {
         Ok(reply)
     }
 
-    async fn answered(&self, step: &Step, command: &Command, reply: Result<Reply, Refusal>) -> Ended {
+    async fn answered(&self, step: &Step, command: &CommandEnvelope, reply: Result<Reply, Refusal>) -> Ended {
         let at = self.group.journal.moment();
         if step.echo {
             let again = self.attempt(step, ATTEMPTS, command.clone()).await;

@@ -9,8 +9,8 @@ use muster_state::command::{
 use muster_state::facts::{Facts, Preflight, Selector};
 use muster_state::record::{Admission, ClusterSpec, Kubernetes, Origin, PermitKind, Pool, Role, SealedSecret};
 use muster_state::{
-    Bytes, ClusterId, Command, Digest, NodeId, NodeName, NodeTokens, Refusal, Reply, Request, Sealed, State, TokenId,
-    Verb, version,
+    Bytes, ClusterId, Command, CommandEnvelope, Digest, NodeId, NodeName, NodeTokens, Refusal, Reply, Request, Sealed,
+    State, TokenId, version,
 };
 
 use super::objects::{Answer, Ask, Object, Value};
@@ -75,9 +75,9 @@ fn dead_token_id(number: u32) -> TokenId {
 
 /// A command that a leader proposes, with a mark by which its event is found.
 #[must_use]
-pub fn fenced(mark: &str) -> Command {
-    let verb = mint(TokenId(mark.to_owned()), TOKENS_CLUSTER, "workers", None, digest("fenced", 0, 0)).into();
-    Command { request: None, verb }
+pub fn fenced(mark: &str) -> CommandEnvelope {
+    let command = mint(TokenId(mark.to_owned()), TOKENS_CLUSTER, "workers", None, digest("fenced", 0, 0)).into();
+    CommandEnvelope { request: None, command }
 }
 
 /// The mark in the event of such a command.
@@ -89,8 +89,8 @@ pub fn fenced_mark(message: &str) -> Option<&str> {
 
 /// The command for an operation; none for a look.
 #[must_use]
-pub fn command(object: Object, ask: Ask, request: Option<Request>) -> Option<Command> {
-    let verb: Verb = match (object, ask) {
+pub fn command(object: Object, ask: Ask, request: Option<Request>) -> Option<CommandEnvelope> {
+    let command: Command = match (object, ask) {
         (Object::Token(number), Ask::Mint) => {
             mint(token_id(number), TOKENS_CLUSTER, "workers", None, digest("token", number, 0)).into()
         }
@@ -119,7 +119,7 @@ pub fn command(object: Object, ask: Ask, request: Option<Request>) -> Option<Com
         .into(),
         _ => return None,
     };
-    Some(Command { request, verb })
+    Some(CommandEnvelope { request, command })
 }
 
 /// What a reply answers; `None` for one that no operation of these may get.
@@ -186,7 +186,7 @@ pub fn additions(state: &State, serial: u32) -> usize {
 
 /// What makes the objects, in order.
 #[must_use]
-pub fn setup(counts: Counts) -> Vec<Verb> {
+pub fn setup(counts: Counts) -> Vec<Command> {
     let found = FoundFleet {
         id: "fleet".into(),
         version: version::newest(),
@@ -201,20 +201,20 @@ pub fn setup(counts: Counts) -> Vec<Verb> {
         let token = mint(dead_token_id(number), TOKENS_CLUSTER, "workers", None, digest("dead", number, 0));
         [token.into(), RevokeToken { id: dead_token_id(number) }.into()]
     });
-    let first: [Verb; 2] = [found.into(), cluster(TOKENS_CLUSTER)];
+    let first: [Command; 2] = [found.into(), cluster(TOKENS_CLUSTER)];
     first.into_iter().chain(registers).chain(permits).chain(counters).collect()
 }
 
 /// A cluster without a first control plane, and nodes that are fit to become it.
-fn permit(number: u32) -> Vec<Verb> {
+fn permit(number: u32) -> Vec<Command> {
     let name = permit_cluster(number);
-    let mut verbs = vec![cluster(&name)];
+    let mut commands = vec![cluster(&name)];
     for node in 0..RIVALS {
         let (id, token) = (candidate_id(number, node), TokenId(format!("bound-{number}-{node}")));
         let hash = digest("bound", number, node);
         let node_name = NodeName::parse(&format!("cp{node}")).ok();
-        verbs.push(mint(token.clone(), &name, "control", node_name, hash).into());
-        verbs.push(enrol(id.clone(), digest("candidate", number, node), (token, hash)).into());
+        commands.push(mint(token.clone(), &name, "control", node_name, hash).into());
+        commands.push(enrol(id.clone(), digest("candidate", number, node), (token, hash)).into());
         let hello = RecordHello {
             node: id.clone(),
             boot_id: "boot".into(),
@@ -228,10 +228,10 @@ fn permit(number: u32) -> Vec<Verb> {
             streams: 0,
             relayed: false,
         };
-        verbs.push(hello.into());
-        verbs.push(JudgePreflight { node: id, revision: 1, problem: String::new() }.into());
+        commands.push(hello.into());
+        commands.push(JudgePreflight { node: id, revision: 1, problem: String::new() }.into());
     }
-    verbs
+    commands
 }
 
 fn facts(id: &NodeId) -> Facts {
@@ -255,7 +255,7 @@ fn mint(
     CreateEnrolmentToken { id, key_sha256, cluster, pool, node_name, selector, ttl_ms: DAY_MS, uses: 1 }
 }
 
-fn cluster(name: &str) -> Verb {
+fn cluster(name: &str) -> Command {
     let secret = SealedSecret { revision: 1, sealed: Sealed { epoch: 1, format: 1, bytes: Bytes(vec![1]) } };
     CreateCluster {
         id: name.into(),

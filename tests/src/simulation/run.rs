@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use muster_consensus::Peer;
-use muster_state::{Command, State};
+use muster_state::{CommandEnvelope, State};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -126,9 +126,9 @@ impl Run {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
             members.abort();
-            for verb in commands::setup(COUNTS) {
-                let command = Command { request: None, verb };
-                let proposed = |command: Command| {
+            for command in commands::setup(COUNTS) {
+                let command = CommandEnvelope { request: None, command };
+                let proposed = |command: CommandEnvelope| {
                     let within = Duration::from_secs(5);
                     first.ask(within, move |consensus| async move { consensus.propose(command, within).await })
                 };

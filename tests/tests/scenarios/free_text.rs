@@ -8,7 +8,7 @@ use muster_proto::admin::v1::admin_service_client::AdminServiceClient;
 use muster_proto::admin::v1::{ApplyClusterRequest, ClusterSpec, CreateClusterRequest, ImportClusterRequest, PkiFile};
 use muster_tests::Server;
 use muster_tests::house::tracked::root;
-use muster_tests::raw::{Answer, Applicant, Listener, connect, operator};
+use muster_tests::raw::{Applicant, EnrolmentOutcome, Listener, connect, operator};
 use serde_json::json;
 
 const FILE: &str = "apiVersion: muster/v1
@@ -74,11 +74,11 @@ async fn an_anonymous_archive_has_neither_machines_that_have_not_come_nor_what_p
     }
     server.done(&["cluster", "delete", "gone", "--yes", "--reason", "inner customer has left"])?;
     server.done(&["token", "create", "--pool", "worker", "--selector", "asset=inner-asset"])?;
-    for verb in ["deny", "lock", "remove"] {
-        let machine = Applicant::new(&format!("to-{verb}"))?;
-        let Answer::Pending(pending) = machine.enrol(&server, "").await? else { bail!("it does not wait") };
-        let reason = format!("inner Ann: \"{verb} it\"; password=hunter2 (inner room)");
-        server.done(&["node", verb, &pending.node_id, "--yes", "--reason", &reason])?;
+    for action in ["deny", "lock", "remove"] {
+        let machine = Applicant::new(&format!("to-{action}"))?;
+        let EnrolmentOutcome::Pending(pending) = machine.enrol(&server, "").await? else { bail!("it does not wait") };
+        let reason = format!("inner Ann: \"{action} it\"; password=hunter2 (inner room)");
+        server.done(&["node", action, &pending.node_id, "--yes", "--reason", &reason])?;
         machine.enrol(&server, "").await?;
     }
     let [file, log] = [server.home().join("a.tar.gz"), server.log_file()].map(|path| path.display().to_string());

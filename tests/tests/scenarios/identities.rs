@@ -3,7 +3,8 @@
 use anyhow::{Context as _, Result, bail};
 use muster_proto::join::v1::{Outcome as StepOutcome, Report};
 use muster_tests::raw::{
-    Answer, Applicant, Attached, Certified, Conversation, Listener, Outcome, call, connect, operator, rpcs, words_of,
+    Applicant, Attached, Certified, Conversation, EnrolmentOutcome, Listener, Outcome, call, connect, operator, rpcs,
+    words_of,
 };
 use muster_tests::{ClusterFile, SOON, Server, eventually_async};
 use rcgen::{CustomExtension, DnType, ExtendedKeyUsagePurpose, KeyPair, SanType};
@@ -134,7 +135,7 @@ async fn a_statement_counts_on_its_own_stream_and_under_its_own_key_alone() -> R
     assert!(server.nodes()?.is_empty(), "one of them left a node behind");
     // The recorded one is good on the stream it was made for, once.
     let mut recorded = recorded;
-    assert!(matches!(recorded.prove(proof.clone()).await?, Answer::Issued(_)));
+    assert!(matches!(recorded.prove(proof.clone()).await?, EnrolmentOutcome::Issued(_)));
     let mut replay = Conversation::open(&server).await?;
     assert_eq!(replay.prove(proof).await?.word(), "BadStatement");
     assert_eq!(server.nodes()?.len(), 1);

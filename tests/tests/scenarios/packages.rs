@@ -32,7 +32,7 @@ fn no_package_starts_a_server_restarts_one_or_deletes_its_data() {
         let acts = |line: &&str| !["#", "echo "].iter().any(|word| line.starts_with(word));
         for line in file.text.lines().map(str::trim_start).filter(acts) {
             let touches = line.contains("muster.service")
-                && ["start ", "restart", "enable --now", "preset"].iter().any(|verb| line.contains(verb));
+                && ["start ", "restart", "enable --now", "preset"].iter().any(|action| line.contains(action));
             let deletes = line.contains("rm -") && line.contains("/var/lib");
             assert!(!touches && !deletes, "{}: {line}", file.path);
         }

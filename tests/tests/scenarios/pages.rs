@@ -33,7 +33,7 @@ fn an_operator_lets_a_machine_in_from_a_telephone_under_the_own_name_until_revok
         let reply = telephone.get(page)?;
         ensure!(reply.code == 303 && reply.header("location") == Some("/sign-in"), "{page}: {reply:?}");
     }
-    ensure!(telephone.post("/action", &[("verb", "lock"), ("node", "x")])?.code == 303, "nobody has signed in");
+    ensure!(telephone.post("/action", &[("operation", "lock"), ("node", "x")])?.code == 303, "nobody has signed in");
 
     for _ in 0..2 {
         let preview = telephone.get(&path)?;

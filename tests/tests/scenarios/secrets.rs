@@ -75,10 +75,11 @@ impl Dashboard<'_> {
         }
         Self::keep(self.collection, "/approved", &self.telephone.post("/approve", &approval)?)?;
         // What would take away what is looked for is asked of nobody.
-        for (verb, of) in [("lock", id), ("unlock", id), ("retry", id), ("deny", id), ("remove", "x"), ("revoke", "x")]
+        for (action, of) in
+            [("lock", id), ("unlock", id), ("retry", id), ("deny", id), ("remove", "x"), ("revoke", "x")]
         {
-            let reply = self.telephone.post("/action", &[("verb", verb), ("node", of)])?;
-            Self::keep(self.collection, &format!("/action-{verb}"), &reply)?;
+            let reply = self.telephone.post("/action", &[("operation", action), ("node", of)])?;
+            Self::keep(self.collection, &format!("/action-{action}"), &reply)?;
         }
         Self::keep(self.collection, "/signed-out", &self.telephone.post("/sign-out", &[])?)?;
         let pressed = ["/approve", "/action", "/join-line", "/sign-out", "/token"].map(str::to_owned);

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
-use muster_tests::raw::{Answer, Applicant, Conversation};
+use muster_tests::raw::{Applicant, Conversation, EnrolmentOutcome};
 use muster_tests::{ClusterFile, Fleet, SOON, Server, eventually_async};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -55,7 +55,7 @@ async fn all_at_once(
     server: &Arc<impl Enrolling>,
     machines: &[Arc<Applicant>],
     token: &str,
-) -> Result<Vec<Result<Answer>>> {
+) -> Result<Vec<Result<EnrolmentOutcome>>> {
     let (_told, at_once) = watch::channel(true);
     half_when_told(server, machines, token, at_once).await
 }
@@ -66,7 +66,7 @@ async fn half_when_told(
     machines: &[Arc<Applicant>],
     token: &str,
     told: watch::Receiver<bool>,
-) -> Result<Vec<Result<Answer>>> {
+) -> Result<Vec<Result<EnrolmentOutcome>>> {
     let mut tasks = JoinSet::new();
     for (number, machine) in machines.iter().enumerate() {
         let (server, machine, token, mut told) = (server.clone(), machine.clone(), token.to_owned(), told.clone());
@@ -82,23 +82,23 @@ async fn half_when_told(
             (number, answer.await)
         });
     }
-    let mut answers: Vec<(usize, Result<Answer>)> = tasks.join_all().await;
+    let mut answers: Vec<(usize, Result<EnrolmentOutcome>)> = tasks.join_all().await;
     answers.sort_by_key(|(number, _)| *number);
     Ok(answers.into_iter().map(|(_, answer)| answer).collect())
 }
 
 /// Returns the numbers of the machines that were let in.
-fn issued(answers: &[Result<Answer>]) -> BTreeSet<usize> {
-    (0..answers.len()).filter(|at| matches!(answers[*at], Ok(Answer::Issued(_)))).collect()
+fn issued(answers: &[Result<EnrolmentOutcome>]) -> BTreeSet<usize> {
+    (0..answers.len()).filter(|at| matches!(answers[*at], Ok(EnrolmentOutcome::Issued(_)))).collect()
 }
 
 /// The winner is the same as before, and nobody else got in.
-fn one_winner(early: &BTreeSet<usize>, answers: &[Result<Answer>]) -> Result<usize> {
+fn one_winner(early: &BTreeSet<usize>, answers: &[Result<EnrolmentOutcome>]) -> Result<usize> {
     let late = issued(answers);
     assert_eq!(late.len(), 1, "{late:?}");
     assert!(early.is_subset(&late), "{early:?} got in before the kill, {late:?} after");
     for answer in answers {
-        let word = answer.as_ref().map(Answer::word).unwrap_or("(broken)");
+        let word = answer.as_ref().map(EnrolmentOutcome::word).unwrap_or("(broken)");
         assert!(matches!(word, "(issued)" | "TokenSpent"), "{word}");
     }
     late.first().copied().context("nobody won")
@@ -124,9 +124,10 @@ async fn of_64_machines_that_come_with_one_token_at_once_exactly_one_gets_in() -
     let (server, token) = server_and_token()?;
     let (server, machines) = (Arc::new(server), applicants()?);
     let answers = all_at_once(&server, &machines, &token).await?.into_iter().collect::<Result<Vec<_>>>()?;
-    let winners: Vec<usize> = (0..REDEEMERS).filter(|at| matches!(answers[*at], Answer::Issued(_))).collect();
-    assert_eq!(winners.len(), 1, "{:?}", answers.iter().map(Answer::word).collect::<Vec<_>>());
-    let losers: BTreeSet<&str> = answers.iter().map(Answer::word).filter(|word| *word != "(issued)").collect();
+    let winners: Vec<usize> = (0..REDEEMERS).filter(|at| matches!(answers[*at], EnrolmentOutcome::Issued(_))).collect();
+    assert_eq!(winners.len(), 1, "{:?}", answers.iter().map(EnrolmentOutcome::word).collect::<Vec<_>>());
+    let losers: BTreeSet<&str> =
+        answers.iter().map(EnrolmentOutcome::word).filter(|word| *word != "(issued)").collect();
     assert_eq!(losers, BTreeSet::from(["TokenSpent"]));
     one_node(&server, &machines[winners[0]])
 }

@@ -382,6 +382,6 @@ async fn evidence_of_an_untouched_machine_is_none_and_of_a_worker_its_node() {
     host.lay("/etc/kubernetes/kubelet.conf", 0o600, b"").unwrap();
     let evidence = kubeadm.evidence("n1").await;
     assert!(evidence.traces && evidence.kubelet_conf && !evidence.admin_conf);
-    assert_eq!(evidence.node, crate::phase::Answer::Yes);
+    assert_eq!(evidence.node, crate::phase::Tristate::Yes);
     assert!(host.calls()[0].contains("--kubeconfig /etc/kubernetes/kubelet.conf"));
 }

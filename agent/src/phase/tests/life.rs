@@ -26,7 +26,7 @@ enum Event {
 /// What is true, whatever the agent believes.
 #[derive(Default)]
 struct World {
-    phase: Phase,
+    phase: Decider,
     disk: Journal,
     attempt: u32,
     hold: bool,
@@ -223,7 +223,7 @@ impl World {
         }
         (self.opening, self.probing, self.watching) = (false, None, None);
         self.reports.clear();
-        self.phase = Phase::new(self.disk.clone());
+        self.phase = Decider::new(self.disk.clone());
     }
 
     /// Everything works from now on.

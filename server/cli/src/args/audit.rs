@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 
 use super::values;
 
-/// Verbs on the audit log.
+/// Commands on the audit log.
 #[derive(Debug, Subcommand)]
 pub enum AuditCommand {
     /// Who did what, and who was given which secret

@@ -19,7 +19,7 @@ pub struct BackupArgs {
     pub key: BackupKeyArgs,
 }
 
-/// Verbs on backups that are there.
+/// Commands on backups that are there.
 #[derive(Debug, Subcommand)]
 pub enum BackupCommand {
     /// Check that a backup is whole, and with its key that it opens; calls no server

@@ -9,7 +9,7 @@ use muster_kubeadm::link_rbac::Subject;
 
 use super::values;
 
-/// Verbs on clusters.
+/// Commands on clusters.
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
     /// Make a cluster's PKI, pin and settings before any machine exists
@@ -165,7 +165,7 @@ pub struct JoinCommandArgs {
     pub ttl: Duration,
 }
 
-/// Verbs on the members of a linked cluster's etcd.
+/// Commands on the members of a linked cluster's etcd.
 #[derive(Debug, Clone, Subcommand)]
 pub enum EtcdCommand {
     /// List its members as the leader last saw them: voter or learner, started, healthy

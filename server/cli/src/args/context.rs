@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Subcommand;
 
-/// Verbs on the fleets that this machine commands. None of them calls a server.
+/// Commands on the fleets that this machine commands. None of them calls a server.
 #[derive(Debug, Clone, Subcommand)]
 pub enum ContextCommand {
     /// Take in a folder that `muster operator add` has made; beside other contexts none is current then

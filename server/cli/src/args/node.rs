@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use ipnet::IpNet;
 
-/// Verbs on nodes.
+/// Commands on nodes.
 #[derive(Debug, Subcommand)]
 pub enum NodeCommand {
     /// Let a machine in, after comparing its key fingerprint with the one on its console; or all that the cluster file knows

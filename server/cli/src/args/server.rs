@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 
 use super::values;
 
-/// Verbs on Muster's own servers.
+/// Commands on Muster's own servers.
 #[derive(Debug, Clone, Subcommand)]
 pub enum ServerCommand {
     /// Make this host ask to become one of a fleet's servers, and wait until an operator approves it
@@ -33,7 +33,7 @@ pub enum ServerCommand {
     Snapshot,
 }
 
-/// Verbs on the fleet's own authorities.
+/// Commands on the fleet's own authorities.
 #[derive(Debug, Clone, Subcommand)]
 pub enum AuthorityCommand {
     /// Which root there is, and who has not followed it yet
@@ -82,7 +82,7 @@ pub struct JoinServerArgs {
     pub config: Option<PathBuf>,
 }
 
-/// Verbs on server tokens. They are listed and revoked like others: `muster token list`, `muster token revoke`.
+/// Commands on server tokens. They are listed and revoked like others: `muster token list`, `muster token revoke`.
 #[derive(Debug, Clone, Subcommand)]
 pub enum ServerTokenCommand {
     /// Make a token on this machine; the servers get only its hash, so it is printed once
@@ -164,7 +164,7 @@ pub struct FinishUpgradeArgs {
     pub yes: bool,
 }
 
-/// Verbs on the keys that secrets are sealed with.
+/// Commands on the keys that secrets are sealed with.
 #[derive(Debug, Clone, Copy, Subcommand)]
 pub enum SealCommand {
     /// The data keys, how many secrets each of them seals, and which servers hold it
@@ -173,7 +173,7 @@ pub enum SealCommand {
     Rotate,
 }
 
-/// Verbs on those who command the fleet.
+/// Commands on those who command the fleet.
 #[derive(Debug, Clone, Subcommand)]
 pub enum OperatorCommand {
     /// Who commands the fleet, with which key and role

@@ -192,8 +192,8 @@ fn nodes_are_approved_and_decided_on() {
     check_refused("node remove --waiting --from rack7", "192.0.2.0/24");
     let Command::Node(NodeCommand::Remove(args)) = command("node remove 7f --reason broken --yes") else { panic!() };
     assert_eq!((args.node.as_deref(), args.reason.as_deref(), args.yes), (Some("7f"), Some("broken"), true));
-    for verb in ["deny", "retry", "lock", "unlock"] {
-        let line = format!("node {verb} 7f --reason broken --yes");
+    for action in ["deny", "retry", "lock", "unlock"] {
+        let line = format!("node {action} 7f --reason broken --yes");
         let (Command::Node(NodeCommand::Deny(args))
         | Command::Node(NodeCommand::Retry(args))
         | Command::Node(NodeCommand::Lock(args))

@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 
 use super::values;
 
-/// Verbs on enrolment tokens.
+/// Commands on enrolment tokens.
 #[derive(Debug, Subcommand)]
 pub enum TokenCommand {
     /// Make a token on this machine; the server gets only its hash, so it is printed once

@@ -40,7 +40,7 @@ impl fmt::Display for Connection {
 
 /// The addresses of a host, and how the connection to one of them ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Reached {
+pub(crate) struct Reachability {
     pub(crate) addresses: Vec<IpAddr>,
     pub(crate) connection: Connection,
 }
@@ -60,10 +60,10 @@ pub(crate) async fn addresses(host: &str) -> Result<Vec<IpAddr>, String> {
 }
 
 /// Opens a connection and closes it.
-pub(crate) async fn reach(host: &str, port: u16) -> Reached {
+pub(crate) async fn reach(host: &str, port: u16) -> Reachability {
     let addresses = match addresses(host).await {
         Ok(addresses) => addresses,
-        Err(why) => return Reached { addresses: Vec::new(), connection: Connection::NoAddress(why) },
+        Err(why) => return Reachability { addresses: Vec::new(), connection: Connection::NoAddress(why) },
     };
     let sockets: Vec<_> = addresses.iter().map(|address| (*address, port).into()).collect();
     let connection = match timeout(WITHIN, TcpStream::connect(sockets.as_slice())).await {
@@ -71,7 +71,7 @@ pub(crate) async fn reach(host: &str, port: u16) -> Reached {
         Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => Connection::Refused,
         Ok(Err(_)) | Err(_) => Connection::NoAnswer,
     };
-    Reached { addresses, connection }
+    Reachability { addresses, connection }
 }
 
 /// The body of a page in the clear, at most `bytes_max` of it; nothing of the operator's is sent.

@@ -11,7 +11,7 @@ use muster_trust::Pin;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
-use super::told::Told;
+use super::told::ResponseMetadata;
 use super::{Accept, address, connect};
 #[cfg(test)]
 use crate::args::Globals;
@@ -42,7 +42,7 @@ pub struct Session {
     current: Cell<usize>,
     tls: Option<Arc<connect::Tls>>,
     timeout: Duration,
-    told: RefCell<Told>,
+    told: RefCell<ResponseMetadata>,
     /// Who hears that an answer may lie in the past, or is a relay's; nobody if it is none.
     words: RefCell<Option<Words>>,
     /// Each is said once.
@@ -56,7 +56,7 @@ struct Server {
 }
 
 /// Why one server gave no answer.
-enum Missed {
+enum NoAnswer {
     /// It said why, or was not reached.
     Failed(Failure),
     /// It took the request and said nothing in time. Another server answers the same request id once.
@@ -126,8 +126,8 @@ impl Session {
     }
 
     /// What the last answer said of the fleet's servers; nothing once a relay has had a word.
-    pub(crate) fn told(&self) -> Told {
-        if self.has_met_relay() { Told::default() } else { self.told.borrow().clone() }
+    pub(crate) fn told(&self) -> ResponseMetadata {
+        if self.has_met_relay() { ResponseMetadata::default() } else { self.told.borrow().clone() }
     }
 
     /// Whether an answer may have been a relay's.
@@ -145,7 +145,7 @@ impl Session {
         self.tls.as_ref()?.successor()
     }
 
-    fn hear(&self, told: Told) {
+    fn hear(&self, told: ResponseMetadata) {
         if let Some(warning) = told.warning() {
             self.warn_once(&self.has_said_past, &warning);
         }
@@ -182,11 +182,11 @@ impl Session {
         for _ in 0..self.servers.len() {
             match self.attempt(&call).await {
                 Ok(answer) => return Ok(answer),
-                Err(Missed::Silent(failure)) => silent = Some(failure),
-                Err(Missed::Failed(failure)) if !matches!(failure.exit, Exit::Unreachable | Exit::Sealed) => {
+                Err(NoAnswer::Silent(failure)) => silent = Some(failure),
+                Err(NoAnswer::Failed(failure)) if !matches!(failure.exit, Exit::Unreachable | Exit::Sealed) => {
                     return Err(failure);
                 }
-                Err(Missed::Failed(failure)) => failures.push(failure),
+                Err(NoAnswer::Failed(failure)) => failures.push(failure),
             }
             // Who has just failed is not to be written down as the one that answers.
             self.told.borrow_mut().servers.clear();
@@ -213,9 +213,9 @@ impl Session {
         self.call(&call).await
     }
 
-    async fn attempt<T>(&self, call: &impl AsyncFn(Client) -> Result<Response<T>, Status>) -> Result<T, Missed> {
+    async fn attempt<T>(&self, call: &impl AsyncFn(Client) -> Result<Response<T>, Status>) -> Result<T, NoAnswer> {
         let within = self.share();
-        let channel = self.channel(within).await.map_err(Missed::Failed)?;
+        let channel = self.channel(within).await.map_err(NoAnswer::Failed)?;
         let client = AdminServiceClient::new(channel).max_decoding_message_size(MESSAGE_MAX);
         let answer = tokio::time::timeout(within, call(client)).await;
         if self.has_met_relay() {
@@ -223,11 +223,11 @@ impl Session {
         }
         match answer {
             Ok(Ok(response)) => {
-                self.hear(Told::of(response.metadata()));
+                self.hear(ResponseMetadata::of(response.metadata()));
                 Ok(response.into_inner())
             }
-            Ok(Err(status)) => Err(Missed::Failed(self.refused(&status).await)),
-            Err(_) => Err(Missed::Silent(
+            Ok(Err(status)) => Err(NoAnswer::Failed(self.refused(&status).await)),
+            Err(_) => Err(NoAnswer::Silent(
                 Failure::new(
                     Exit::Failed,
                     format!("{} did not answer within {within:?}; whether it acted is not known", self.server()),

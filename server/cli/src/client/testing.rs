@@ -15,7 +15,7 @@ mod world;
 
 pub(crate) use world::World;
 
-type Answer<T> = Result<Response<T>, Refusal>;
+type RpcResult<T> = Result<Response<T>, Refusal>;
 type Items<T> = Pin<Box<dyn Stream<Item = Result<T, Refusal>> + Send>>;
 
 /// A handle on the world of a running server.
@@ -41,14 +41,14 @@ impl Fake {
         }
     }
 
-    fn node(&self, verb: &str, request: NodeRequest) -> Answer<Node> {
+    fn node(&self, action: &str, request: NodeRequest) -> RpcResult<Node> {
         let mut world = self.asked()?;
         assert!(!request.request_id.is_empty());
-        world.changes.push(format!("{verb} {} {}", request.node, request.reason).trim_end().to_owned());
+        world.changes.push(format!("{action} {} {}", request.node, request.reason).trim_end().to_owned());
         world.node(&request.node)
     }
 
-    fn server(&self, id: u64, change: String) -> Answer<Server> {
+    fn server(&self, id: u64, change: String) -> RpcResult<Server> {
         let mut world = self.asked()?;
         world.changes.push(change.trim_end().to_owned());
         let server = world.servers.items.iter().find(|server| server.id == id).cloned();
@@ -68,7 +68,7 @@ pub(crate) async fn mk_session(world: World) -> (Session, Fake) {
     (Session::new(vec![uri], None, None), fake)
 }
 
-fn stay_open<T: Send + 'static>(items: Vec<T>) -> Answer<Items<T>> {
+fn stay_open<T: Send + 'static>(items: Vec<T>) -> RpcResult<Items<T>> {
     let items = tokio_stream::iter(items.into_iter().map(Ok));
     Ok(Response::new(Box::pin(items.chain(tokio_stream::pending()))))
 }
@@ -81,7 +81,7 @@ impl AdminService for Fake {
     type TakeBackupStream = Items<BackupPart>;
     type ExportAuditStream = Items<AuditLine>;
 
-    async fn get_status(&self, request: Request<GetStatusRequest>) -> Answer<Status> {
+    async fn get_status(&self, request: Request<GetStatusRequest>) -> RpcResult<Status> {
         let status = self.asked()?.status.clone();
         if request.get_ref().confirmed && status.stale {
             return Err(Refusal::unavailable("no majority confirmed in time that this server leads"));
@@ -89,7 +89,7 @@ impl AdminService for Fake {
         Ok(Response::new(status))
     }
 
-    async fn create_cluster(&self, request: Request<CreateClusterRequest>) -> Answer<Cluster> {
+    async fn create_cluster(&self, request: Request<CreateClusterRequest>) -> RpcResult<Cluster> {
         let mut world = self.asked()?;
         let spec = request.into_inner().spec.unwrap();
         world.new_clusters.push(spec.clone());
@@ -101,7 +101,7 @@ impl AdminService for Fake {
         }))
     }
 
-    async fn import_cluster(&self, request: Request<ImportClusterRequest>) -> Answer<Cluster> {
+    async fn import_cluster(&self, request: Request<ImportClusterRequest>) -> RpcResult<Cluster> {
         let mut world = self.asked()?;
         let request = request.into_inner();
         world.pki = request.pki;
@@ -109,7 +109,7 @@ impl AdminService for Fake {
         Ok(Response::new(Cluster { id: "c1".into(), spec: request.spec, ..Cluster::default() }))
     }
 
-    async fn set_cluster_credentials(&self, request: Request<SetClusterCredentialsRequest>) -> Answer<Cluster> {
+    async fn set_cluster_credentials(&self, request: Request<SetClusterCredentialsRequest>) -> RpcResult<Cluster> {
         let mut world = self.asked()?;
         let request = request.into_inner();
         world.kubeconfigs.push(request.kubeconfig);
@@ -117,7 +117,7 @@ impl AdminService for Fake {
         Ok(Response::new(Cluster { id: "c1".into(), spec: Some(spec), ..Cluster::default() }))
     }
 
-    async fn apply_cluster(&self, request: Request<ApplyClusterRequest>) -> Answer<ApplyClusterResponse> {
+    async fn apply_cluster(&self, request: Request<ApplyClusterRequest>) -> RpcResult<ApplyClusterResponse> {
         let mut world = self.asked()?;
         let request = request.into_inner();
         world.changes.push(format!("apply dry_run={}", request.dry_run));
@@ -134,7 +134,7 @@ impl AdminService for Fake {
         Ok(Response::new(response))
     }
 
-    async fn list_clusters(&self, request: Request<ListClustersRequest>) -> Answer<ClusterList> {
+    async fn list_clusters(&self, request: Request<ListClustersRequest>) -> RpcResult<ClusterList> {
         let world = self.asked()?;
         let wanted = request.into_inner().cluster;
         let name = |cluster: &Cluster| cluster.spec.as_ref().unwrap().read().name;
@@ -142,7 +142,7 @@ impl AdminService for Fake {
         Ok(Response::new(ClusterList { items: world.clusters.iter().filter(fits).cloned().collect() }))
     }
 
-    async fn delete_cluster(&self, request: Request<DeleteClusterRequest>) -> Answer<Cluster> {
+    async fn delete_cluster(&self, request: Request<DeleteClusterRequest>) -> RpcResult<Cluster> {
         let DeleteClusterRequest { request_id, cluster, reason, force } = request.into_inner();
         assert!(!request_id.is_empty());
         let mut world = self.asked()?;
@@ -151,7 +151,7 @@ impl AdminService for Fake {
         found.map(Response::new).ok_or_else(|| Refusal::not_found(format!("no cluster {cluster}")))
     }
 
-    async fn list_nodes(&self, request: Request<ListNodesRequest>) -> Answer<NodeList> {
+    async fn list_nodes(&self, request: Request<ListNodesRequest>) -> RpcResult<NodeList> {
         let mut world = self.asked()?;
         if request.get_ref().phase == "Redy" {
             return Err(Refusal::invalid_argument("phase: \"Redy\" is no phase (did you mean Ready?)"));
@@ -160,14 +160,14 @@ impl AdminService for Fake {
         Ok(Response::new(NodeList { items: world.nodes(request.get_ref()) }))
     }
 
-    async fn watch_nodes(&self, request: Request<ListNodesRequest>) -> Answer<Items<Node>> {
+    async fn watch_nodes(&self, request: Request<ListNodesRequest>) -> RpcResult<Items<Node>> {
         let world = self.asked()?;
         let mut items = world.nodes(request.get_ref());
         items.extend(world.moves.clone());
         stay_open(items)
     }
 
-    async fn approve_node(&self, request: Request<ApproveNodeRequest>) -> Answer<Node> {
+    async fn approve_node(&self, request: Request<ApproveNodeRequest>) -> RpcResult<Node> {
         let mut world = self.asked()?;
         let request = request.into_inner();
         let node = world.node(&request.node);
@@ -175,31 +175,31 @@ impl AdminService for Fake {
         node
     }
 
-    async fn deny_node(&self, request: Request<NodeRequest>) -> Answer<Node> {
+    async fn deny_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
         self.node("deny", request.into_inner())
     }
 
-    async fn retry_node(&self, request: Request<NodeRequest>) -> Answer<Node> {
+    async fn retry_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
         self.node("retry", request.into_inner())
     }
 
-    async fn remove_node(&self, request: Request<NodeRequest>) -> Answer<Node> {
+    async fn remove_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
         self.node("remove", request.into_inner())
     }
 
-    async fn remove_waiting(&self, _: Request<RemoveWaitingRequest>) -> Answer<RemoveWaitingResponse> {
+    async fn remove_waiting(&self, _: Request<RemoveWaitingRequest>) -> RpcResult<RemoveWaitingResponse> {
         Err(tonic::Status::unimplemented("tried with a real server"))
     }
 
-    async fn lock_node(&self, request: Request<NodeRequest>) -> Answer<Node> {
+    async fn lock_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
         self.node("lock", request.into_inner())
     }
 
-    async fn unlock_node(&self, request: Request<NodeRequest>) -> Answer<Node> {
+    async fn unlock_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
         self.node("unlock", request.into_inner())
     }
 
-    async fn create_token(&self, request: Request<CreateTokenRequest>) -> Answer<Token> {
+    async fn create_token(&self, request: Request<CreateTokenRequest>) -> RpcResult<Token> {
         let mut world = self.asked()?;
         let request = request.into_inner();
         let (id, node_name, pool) = (request.id.clone(), request.node_name.clone(), request.pool.clone());
@@ -209,25 +209,25 @@ impl AdminService for Fake {
         Ok(Response::new(token))
     }
 
-    async fn list_tokens(&self, _: Request<ListTokensRequest>) -> Answer<TokenList> {
+    async fn list_tokens(&self, _: Request<ListTokensRequest>) -> RpcResult<TokenList> {
         Ok(Response::new(TokenList { items: self.asked()?.tokens.clone() }))
     }
 
-    async fn revoke_token(&self, request: Request<RevokeTokenRequest>) -> Answer<Token> {
+    async fn revoke_token(&self, request: Request<RevokeTokenRequest>) -> RpcResult<Token> {
         let mut world = self.asked()?;
         let id = request.into_inner().id;
         world.changes.push(format!("revoke-token {id}"));
         Ok(Response::new(Token { id, ..Token::default() }))
     }
 
-    async fn renew_token(&self, request: Request<RenewTokenRequest>) -> Answer<Token> {
+    async fn renew_token(&self, request: Request<RenewTokenRequest>) -> RpcResult<Token> {
         let mut world = self.asked()?;
         let request = request.into_inner();
         world.changes.push(format!("renew-token {} {}", request.id, request.ttl_seconds));
         Ok(Response::new(Token { id: request.id, ..Token::default() }))
     }
 
-    async fn create_join_command(&self, request: Request<CreateJoinCommandRequest>) -> Answer<JoinCommand> {
+    async fn create_join_command(&self, request: Request<CreateJoinCommandRequest>) -> RpcResult<JoinCommand> {
         let mut world = self.asked()?;
         let request = request.into_inner();
         let CreateJoinCommandRequest { cluster, role, ttl_seconds, node_name, discovery, .. } = request;
@@ -241,23 +241,23 @@ impl AdminService for Fake {
         Ok(Response::new(JoinCommand { line, token_id, approval, ttl_seconds, ..JoinCommand::default() }))
     }
 
-    async fn list_permits(&self, _: Request<ListPermitsRequest>) -> Answer<PermitList> {
+    async fn list_permits(&self, _: Request<ListPermitsRequest>) -> RpcResult<PermitList> {
         Ok(Response::new(PermitList { items: self.asked()?.permits.clone() }))
     }
 
-    async fn list_events(&self, request: Request<ListEventsRequest>) -> Answer<EventList> {
+    async fn list_events(&self, request: Request<ListEventsRequest>) -> RpcResult<EventList> {
         let mut world = self.asked()?;
         world.event_requests.push(request.into_inner());
         Ok(Response::new(EventList { items: world.events.clone() }))
     }
 
-    async fn watch_events(&self, request: Request<ListEventsRequest>) -> Answer<Items<Event>> {
+    async fn watch_events(&self, request: Request<ListEventsRequest>) -> RpcResult<Items<Event>> {
         let mut world = self.asked()?;
         world.event_requests.push(request.into_inner());
         stay_open(world.events.clone())
     }
 
-    async fn list_servers(&self, request: Request<ListServersRequest>) -> Answer<ServerList> {
+    async fn list_servers(&self, request: Request<ListServersRequest>) -> RpcResult<ServerList> {
         let mut world = self.asked()?;
         let request = request.into_inner();
         world.server_requests.push(request);
@@ -266,7 +266,7 @@ impl AdminService for Fake {
         if list.items.is_empty() { Err(Refusal::not_found("there is no such server")) } else { Ok(Response::new(list)) }
     }
 
-    async fn create_server_token(&self, request: Request<CreateServerTokenRequest>) -> Answer<Token> {
+    async fn create_server_token(&self, request: Request<CreateServerTokenRequest>) -> RpcResult<Token> {
         let mut world = self.asked()?;
         let request = request.into_inner();
         let token = Token { id: request.id.clone(), kind: "server".into(), ..Token::default() };
@@ -274,23 +274,23 @@ impl AdminService for Fake {
         Ok(Response::new(token))
     }
 
-    async fn approve_server(&self, request: Request<ApproveServerRequest>) -> Answer<Server> {
+    async fn approve_server(&self, request: Request<ApproveServerRequest>) -> RpcResult<Server> {
         let request = request.into_inner();
         self.server(request.server, format!("approve-server {} {}", request.server, request.key_fingerprint))
     }
 
-    async fn promote_server(&self, request: Request<ServerRequest>) -> Answer<Server> {
+    async fn promote_server(&self, request: Request<ServerRequest>) -> RpcResult<Server> {
         let id = request.into_inner().server;
         self.server(id, format!("promote-server {id}"))
     }
 
-    async fn remove_server(&self, request: Request<RemoveServerRequest>) -> Answer<Server> {
+    async fn remove_server(&self, request: Request<RemoveServerRequest>) -> RpcResult<Server> {
         let request = request.into_inner();
         let change = format!("remove-server {} force={} {}", request.server, request.force, request.reason);
         self.server(request.server, change)
     }
 
-    async fn remove_etcd_member(&self, request: Request<RemoveEtcdMemberRequest>) -> Answer<Cluster> {
+    async fn remove_etcd_member(&self, request: Request<RemoveEtcdMemberRequest>) -> RpcResult<Cluster> {
         let RemoveEtcdMemberRequest { request_id, cluster, member, reason } = request.into_inner();
         assert!(!request_id.is_empty());
         let mut world = self.asked()?;
@@ -299,86 +299,86 @@ impl AdminService for Fake {
         found.map(Response::new).ok_or_else(|| Refusal::not_found(format!("no cluster {cluster}")))
     }
 
-    async fn transfer_leader(&self, request: Request<TransferLeaderRequest>) -> Answer<TransferLeaderResponse> {
+    async fn transfer_leader(&self, request: Request<TransferLeaderRequest>) -> RpcResult<TransferLeaderResponse> {
         let mut world = self.asked()?;
         let TransferLeaderRequest { server, from, .. } = request.into_inner();
         world.changes.push(format!("transfer-leader {from} {server}"));
         Ok(Response::new(TransferLeaderResponse { leader_id: server.max(2), raft_term: 4 }))
     }
 
-    async fn finish_upgrade(&self, _: Request<FinishUpgradeRequest>) -> Answer<ServerList> {
+    async fn finish_upgrade(&self, _: Request<FinishUpgradeRequest>) -> RpcResult<ServerList> {
         Ok(Response::new(ServerList { state_version: 6, ..self.asked()?.servers.clone() }))
     }
 
-    async fn take_snapshot(&self, _: Request<TakeSnapshotRequest>) -> Answer<TakeSnapshotResponse> {
+    async fn take_snapshot(&self, _: Request<TakeSnapshotRequest>) -> RpcResult<TakeSnapshotResponse> {
         self.asked()?.changes.push("snapshot".into());
         Ok(Response::new(TakeSnapshotResponse { server_id: 1, snapshot_index: 77 }))
     }
 
-    async fn export_audit(&self, _: Request<ExportAuditRequest>) -> Answer<Items<AuditLine>> {
+    async fn export_audit(&self, _: Request<ExportAuditRequest>) -> RpcResult<Items<AuditLine>> {
         let lines = self.asked()?.audit.clone();
         Ok(Response::new(Box::pin(tokio_stream::iter(lines.into_iter().map(|line| Ok(AuditLine { line }))))))
     }
 
-    async fn follow_logs(&self, _: Request<FollowLogsRequest>) -> Answer<Items<LogLine>> {
+    async fn follow_logs(&self, _: Request<FollowLogsRequest>) -> RpcResult<Items<LogLine>> {
         let lines = self.asked()?.logs.clone();
         Ok(Response::new(Box::pin(tokio_stream::iter(lines.into_iter().map(Ok)))))
     }
 
-    async fn get_authorities(&self, _: Request<GetAuthoritiesRequest>) -> Answer<Authorities> {
+    async fn get_authorities(&self, _: Request<GetAuthoritiesRequest>) -> RpcResult<Authorities> {
         Ok(Response::new(self.asked()?.authorities.clone()))
     }
 
-    async fn rotate_authorities(&self, _: Request<RotateAuthoritiesRequest>) -> Answer<Authorities> {
+    async fn rotate_authorities(&self, _: Request<RotateAuthoritiesRequest>) -> RpcResult<Authorities> {
         Ok(Response::new(self.asked()?.authorities.clone()))
     }
 
-    async fn finish_rotation(&self, request: Request<FinishRotationRequest>) -> Answer<Authorities> {
+    async fn finish_rotation(&self, request: Request<FinishRotationRequest>) -> RpcResult<Authorities> {
         let mut world = self.asked()?;
         world.changes.push(format!("finish-rotation force={}", request.get_ref().force));
         Ok(Response::new(world.authorities.clone()))
     }
 
-    async fn get_seal(&self, _: Request<GetSealRequest>) -> Answer<Seal> {
+    async fn get_seal(&self, _: Request<GetSealRequest>) -> RpcResult<Seal> {
         let keys = [(1, 3), (2, 7)].map(|(number, secrets)| DataKey { number, secrets, servers: vec![1, 2] });
         drop(self.asked()?);
         Ok(Response::new(Seal { data_key: 2, data_keys: keys.to_vec() }))
     }
 
-    async fn rotate_data_key(&self, request: Request<RotateDataKeyRequest>) -> Answer<Seal> {
+    async fn rotate_data_key(&self, request: Request<RotateDataKeyRequest>) -> RpcResult<Seal> {
         assert!(!request.into_inner().request_id.is_empty());
         self.asked()?.changes.push("rotate-data-key".to_owned());
         self.get_seal(Request::new(GetSealRequest {})).await
     }
 
-    async fn renew_operator(&self, _: Request<RenewOperatorRequest>) -> Answer<OperatorCertificate> {
+    async fn renew_operator(&self, _: Request<RenewOperatorRequest>) -> RpcResult<OperatorCertificate> {
         self.asked()?.changes.push("renew-operator".to_owned());
         Ok(Response::new(OperatorCertificate::default()))
     }
 
-    async fn create_dashboard_link(&self, _: Request<CreateDashboardLinkRequest>) -> Answer<DashboardLink> {
+    async fn create_dashboard_link(&self, _: Request<CreateDashboardLinkRequest>) -> RpcResult<DashboardLink> {
         self.asked().map(|_| Response::new(DashboardLink { url: "https://m/sign-in?code=1".into(), expires: None }))
     }
 
-    async fn list_operators(&self, _: Request<ListOperatorsRequest>) -> Answer<OperatorList> {
+    async fn list_operators(&self, _: Request<ListOperatorsRequest>) -> RpcResult<OperatorList> {
         drop(self.asked()?);
         let ann = Operator { name: "ann".into(), role: OperatorRole::Approve.into(), ..Operator::default() };
         Ok(Response::new(OperatorList { items: vec![ann] }))
     }
 
-    async fn add_operator(&self, request: Request<AddOperatorRequest>) -> Answer<OperatorCertificate> {
+    async fn add_operator(&self, request: Request<AddOperatorRequest>) -> RpcResult<OperatorCertificate> {
         let AddOperatorRequest { name, role, .. } = request.into_inner();
         self.asked()?.changes.push(format!("add-operator {name} {role}"));
         Ok(Response::new(OperatorCertificate::default()))
     }
 
-    async fn revoke_operator(&self, request: Request<RevokeOperatorRequest>) -> Answer<Operator> {
+    async fn revoke_operator(&self, request: Request<RevokeOperatorRequest>) -> RpcResult<Operator> {
         let RevokeOperatorRequest { name, .. } = request.into_inner();
         self.asked()?.changes.push(format!("revoke-operator {name}"));
         Ok(Response::new(Operator { name, ..Operator::default() }))
     }
 
-    async fn take_backup(&self, request: Request<TakeBackupRequest>) -> Answer<Items<BackupPart>> {
+    async fn take_backup(&self, request: Request<TakeBackupRequest>) -> RpcResult<Items<BackupPart>> {
         let mut world = self.asked()?;
         let request = request.into_inner();
         assert!(!request.request_id.is_empty());

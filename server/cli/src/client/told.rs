@@ -16,7 +16,7 @@ const SERVERS_MAX: usize = 64;
 
 /// What was said beside one answer.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Told {
+pub(crate) struct ResponseMetadata {
     /// The fleet's servers; none if it did not say, or if what it says may be old.
     pub(crate) servers: Vec<String>,
     /// `FLEET/NUMBER` of each server that was removed. That is for good, so an old answer may say it too.
@@ -24,7 +24,7 @@ pub(crate) struct Told {
     pub(crate) unconfirmed_ms: Option<u64>,
 }
 
-impl Told {
+impl ResponseMetadata {
     pub(super) fn of(metadata: &MetadataMap) -> Self {
         let text = |key: &str| metadata.get(key).and_then(|value| value.to_str().ok());
         let unconfirmed_ms = text(UNCONFIRMED_KEY).and_then(|age| age.parse().ok());
@@ -54,19 +54,19 @@ impl Told {
 mod tests {
     use super::*;
 
-    fn told(pairs: &[(&'static str, &str)]) -> Told {
+    fn told(pairs: &[(&'static str, &str)]) -> ResponseMetadata {
         let mut metadata = MetadataMap::new();
         for (key, value) in pairs {
             metadata.insert(*key, value.parse().unwrap());
         }
-        Told::of(&metadata)
+        ResponseMetadata::of(&metadata)
     }
 
     #[test]
     fn an_answer_that_a_majority_stands_behind_tells_of_the_servers() {
         let both = told(&[(SERVERS_KEY, "https://a:9445,https://b:9445")]);
         assert_eq!((both.servers.len(), both.warning()), (2, None));
-        assert_eq!(told(&[]), Told::default());
+        assert_eq!(told(&[]), ResponseMetadata::default());
     }
 
     #[test]

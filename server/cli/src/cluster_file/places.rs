@@ -10,14 +10,14 @@ use serde_saphyr::{Location, Spanned};
 
 /// The values in an object by their key, those in a list by their number; none in anything else.
 #[derive(Debug, Default)]
-pub(super) struct Places(BTreeMap<String, Spanned<Places>>);
+pub(super) struct Spans(BTreeMap<String, Spanned<Spans>>);
 
 /// The places of all values; none if the text can't be read.
-pub(super) fn of(text: &str) -> Places {
+pub(super) fn of(text: &str) -> Spans {
     serde_saphyr::from_str(text).unwrap_or_default()
 }
 
-impl Places {
+impl Spans {
     /// Where the value at a path such as `spec.pools[0].name` stands, or what is nearest around it.
     pub(super) fn find(&self, path: &str) -> Option<Location> {
         let (mut inside, mut found) = (self, None);
@@ -29,7 +29,7 @@ impl Places {
     }
 }
 
-impl<'de> Deserialize<'de> for Places {
+impl<'de> Deserialize<'de> for Spans {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_any(Inside)
     }
@@ -38,49 +38,49 @@ impl<'de> Deserialize<'de> for Places {
 struct Inside;
 
 impl<'de> Visitor<'de> for Inside {
-    type Value = Places;
+    type Value = Spans;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a value")
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Places, A::Error> {
-        let mut places = Places::default();
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Spans, A::Error> {
+        let mut places = Spans::default();
         while let Some((key, value)) = map.next_entry()? {
             places.0.insert(key, value);
         }
         Ok(places)
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Places, A::Error> {
-        let mut places = Places::default();
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Spans, A::Error> {
+        let mut places = Spans::default();
         while let Some(value) = items.next_element()? {
             places.0.insert(places.0.len().to_string(), value);
         }
         Ok(places)
     }
 
-    fn visit_str<E>(self, _: &str) -> Result<Places, E> {
-        Ok(Places::default())
+    fn visit_str<E>(self, _: &str) -> Result<Spans, E> {
+        Ok(Spans::default())
     }
 
-    fn visit_bool<E>(self, _: bool) -> Result<Places, E> {
-        Ok(Places::default())
+    fn visit_bool<E>(self, _: bool) -> Result<Spans, E> {
+        Ok(Spans::default())
     }
 
-    fn visit_i64<E>(self, _: i64) -> Result<Places, E> {
-        Ok(Places::default())
+    fn visit_i64<E>(self, _: i64) -> Result<Spans, E> {
+        Ok(Spans::default())
     }
 
-    fn visit_u64<E>(self, _: u64) -> Result<Places, E> {
-        Ok(Places::default())
+    fn visit_u64<E>(self, _: u64) -> Result<Spans, E> {
+        Ok(Spans::default())
     }
 
-    fn visit_f64<E>(self, _: f64) -> Result<Places, E> {
-        Ok(Places::default())
+    fn visit_f64<E>(self, _: f64) -> Result<Spans, E> {
+        Ok(Spans::default())
     }
 
-    fn visit_unit<E>(self) -> Result<Places, E> {
-        Ok(Places::default())
+    fn visit_unit<E>(self) -> Result<Spans, E> {
+        Ok(Spans::default())
     }
 }

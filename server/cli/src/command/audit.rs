@@ -27,7 +27,7 @@ struct AuditList {
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Shown<'a> {
+struct VerifiedLog<'a> {
     file: &'a Path,
     fleet: &'a str,
     records: u64,
@@ -116,7 +116,7 @@ pub(super) fn verify(
         "{}: whole; {records} records of fleet {fleet}, signed by server {server} at {signed}",
         args.file.display()
     );
-    let shown = Shown { file: &args.file, fleet: &fleet, records, signed, server: &server };
+    let shown = VerifiedLog { file: &args.file, fleet: &fleet, records, signed, server: &server };
     console.answer("AuditExport", &shown, &words, &words)?;
     Ok(Exit::Done)
 }

@@ -33,7 +33,7 @@ pub(super) fn refuse_early(args: &BackupArgs) -> Result<(), Failure> {
 /// A backup in the machine interface.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Shown {
+struct BackupSummary {
     file: String,
     fleet: String,
     made: String,
@@ -45,7 +45,7 @@ struct Shown {
     opened: bool,
 }
 
-impl Shown {
+impl BackupSummary {
     fn new(path: &Path, head: &Head, bytes: u64, opened: bool) -> Self {
         let made =
             muster_proto::Timestamp { seconds: i64::try_from(head.made_ms / 1000).unwrap_or(i64::MAX), nanos: 0 };
@@ -157,7 +157,7 @@ impl<'a> Making<'a> {
             std::io::ErrorKind::AlreadyExists => new_file::taken(path, WHAT),
             _ => failed(error),
         })?;
-        Shown::new(path, &head, bytes, true).show("written", console)?;
+        BackupSummary::new(path, &head, bytes, true).show("written", console)?;
         console.next(
             "keep it apart from its key, and both apart from the servers; check a copy with: muster backup verify",
         );
@@ -173,7 +173,7 @@ pub(super) fn verify(args: &VerifyBackupArgs, console: &mut Console) -> Result<E
     let file = read(&args.file)?;
     let bytes = file.bytes() as u64;
     if args.key.key_file.is_none() && args.key.passphrase_file.is_none() {
-        Shown::new(&args.file, file.head(), bytes, false).show("whole, not opened", console)?;
+        BackupSummary::new(&args.file, file.head(), bytes, false).show("whole, not opened", console)?;
         console.next("name its key with --key-file or --passphrase-file to see that it opens");
         return Ok(Exit::Done);
     }
@@ -183,7 +183,7 @@ pub(super) fn verify(args: &VerifyBackupArgs, console: &mut Console) -> Result<E
         "whole, and it opens: {} clusters, {} nodes, {} secrets",
         counts.clusters, counts.nodes, counts.secrets
     );
-    Shown::new(&args.file, file.head(), bytes, true).show(&what, console)?;
+    BackupSummary::new(&args.file, file.head(), bytes, true).show(&what, console)?;
     Ok(Exit::Done)
 }
 

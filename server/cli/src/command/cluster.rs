@@ -62,14 +62,14 @@ fn name_is_taken(failure: Failure, name: &str) -> Failure {
 }
 
 /// Says what a new cluster is known by.
-fn made(cluster: &Cluster, verb: &str, console: &mut Console) -> Result<(), Failure> {
+fn made(cluster: &Cluster, outcome: &str, console: &mut Console) -> Result<(), Failure> {
     let name = format!("cluster/{}", plain(&show::cluster_name(cluster)));
     let mut fields = show::Fields::default();
     fields.add("Endpoint", show::spec(cluster).kubernetes.endpoint);
     for pin in &cluster.ca_pins {
         fields.add("CA pin", pin.clone());
     }
-    console.answer("Cluster", cluster, &name, &format!("{name} {verb}\n{}", fields.render()))?;
+    console.answer("Cluster", cluster, &name, &format!("{name} {outcome}\n{}", fields.render()))?;
     warn(cluster, console);
     Ok(())
 }

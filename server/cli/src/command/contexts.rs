@@ -25,7 +25,7 @@ struct ContextItem {
     servers: Vec<String>,
 }
 
-/// Each verb shows the contexts of the file `path` as they are afterwards.
+/// Each command shows the contexts of the file `path` as they are afterwards.
 pub(super) fn run(command: &ContextCommand, path: &Path, console: &mut Console) -> Result<Exit, Failure> {
     match command {
         ContextCommand::Add { name, folder, replace } => {

@@ -17,10 +17,10 @@ use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;
 
-/// The verbs that take a node and a reason. As text they are the subcommands.
+/// The actions that take a node and a reason. As text they are the subcommands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, EnumString, IntoStaticStr)]
 #[strum(serialize_all = "lowercase")]
-pub(crate) enum Verb {
+pub(crate) enum NodeAction {
     Deny,
     Retry,
     Remove,
@@ -28,24 +28,24 @@ pub(crate) enum Verb {
     Unlock,
 }
 
-impl Verb {
-    /// What a question asks, for verbs that cannot be taken back.
+impl NodeAction {
+    /// What a question asks, for actions that cannot be taken back.
     fn question(self) -> Option<&'static str> {
         match self {
-            Verb::Deny => Some("Deny"),
-            Verb::Remove => Some("Remove"),
-            Verb::Retry | Verb::Lock | Verb::Unlock => None,
+            NodeAction::Deny => Some("Deny"),
+            NodeAction::Remove => Some("Remove"),
+            NodeAction::Retry | NodeAction::Lock | NodeAction::Unlock => None,
         }
     }
 
     /// What a node was after it.
     pub(crate) fn done(self) -> &'static str {
         match self {
-            Verb::Deny => "denied",
-            Verb::Retry => "retried",
-            Verb::Remove => "removed",
-            Verb::Lock => "locked",
-            Verb::Unlock => "unlocked",
+            NodeAction::Deny => "denied",
+            NodeAction::Retry => "retried",
+            NodeAction::Remove => "removed",
+            NodeAction::Lock => "locked",
+            NodeAction::Unlock => "unlocked",
         }
     }
 
@@ -55,11 +55,11 @@ impl Verb {
     /// Why the fleet refused it, or that no server answers.
     pub(crate) async fn call(self, session: &Session, request: &NodeRequest) -> Result<Node, Failure> {
         let call = async |mut client: Client| match self {
-            Verb::Deny => client.deny_node(request.clone()).await,
-            Verb::Retry => client.retry_node(request.clone()).await,
-            Verb::Remove => client.remove_node(request.clone()).await,
-            Verb::Lock => client.lock_node(request.clone()).await,
-            Verb::Unlock => client.unlock_node(request.clone()).await,
+            NodeAction::Deny => client.deny_node(request.clone()).await,
+            NodeAction::Retry => client.retry_node(request.clone()).await,
+            NodeAction::Remove => client.remove_node(request.clone()).await,
+            NodeAction::Lock => client.lock_node(request.clone()).await,
+            NodeAction::Unlock => client.unlock_node(request.clone()).await,
         };
         session.call(call).await
     }
@@ -68,10 +68,10 @@ impl Verb {
     fn next(self, node: &Node) -> String {
         let id = &node.id;
         match self {
-            Verb::Deny => "muster get nodes".to_owned(),
-            Verb::Remove => after_removal(node),
-            Verb::Retry | Verb::Unlock => format!("muster wait node/{id} --for phase=Ready"),
-            Verb::Lock => {
+            NodeAction::Deny => "muster get nodes".to_owned(),
+            NodeAction::Remove => after_removal(node),
+            NodeAction::Retry | NodeAction::Unlock => format!("muster wait node/{id} --for phase=Ready"),
+            NodeAction::Lock => {
                 format!("muster describe node {id}, then: muster node unlock {id}, or: muster node remove {id}")
             }
         }
@@ -104,26 +104,26 @@ pub(super) async fn run(
     cluster: Option<&str>,
     console: &mut Console,
 ) -> Result<Exit, Failure> {
-    let (verb, args) = match command {
+    let (action, args) = match command {
         NodeCommand::Approve(args) if args.matching || args.returned => {
             return approve_many::run(&args, session, cluster, console).await;
         }
         NodeCommand::Approve(args) => return approve::run(&args, session, cluster, console).await,
         NodeCommand::Import(args) => return import::run(&args, session, cluster, console).await,
-        NodeCommand::Deny(args) => (Verb::Deny, args),
-        NodeCommand::Retry(args) => (Verb::Retry, args),
+        NodeCommand::Deny(args) => (NodeAction::Deny, args),
+        NodeCommand::Retry(args) => (NodeAction::Retry, args),
         NodeCommand::Remove(RemoveNodeArgs { node: Some(node), reason, force, yes, .. }) => {
-            return decide(Verb::Remove, &NodeArgs { node, reason, yes }, force, session, cluster, console).await;
+            return decide(NodeAction::Remove, &NodeArgs { node, reason, yes }, force, session, cluster, console).await;
         }
         NodeCommand::Remove(args) => return remove_waiting::run(&args, session, console).await,
-        NodeCommand::Lock(args) => (Verb::Lock, args),
-        NodeCommand::Unlock(args) => (Verb::Unlock, args),
+        NodeCommand::Lock(args) => (NodeAction::Lock, args),
+        NodeCommand::Unlock(args) => (NodeAction::Unlock, args),
     };
-    decide(verb, &args, false, session, cluster, console).await
+    decide(action, &args, false, session, cluster, console).await
 }
 
 async fn decide(
-    verb: Verb,
+    action: NodeAction,
     args: &NodeArgs,
     force: bool,
     session: &Session,
@@ -131,7 +131,7 @@ async fn decide(
     console: &mut Console,
 ) -> Result<Exit, Failure> {
     let node = session.node_to_change(&args.node, cluster).await?;
-    if let Some(question) = verb.question() {
+    if let Some(question) = action.question() {
         let phase = show::shown_phase(&node);
         let only = if node.only_control_plane { ", the only control plane of its cluster" } else { "" };
         let question = format!("{question} {} ({}, {}{only})?", node.id, show::label(&node), phase);
@@ -143,15 +143,15 @@ async fn decide(
         reason: args.reason.clone().unwrap_or_default(),
         force,
     };
-    let after = verb.call(session, &request).await?;
-    changed(&after, verb.done(), console)?;
-    let next = if after.next.is_empty() { verb.next(&node) } else { after.next.clone() };
+    let after = action.call(session, &request).await?;
+    changed(&after, action.done(), console)?;
+    let next = if after.next.is_empty() { action.next(&node) } else { after.next.clone() };
     console.next(&plain(&next));
     Ok(Exit::Done)
 }
 
 /// Says what became of a node.
-fn changed(node: &Node, verb: &str, console: &mut Console) -> Result<(), Failure> {
+fn changed(node: &Node, action: &str, console: &mut Console) -> Result<(), Failure> {
     let name = plain(&show::node_name(node));
-    console.answer("Node", node, &name, &format!("{name} {verb}"))
+    console.answer("Node", node, &name, &format!("{name} {action}"))
 }

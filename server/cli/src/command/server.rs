@@ -222,7 +222,7 @@ async fn snapshot(session: &Session, console: &mut Console) -> Result<(), Failur
 }
 
 /// Says what became of a server.
-fn changed(server: &Server, verb: &str, console: &mut Console) -> Result<(), Failure> {
+fn changed(server: &Server, outcome: &str, console: &mut Console) -> Result<(), Failure> {
     let name = show::server_name(server);
-    console.answer("Server", server, &name, &format!("{name} {verb}"))
+    console.answer("Server", server, &name, &format!("{name} {outcome}"))
 }

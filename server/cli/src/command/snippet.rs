@@ -30,13 +30,13 @@ pub(super) fn refuse_early(args: &SnippetArgs) -> Result<(), Failure> {
 }
 
 /// What machines are told.
-struct Told<'a> {
+struct SnippetInputs<'a> {
     endpoint: &'a EnrolmentEndpoint,
     token: Option<&'a MusterToken>,
     role: Option<&'a str>,
 }
 
-impl Told<'_> {
+impl SnippetInputs<'_> {
     /// Parameters of the kernel command line.
     fn kernel_args(&self) -> Vec<String> {
         let mut all = vec![
@@ -105,7 +105,7 @@ pub(super) async fn run(args: &SnippetArgs, session: &Session, console: &mut Con
         None => None,
     };
     let endpoint = EnrolmentEndpoint::of(session).await?;
-    let told = Told { endpoint: &endpoint, token: token.as_ref(), role: args.role.as_deref() };
+    let told = SnippetInputs { endpoint: &endpoint, token: token.as_ref(), role: args.role.as_deref() };
     let text = told.text(args.kind)?;
     let name = args.kind.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default();
     console.answer("Snippet", &Snippet { name: &name, text: &text }, &text, &text)?;

@@ -127,9 +127,9 @@ async fn renew(args: &RenewTokenArgs, session: &Session, console: &mut Console) 
     Ok(())
 }
 
-fn changed(token: Token, verb: &str, console: &mut Console) -> Result<(), Failure> {
+fn changed(token: Token, outcome: &str, console: &mut Console) -> Result<(), Failure> {
     if console.for_people() {
-        return console.data(&format!("token/{} {verb}", plain(&token.id)));
+        return console.data(&format!("token/{} {outcome}", plain(&token.id)));
     }
     get::show(&[token], true, console)
 }

@@ -32,7 +32,7 @@ pub(super) async fn run(
                 Box::pin(node(id, phase, globals.cluster.as_deref(), session, &seen, console)).await
             }
             (Subject::Cluster(name), Condition::Ready { control_planes, workers }) => {
-                let wanted = Wanted { control_planes: control_planes.unwrap_or(0), workers: workers.unwrap_or(0) };
+                let wanted = NodeCounts { control_planes: control_planes.unwrap_or(0), workers: workers.unwrap_or(0) };
                 Box::pin(cluster(name, wanted, session, &seen, console)).await
             }
             (Subject::Node(_), Condition::Ready { .. }) => Err(wrong("a node is waited for with --for phase=Ready")),
@@ -124,12 +124,12 @@ fn progress_of(node: &Node) -> String {
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Wanted {
+struct NodeCounts {
     control_planes: u32,
     workers: u32,
 }
 
-impl Wanted {
+impl NodeCounts {
     fn is_met_by(self, cluster: &Cluster) -> bool {
         cluster.control_planes_ready >= self.control_planes && cluster.workers_ready >= self.workers
     }
@@ -145,7 +145,7 @@ impl Wanted {
 /// Waits until so many nodes are Ready. The server's own count decides; the stream of nodes only shows what moves.
 async fn cluster(
     name: &str,
-    wanted: Wanted,
+    wanted: NodeCounts,
     session: &Session,
     seen: &RefCell<String>,
     console: &mut Console,
@@ -155,7 +155,7 @@ async fn cluster(
     let request = ListNodesRequest { cluster: name.clone(), ..ListNodesRequest::default() };
     let open = async || session.call(async |mut client| client.watch_nodes(request.clone()).await).await;
     let bar = console.progress_bar();
-    let moved = RefCell::new(Moved::default());
+    let moved = RefCell::new(LastPhases::default());
     let words = RefCell::new(console);
     let watching = session.follow(Patience::Endless, open, |node| {
         if moved.borrow_mut().is_news(&node) {
@@ -195,12 +195,12 @@ async fn cluster(
 
 /// What was said of each node, so that only changes of phase are news.
 #[derive(Debug, Default)]
-struct Moved {
+struct LastPhases {
     phases: BTreeMap<String, String>,
     rehearsed: bool,
 }
 
-impl Moved {
+impl LastPhases {
     fn is_news(&mut self, node: &Node) -> bool {
         self.rehearsed |= node.rehearsed;
         let before = self.phases.insert(node.id.clone(), node.phase.clone());

@@ -3,7 +3,7 @@
 use super::edit::{EditError, edit};
 use super::{name_of, path_of};
 use crate::args::Globals;
-use crate::client::Told;
+use crate::client::ResponseMetadata;
 use crate::environment::Environment;
 
 /// Writes down the voters that the fleet named, and who was removed, in the context of this command. `answered` is the one that did: if others had to be
@@ -14,7 +14,7 @@ use crate::environment::Environment;
 pub(crate) fn learn(
     globals: &Globals,
     environment: &Environment,
-    told: &Told,
+    told: &ResponseMetadata,
     answered: &str,
 ) -> Result<bool, EditError> {
     let Some(path) = path_of(globals.config.as_deref(), environment) else { return Ok(false) };
@@ -90,12 +90,14 @@ mod tests {
         let text = format!("current_context = \"b\"\n[contexts.a]\n{context}[contexts.b]\n{context}");
         std::fs::write(&path, text).unwrap();
         let globals = Globals { config: Some(path.clone()), ..Globals::default() };
-        let (environment, told) =
-            (Environment::default(), Told { servers: urls("https://a https://b"), ..Told::default() });
+        let (environment, told) = (
+            Environment::default(),
+            ResponseMetadata { servers: urls("https://a https://b"), ..ResponseMetadata::default() },
+        );
         assert!(learn(&globals, &environment, &told, "https://a").unwrap());
         assert!(!learn(&globals, &environment, &told, "https://a").unwrap(), "it was no news");
         assert!(
-            !learn(&globals, &environment, &Told::default(), "https://a").unwrap(),
+            !learn(&globals, &environment, &ResponseMetadata::default(), "https://a").unwrap(),
             "an answer without servers teaches nothing"
         );
         let config = super::super::read(&path).unwrap();

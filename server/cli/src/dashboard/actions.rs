@@ -11,7 +11,7 @@ use tokio::sync::{mpsc, oneshot};
 use super::Fleet;
 use super::machines::called;
 use crate::client::{Session, request_id};
-use crate::command::{EnrolmentEndpoint, Verb, approval_note, make_token};
+use crate::command::{EnrolmentEndpoint, NodeAction, approval_note, make_token};
 use crate::exit::{Exit, Failure};
 
 /// Actions that wait: people press one at a time.
@@ -23,7 +23,7 @@ const LINES: usize = 200;
 pub(super) enum Action {
     /// Lets these machines in.
     Approve(Vec<ApproveNodeRequest>),
-    Decide(Verb, NodeRequest),
+    Decide(NodeAction, NodeRequest),
     /// Revokes the token with that id.
     Revoke(String),
     /// Makes an enrolment token, and the line that uses it.
@@ -46,7 +46,7 @@ pub(super) fn approval(node: &Node) -> ApproveNodeRequest {
 
 /// What an action has done.
 #[derive(Debug, Default)]
-pub(super) struct Done {
+pub(super) struct ActionOutcome {
     /// Sentences, or the lines of a log.
     pub(super) words: Vec<String>,
     /// Of several machines: which were refused, and why.
@@ -56,34 +56,34 @@ pub(super) struct Done {
 }
 
 /// An action, and where to send what came of it.
-pub struct Asked {
+pub struct ActionRequest {
     action: Action,
-    reply: oneshot::Sender<Result<Done, Failure>>,
+    reply: oneshot::Sender<Result<ActionOutcome, Failure>>,
 }
 
 /// Has actions done with one operator's rights. Cheap to clone.
 #[derive(Clone)]
-pub struct Actions(mpsc::Sender<Asked>);
+pub struct Actions(mpsc::Sender<ActionRequest>);
 
 impl Actions {
     /// Has an action done, and waits for its end.
-    pub(super) async fn ask(&self, action: Action) -> Result<Done, Failure> {
+    pub(super) async fn ask(&self, action: Action) -> Result<ActionOutcome, Failure> {
         let gone = || Failure::new(Exit::Failed, "the dashboard is ending");
         let (reply, answer) = oneshot::channel();
-        self.0.send(Asked { action, reply }).await.map_err(|_| gone())?;
+        self.0.send(ActionRequest { action, reply }).await.map_err(|_| gone())?;
         answer.await.map_err(|_| gone())?
     }
 }
 
 /// The two ends of a queue: actions are asked for at the first, and [`run`] takes them from the second.
-pub fn queue() -> (Actions, mpsc::Receiver<Asked>) {
+pub fn queue() -> (Actions, mpsc::Receiver<ActionRequest>) {
     let (actions, asked) = mpsc::channel(WAITING);
     (Actions(actions), asked)
 }
 
 /// Does what is asked for, with the rights of whoever calls that fleet, until nobody can ask any more.
-pub async fn run(fleet: Rc<Fleet>, mut asked: mpsc::Receiver<Asked>) {
-    while let Some(Asked { action, reply }) = asked.recv().await {
+pub async fn run(fleet: Rc<Fleet>, mut asked: mpsc::Receiver<ActionRequest>) {
+    while let Some(ActionRequest { action, reply }) = asked.recv().await {
         let fleet = Rc::clone(&fleet);
         tokio::task::spawn_local(async move {
             let done = match fleet.open() {
@@ -101,7 +101,7 @@ pub(super) fn in_one_line(failure: Failure) -> Failure {
     Failure { message: failure.message.split_whitespace().collect::<Vec<_>>().join(" "), ..failure }
 }
 
-impl Done {
+impl ActionOutcome {
     fn new(words: String) -> Self {
         Self { words: vec![words], ..Self::default() }
     }
@@ -117,28 +117,31 @@ impl Done {
     }
 }
 
-async fn perform(session: &Session, action: Action) -> Result<Done, Failure> {
+async fn perform(session: &Session, action: Action) -> Result<ActionOutcome, Failure> {
     match action {
         Action::Approve(all) => approve(session, all).await,
-        Action::Decide(verb, node) => {
-            let after = verb.call(session, &node).await?;
-            Ok(Done::new(format!("{} was {}.", called(&after), verb.done())))
+        Action::Decide(operation, node) => {
+            let after = operation.call(session, &node).await?;
+            Ok(ActionOutcome::new(format!("{} was {}.", called(&after), operation.done())))
         }
         Action::Revoke(id) => {
             let request = RevokeTokenRequest { request_id: request_id(), id: id.clone() };
             session.call(async |mut client| client.revoke_token(request.clone()).await).await?;
-            Ok(Done::new(format!("Token {id} is revoked.")))
+            Ok(ActionOutcome::new(format!("Token {id} is revoked.")))
         }
         Action::MakeToken(request) => token_line(session, request).await,
         Action::MakeJoinLine(request) => {
             let line = session.call(async |mut client| client.create_join_command(request.clone()).await).await?;
-            Ok(Done { secret: Some(line.line), ..Done::new("Run this on the machine, as root.".to_owned()) })
+            Ok(ActionOutcome {
+                secret: Some(line.line),
+                ..ActionOutcome::new("Run this on the machine, as root.".to_owned())
+            })
         }
         Action::ReadLog(node) => read_log(session, node).await,
     }
 }
 
-async fn approve(session: &Session, all: Vec<ApproveNodeRequest>) -> Result<Done, Failure> {
+async fn approve(session: &Session, all: Vec<ApproveNodeRequest>) -> Result<ActionOutcome, Failure> {
     let (mut done, mut refused, is_one) = (0, Vec::new(), all.len() == 1);
     for request in all {
         match session.call(async |mut client| client.approve_node(request.clone()).await).await {
@@ -153,24 +156,24 @@ async fn approve(session: &Session, all: Vec<ApproveNodeRequest>) -> Result<Done
         }
     }
     let count = if done == 1 { "One machine was let in.".to_owned() } else { format!("{done} machines were let in.") };
-    Ok(Done { words: [count].into_iter().filter(|_| done > 0).collect(), refused, secret: None })
+    Ok(ActionOutcome { words: [count].into_iter().filter(|_| done > 0).collect(), refused, secret: None })
 }
 
-async fn token_line(session: &Session, request: CreateTokenRequest) -> Result<Done, Failure> {
+async fn token_line(session: &Session, request: CreateTokenRequest) -> Result<ActionOutcome, Failure> {
     let endpoint = EnrolmentEndpoint::of(session).await?;
     let cluster = session.chosen_cluster(Some(&request.cluster)).await?;
     let (token, stored) = make_token(session, request).await?;
     let words = format!("Token {} was made. Run this on the machine, as root:", token.id());
     let words = approval_note(&cluster, &stored).into_iter().chain([words]).collect();
-    Ok(Done { words, refused: Vec::new(), secret: Some(endpoint.line(&token).to_string()) })
+    Ok(ActionOutcome { words, refused: Vec::new(), secret: Some(endpoint.line(&token).to_string()) })
 }
 
-async fn read_log(session: &Session, node: String) -> Result<Done, Failure> {
+async fn read_log(session: &Session, node: String) -> Result<ActionOutcome, Failure> {
     let request = FollowLogsRequest { node, no_follow: true };
     let mut stream = session.call(async |mut client| client.follow_logs(request.clone()).await).await?;
     let mut lines = Vec::new();
     while let Some(line) = stream.message().await.map_err(|status| Failure::of_status(&status))? {
         lines.push(format!("{}  {}", line.step, line.text));
     }
-    Ok(Done { words: lines.split_off(lines.len().saturating_sub(LINES)), ..Done::default() })
+    Ok(ActionOutcome { words: lines.split_off(lines.len().saturating_sub(LINES)), ..ActionOutcome::default() })
 }

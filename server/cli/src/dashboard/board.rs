@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout};
 use super::Fleet;
 use super::actions::in_one_line;
 use super::gate::Role;
-use crate::client::Told;
+use crate::client::ResponseMetadata;
 use crate::exit::{Exit, Failure};
 use crate::show;
 
@@ -238,7 +238,7 @@ impl Records {
 
 async fn look(fleet: &Fleet, board: &Board) -> Result<(), Failure> {
     let session = fleet.open()?;
-    let mut told = Told::default();
+    let mut told = ResponseMetadata::default();
     loop {
         let status = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
         let clusters = ListClustersRequest::default();

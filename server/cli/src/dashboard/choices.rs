@@ -5,14 +5,14 @@ use muster_proto::admin::v1::Node;
 
 use super::board::Records;
 use super::gate::Role;
-use crate::command::{self, Fingerprints, Known, Verb};
+use crate::command::{self, Fingerprints, Known, NodeAction};
 use crate::show;
 
 /// An answer to a question: the words that are shown, and what they mean. Without a meaning nothing is chosen yet.
-pub(super) type Answer = (String, String);
+pub(super) type Choice = (String, String);
 
 /// If there are several answers, the first one means nothing: somebody has to choose.
-fn to_choose(mut answers: Vec<Answer>) -> Vec<Answer> {
+fn to_choose(mut answers: Vec<Choice>) -> Vec<Choice> {
     if answers.len() > 1 {
         answers.insert(0, ("…".to_owned(), String::new()));
     }
@@ -29,7 +29,7 @@ pub(super) fn may_approve(node: &Node, role: Role) -> bool {
     node.phase == "PendingApproval" && role >= role_to_admit(&node.role)
 }
 
-fn all_pools(records: &Records, role: Role) -> Vec<Answer> {
+fn all_pools(records: &Records, role: Role) -> Vec<Choice> {
     let mut pools = Vec::new();
     for spec in records.clusters.iter().map(show::spec) {
         pools.extend(spec.pools.iter().filter(|pool| role >= role_to_admit(pool.role.word())).map(|pool| {
@@ -41,18 +41,18 @@ fn all_pools(records: &Records, role: Role) -> Vec<Answer> {
 }
 
 /// Every pool, as `CLUSTER/POOL`.
-pub(super) fn pools(records: &Records) -> Vec<Answer> {
+pub(super) fn pools(records: &Records) -> Vec<Choice> {
     to_choose(all_pools(records, Role::Administer))
 }
 
 /// Every cluster.
-pub(super) fn clusters(records: &Records) -> Vec<Answer> {
+pub(super) fn clusters(records: &Records) -> Vec<Choice> {
     let names = records.clusters.iter().map(show::cluster_name);
     to_choose(names.map(|name| (name.clone(), name)).collect())
 }
 
 /// Where a machine that waits can go: a pool that was suggested for it stands first.
-pub(super) fn places(records: &Records, node: &Node, role: Role) -> Vec<Answer> {
+pub(super) fn places(records: &Records, node: &Node, role: Role) -> Vec<Choice> {
     if node.pool.is_empty() {
         return to_choose(all_pools(records, role));
     }
@@ -64,7 +64,7 @@ pub(super) fn places(records: &Records, node: &Node, role: Role) -> Vec<Answer> 
 }
 
 /// What a machine is to the node of the same hardware; of a worker that comes back, that is known.
-pub(super) fn twins(node: &Node) -> Vec<Answer> {
+pub(super) fn twins(node: &Node) -> Vec<Choice> {
     let answers = if node.undo_as.is_empty() {
         [("is this machine, with new keys", "replace"), ("is another machine, and stays", "beside")]
     } else {
@@ -75,19 +75,21 @@ pub(super) fn twins(node: &Node) -> Vec<Answer> {
 }
 
 /// What can be decided about a machine as it is, besides letting it in and removing it.
-pub(super) fn verbs(node: &Node, role: Role) -> Vec<Verb> {
-    let mut verbs = match node.phase.as_str() {
-        "PendingApproval" => vec![Verb::Deny],
-        "Failed" => vec![Verb::Retry],
+pub(super) fn operations(node: &Node, role: Role) -> Vec<NodeAction> {
+    let mut operations = match node.phase.as_str() {
+        "PendingApproval" => vec![NodeAction::Deny],
+        "Failed" => vec![NodeAction::Retry],
         _ => Vec::new(),
     };
     if node.locked {
-        verbs.push(Verb::Unlock);
+        operations.push(NodeAction::Unlock);
     } else if node.phase != "PendingApproval" {
-        verbs.push(Verb::Lock);
+        operations.push(NodeAction::Lock);
     }
-    verbs.retain(|verb| role >= if *verb == Verb::Unlock { role_to_admit(&node.role) } else { Role::Approve });
-    verbs
+    operations.retain(|operation| {
+        role >= if *operation == NodeAction::Unlock { role_to_admit(&node.role) } else { Role::Approve }
+    });
+    operations
 }
 
 /// Machines that wait and that the fleet knows, for that operator.

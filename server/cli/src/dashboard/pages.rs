@@ -30,7 +30,7 @@ use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 use tokio::time::timeout;
 
-use super::actions::{Action, Done};
+use super::actions::{Action, ActionOutcome};
 use super::board::Records;
 use super::gate::{self, Gate, NotIn, Operator, Role, Viewer};
 use crate::client::request_id;
@@ -184,7 +184,7 @@ fn with_cookie<G: Gate>(gate: &G, value: &str, next: &str) -> Response {
 async fn show_machine(Extension(it): Extension<Viewer>, Path(id): Path<String>, headers: HeaderMap) -> Response {
     // On a page that is open already, it stays as it is.
     let log = if headers.contains_key(header::IF_NONE_MATCH) {
-        Ok(Done::default())
+        Ok(ActionOutcome::default())
     } else {
         let silent = || Failure::new(Exit::TimedOut, "No server has sent it in time. Open this page again.");
         timeout(LOG_WITHIN, it.actions.ask(Action::ReadLog(id.clone()))).await.unwrap_or_else(|_| Err(silent()))
@@ -199,7 +199,7 @@ async fn show_machine(Extension(it): Extension<Viewer>, Path(id): Path<String>, 
     }
 }
 
-async fn picture(Extension(it): Extension<Viewer>, Query(asked): Query<time::Asked>) -> Response {
+async fn picture(Extension(it): Extension<Viewer>, Query(asked): Query<time::TimelineQuery>) -> Response {
     let headers = [
         (header::CONTENT_TYPE, HeaderValue::from_static("image/svg+xml")),
         (header::CONTENT_DISPOSITION, HeaderValue::from_static("attachment; filename=\"muster-time.svg\"")),
@@ -209,18 +209,20 @@ async fn picture(Extension(it): Extension<Viewer>, Query(asked): Query<time::Ask
 
 /// A form of one machine.
 #[derive(Deserialize)]
-struct Pressed {
-    verb: String,
+struct ActionForm {
+    operation: String,
     node: String,
     #[serde(default)]
     reason: String,
 }
 
-async fn perform(Extension(it): Extension<Viewer>, Form(pressed): Form<Pressed>) -> Response {
-    let Pressed { verb, node, reason } = pressed;
-    let action = match verb.parse() {
-        Ok(verb) => Action::Decide(verb, NodeRequest { request_id: request_id(), node, reason, force: false }),
-        Err(_) if verb == "revoke" => Action::Revoke(node),
+async fn perform(Extension(it): Extension<Viewer>, Form(pressed): Form<ActionForm>) -> Response {
+    let ActionForm { operation, node, reason } = pressed;
+    let action = match operation.parse() {
+        Ok(operation) => {
+            Action::Decide(operation, NodeRequest { request_id: request_id(), node, reason, force: false })
+        }
+        Err(_) if operation == "revoke" => Action::Revoke(node),
         Err(_) => return (StatusCode::BAD_REQUEST, "no such action\n").into_response(),
     };
     answer(&it, it.actions.ask(action).await)
@@ -245,7 +247,7 @@ fn not_chosen(field: &str) -> Failure {
 /// What is made for another machine.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Wanted {
+struct AccessForm {
     /// As `CLUSTER/POOL`.
     pool: String,
     uses: u32,
@@ -254,7 +256,7 @@ struct Wanted {
     node: String,
 }
 
-async fn make_token(Extension(it): Extension<Viewer>, Form(wanted): Form<Wanted>) -> Response {
+async fn make_token(Extension(it): Extension<Viewer>, Form(wanted): Form<AccessForm>) -> Response {
     let Some((cluster, pool)) = wanted.pool.split_once('/') else { return answer(&it, Err(not_chosen("pool"))) };
     let (cluster, pool) = (cluster.to_owned(), pool.to_owned());
     let request = CreateTokenRequest {
@@ -267,8 +269,8 @@ async fn make_token(Extension(it): Extension<Viewer>, Form(wanted): Form<Wanted>
     answer(&it, it.actions.ask(Action::MakeToken(request)).await)
 }
 
-async fn make_join_line(Extension(it): Extension<Viewer>, Form(wanted): Form<Wanted>) -> Response {
-    let Wanted { cluster, role, node: node_name, .. } = wanted;
+async fn make_join_line(Extension(it): Extension<Viewer>, Form(wanted): Form<AccessForm>) -> Response {
+    let AccessForm { cluster, role, node: node_name, .. } = wanted;
     if cluster.is_empty() {
         return answer(&it, Err(not_chosen("cluster")));
     }
@@ -283,15 +285,15 @@ async fn make_join_line(Extension(it): Extension<Viewer>, Form(wanted): Form<Wan
 }
 
 /// What came of an action, on a page of its own: it says so once, and a secret is on no other page.
-fn answer(it: &Viewer, done: Result<Done, Failure>) -> Response {
-    let title = Done::title(&done);
-    let (status, Done { words, refused, secret }, next) = match done {
+fn answer(it: &Viewer, done: Result<ActionOutcome, Failure>) -> Response {
+    let title = ActionOutcome::title(&done);
+    let (status, ActionOutcome { words, refused, secret }, next) = match done {
         Ok(done) if done.refused.is_empty() => (StatusCode::OK, done, None),
         Ok(done) => (StatusCode::CONFLICT, done, None),
         Err(Failure { message, next, exit }) => {
             // Whoever came by a link has no contexts to choose from.
             let next = next.filter(|_| it.operator.is_none() || exit != Exit::NotAllowed);
-            (StatusCode::CONFLICT, Done { refused: vec![message], ..Done::default() }, next)
+            (StatusCode::CONFLICT, ActionOutcome { refused: vec![message], ..ActionOutcome::default() }, next)
         }
     };
     let content = html! {

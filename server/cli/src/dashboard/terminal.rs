@@ -29,7 +29,7 @@ use tokio::task::{LocalSet, spawn_local};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::Fleet;
-use super::actions::{self, Action, Actions, Done};
+use super::actions::{self, Action, ActionOutcome, Actions};
 use super::board::{self, Board};
 use crate::exit::{Exit, Failure};
 use screen::{Screen, Wish};
@@ -44,7 +44,7 @@ const AGES_EVERY: Duration = Duration::from_secs(1);
 const WAITING: usize = 64;
 
 /// What came of an action, or the log of the machine that is named.
-type Answer = (Option<String>, Result<Done, Failure>);
+type ActionResult = (Option<String>, Result<ActionOutcome, Failure>);
 
 /// # Errors
 /// If this is no terminal that can show it, with what can be used instead.
@@ -68,7 +68,7 @@ pub(super) async fn run(fleet: Rc<Fleet>, colour: bool) -> Result<Exit, Failure>
     let kept = all.spawn_local(board::follow(Rc::clone(&fleet), board.clone()));
     let done = all.spawn_local(actions::run(fleet, asked));
     let ended = all.run_until(async {
-        let mut terminal = Held::take()?;
+        let mut terminal = TerminalGuard::take()?;
         tokio::select! {
             ended = show(&mut terminal, &board, &actions, colour) => ended,
             // They end by a panic alone, which has given the terminal back already.
@@ -80,9 +80,9 @@ pub(super) async fn run(fleet: Rc<Fleet>, colour: bool) -> Result<Exit, Failure>
 }
 
 /// The terminal, while it is this program's: dropping it gives it back as it was. So does a panic.
-struct Held(DefaultTerminal);
+struct TerminalGuard(DefaultTerminal);
 
-impl Held {
+impl TerminalGuard {
     fn take() -> Result<Self, Failure> {
         let tell = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |panic| {
@@ -102,7 +102,7 @@ impl Held {
     }
 }
 
-impl Drop for Held {
+impl Drop for TerminalGuard {
     fn drop(&mut self) {
         // Whoever closed the terminal needs nothing back.
         let _ = give_back();
@@ -129,9 +129,9 @@ fn keys() -> mpsc::Receiver<io::Result<Event>> {
     keys
 }
 
-async fn show(terminal: &mut Held, board: &Board, actions: &Actions, colour: bool) -> Result<Exit, Failure> {
+async fn show(terminal: &mut TerminalGuard, board: &Board, actions: &Actions, colour: bool) -> Result<Exit, Failure> {
     let (mut screen, mut keys, mut changes) = (Screen::new(colour), keys(), board.watch());
-    let (tell, mut answers) = mpsc::channel::<Answer>(WAITING);
+    let (tell, mut answers) = mpsc::channel::<ActionResult>(WAITING);
     let ask = |machine: Option<String>, action: Action| {
         let (actions, tell) = (actions.clone(), tell.clone());
         spawn_local(async move {
@@ -184,7 +184,7 @@ async fn show(terminal: &mut Held, board: &Board, actions: &Actions, colour: boo
 }
 
 /// Ctrl-Z, as everywhere: the shell has the terminal until `fg`.
-fn pause(terminal: &mut Held) -> Result<(), Failure> {
+fn pause(terminal: &mut TerminalGuard) -> Result<(), Failure> {
     give_back().map_err(broken)?;
     kill_process(getpid(), Signal::TSTP).map_err(|error| broken(error.into()))?;
     terminal.0 = ratatui::try_init().map_err(broken)?;

@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
 use super::sign_in::SignIn;
-use super::{Asked, Board, Gate, NotIn, Operator, Role, Site, Viewer, queue, router};
+use super::{ActionRequest, Board, Gate, NotIn, Operator, Role, Site, Viewer, queue, router};
 
 const HOST: &str = "127.0.0.1:8000";
 /// The longest that a page may take here, where nothing is optimised.
@@ -25,7 +25,7 @@ struct Pages {
     link: String,
     cookie: String,
     /// Nobody does what is asked for here.
-    _actions: Receiver<Asked>,
+    _actions: Receiver<ActionRequest>,
 }
 
 fn mk_pages() -> Pages {
@@ -155,7 +155,11 @@ async fn the_link_opens_the_pages_once_and_only_for_this_machines_own_browser() 
 
     let code = pages.link.split_once("code=").unwrap().1;
     assert_eq!(pages.post("/sign-in", &format!("code={code}"), &pages.origin()).await.0, 403, "it works once");
-    assert_eq!(pages.post("/action", "verb=lock&node=x", "https://elsewhere.example").await.0, 403, "another site");
+    assert_eq!(
+        pages.post("/action", "operation=lock&node=x", "https://elsewhere.example").await.0,
+        403,
+        "another site"
+    );
     for name in ["rebound.example:8000", "localhost:8000", HOST, mk_pages().host()] {
         let renamed = Request::get("/").header(header::HOST, name);
         assert_eq!(pages.ask(renamed, String::new()).await.0, 403, "{name} points here too");

@@ -36,7 +36,7 @@ pub(super) struct Bar {
 }
 
 /// A machine and its bars.
-type Gone<'a> = (&'a Node, Vec<Bar>);
+type MachineBars<'a> = (&'a Node, Vec<Bar>);
 
 /// What the left edge of the picture stands for: the first machine's start, or each machine's own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,7 +53,7 @@ impl Picture {
         // How long a person takes says nothing of the others.
         let has_begun = |node: &&Node| !node.assurance.is_empty() && (cluster.is_empty() || node.cluster == cluster);
         let timelines = records.nodes.values().filter(has_begun).map(|node| (node, bars(&node.timeline)));
-        let timelines: Vec<Gone<'_>> = timelines.filter(|(_, bars)| !bars.is_empty()).collect();
+        let timelines: Vec<MachineBars<'_>> = timelines.filter(|(_, bars)| !bars.is_empty()).collect();
         let all = timelines.len();
         Self::new(chosen(timelines, rows_max), all, begin)
     }
@@ -119,9 +119,9 @@ fn took(bars: &[Bar]) -> u64 {
 }
 
 /// All machines, or evenly many of each pool: the quickest, the slowest, and some between.
-fn chosen(timelines: Vec<Gone<'_>>, rows_max: usize) -> Vec<Timeline> {
+fn chosen(timelines: Vec<MachineBars<'_>>, rows_max: usize) -> Vec<Timeline> {
     let all = timelines.len();
-    let mut pools: BTreeMap<(&str, &str), Vec<Gone<'_>>> = BTreeMap::new();
+    let mut pools: BTreeMap<(&str, &str), Vec<MachineBars<'_>>> = BTreeMap::new();
     for (node, bars) in timelines {
         pools.entry((&node.cluster, &node.pool)).or_default().push((node, bars));
     }

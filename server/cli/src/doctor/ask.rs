@@ -15,7 +15,7 @@ use super::fleet::{Endpoint, Fleet, Operator};
 use super::host::{HostAnswers, HostLook};
 use crate::args::Globals;
 use crate::client::address::{self, host_and_port};
-use crate::client::reach::{Connection, Reached, addresses, health_and_metrics, reach};
+use crate::client::reach::{Connection, Reachability, addresses, health_and_metrics, reach};
 use crate::client::{Session, renewal};
 use crate::context::{self, Context};
 use crate::environment::Environment;
@@ -28,7 +28,7 @@ const ANSWER_MAX: Duration = Duration::from_secs(5);
 const ENDPOINTS_MAX: usize = 32;
 
 /// What this host and its fleet answered.
-pub(crate) struct Answers {
+pub(crate) struct Measurements {
     pub(crate) host: HostAnswers,
     /// The fleet of the context, or why this program can't ask it.
     pub(crate) fleet: Result<Fleet, NoContext>,
@@ -46,15 +46,20 @@ pub(crate) struct NoContext {
 
 /// What one server said.
 #[derive(Debug, Clone)]
-pub(crate) struct Asked {
+pub(crate) struct ServerProbe {
     /// Its URL for operators.
     pub(crate) url: String,
-    pub(crate) reached: Reached,
+    pub(crate) reached: Reachability,
     pub(crate) answer: Result<Status, Failure>,
 }
 
 /// Asks the server on this host, and each server of the fleet.
-pub(crate) async fn ask_all(look: &HostLook, globals: &Globals, environment: &Environment, now: Timestamp) -> Answers {
+pub(crate) async fn ask_all(
+    look: &HostLook,
+    globals: &Globals,
+    environment: &Environment,
+    now: Timestamp,
+) -> Measurements {
     let host = ask_host(look).await;
     let (fleet, session) = match usable_context(globals, environment, now) {
         Ok(context) => {
@@ -66,7 +71,7 @@ pub(crate) async fn ask_all(look: &HostLook, globals: &Globals, environment: &En
             (Err(NoContext { failure, is_wanted }), None)
         }
     };
-    Answers { host, fleet, session }
+    Measurements { host, fleet, session }
 }
 
 /// The context, if its certificate and key can be used. Otherwise each server would be blamed for that.
@@ -140,12 +145,13 @@ fn operator(context: &Context) -> Operator {
     }
 }
 
-async fn ask(context: &Context, url: String, within: Duration) -> Asked {
+async fn ask(context: &Context, url: String, within: Duration) -> ServerProbe {
     let uri = match address::parse(&url) {
         Ok(uri) => uri,
         Err(failure) => {
-            let reached = Reached { addresses: Vec::new(), connection: Connection::NoAddress(failure.message.clone()) };
-            return Asked { url, reached, answer: Err(failure) };
+            let reached =
+                Reachability { addresses: Vec::new(), connection: Connection::NoAddress(failure.message.clone()) };
+            return ServerProbe { url, reached, answer: Err(failure) };
         }
     };
     let (host, port) = host_and_port(&uri);
@@ -159,11 +165,11 @@ async fn ask(context: &Context, url: String, within: Duration) -> Asked {
     } else {
         Err(Failure::new(Exit::Unreachable, "no connection"))
     };
-    Asked { url, reached, answer }
+    ServerProbe { url, reached, answer }
 }
 
 /// The word of a server that has a majority behind it, or else of any.
-fn best(asked: &[Asked]) -> Option<Status> {
+fn best(asked: &[ServerProbe]) -> Option<Status> {
     let statuses = || asked.iter().filter_map(|asked| asked.answer.as_ref().ok());
     statuses().find(|status| !status.stale).or_else(|| statuses().next()).cloned()
 }

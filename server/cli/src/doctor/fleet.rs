@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use jiff::Timestamp;
 use muster_proto::admin::v1::{Cluster, Event, Node, Server, Status};
 
-use super::ask::{Asked, is_same};
+use super::ask::{ServerProbe, is_same};
 use super::{Diagnosis, Finding, Severity, Unseen, some_of};
-use crate::client::reach::{Connection, Reached};
+use crate::client::reach::{Connection, Reachability};
 use crate::console::span;
 use crate::exit::{Exit, Failure};
 use crate::show::{Voters, is_phase, label};
@@ -31,7 +31,7 @@ pub(crate) struct Fleet {
     pub(crate) now: Timestamp,
     pub(crate) operator: Operator,
     /// Each server on its own.
-    pub(crate) asked: Vec<Asked>,
+    pub(crate) asked: Vec<ServerProbe>,
     /// The word of the one that knows most.
     pub(crate) status: Option<Status>,
     pub(crate) clusters: Vec<Cluster>,
@@ -59,7 +59,7 @@ pub(crate) struct Endpoint {
     pub(crate) port: u16,
     /// There is a control plane that should answer.
     pub(crate) initialised: bool,
-    pub(crate) reached: Reached,
+    pub(crate) reached: Reachability,
 }
 
 impl Fleet {
@@ -112,7 +112,7 @@ impl Fleet {
         findings
     }
 
-    fn asked_of(&self, server: &Server) -> Option<&Asked> {
+    fn asked_of(&self, server: &Server) -> Option<&ServerProbe> {
         self.asked.iter().find(|asked| server.operator_urls.iter().any(|url| is_same(url, &asked.url)))
     }
 
@@ -131,7 +131,7 @@ impl Fleet {
         }
         let is_relay = server.role == "learner";
         let matters = if is_relay { LOST_LEARNER } else { LOST };
-        if let Some(Asked { answer: Err(failure), reached, .. }) = asked
+        if let Some(ServerProbe { answer: Err(failure), reached, .. }) = asked
             && reached.connection == Connection::Accepted
             // A relay is asked nothing: the leader says how it is.
             && !(is_relay && failure.exit == Exit::Unreachable)
@@ -169,7 +169,7 @@ impl Fleet {
 
     /// Addresses in the context at which no server is any more.
     fn unknown_addresses<'a>(&'a self, servers: &'a [Server]) -> impl Iterator<Item = Finding> + 'a {
-        let is_known = |asked: &&Asked| {
+        let is_known = |asked: &&ServerProbe| {
             servers.iter().flat_map(|server| &server.operator_urls).any(|url| is_same(url, &asked.url))
         };
         self.asked.iter().filter(move |asked| !is_known(asked) && asked.answer.is_err()).map(|asked| {
@@ -313,8 +313,8 @@ fn lost(server: &Server, connection: Option<&Connection>) -> (String, String) {
 }
 
 /// One of the servers, where none answers.
-fn silent(asked: &Asked) -> Finding {
-    let Asked { url, reached, answer } = asked;
+fn silent(asked: &ServerProbe) -> Finding {
+    let ServerProbe { url, reached, answer } = asked;
     let start = "on its host: systemctl start muster; journalctl -u muster -n 50 says why it ended";
     let (what, fix) = match (&reached.connection, answer) {
         (Connection::Accepted, Err(failure)) => {
@@ -336,7 +336,7 @@ fn silent(asked: &Asked) -> Finding {
 }
 
 /// Why a server said nothing, in a few words.
-pub(crate) fn unanswered(asked: &Asked, failure: &Failure) -> String {
+pub(crate) fn unanswered(asked: &ServerProbe, failure: &Failure) -> String {
     if asked.reached.connection == Connection::Accepted {
         failure.message.clone()
     } else {

@@ -5,18 +5,18 @@ use muster_proto::Timestamp as At;
 use muster_proto::admin::v1::*;
 
 use super::Severity::{Problem, Warning};
-use super::ask::Asked;
+use super::ask::ServerProbe;
 use super::fleet::Endpoint;
 use super::*;
-use crate::client::reach::{Connection, Reached};
+use crate::client::reach::{Connection, Reachability};
 use crate::console::testing::noon;
 
 fn in_days(days: i64) -> Option<At> {
     Some(At { seconds: noon().as_second() + days * 86_400, nanos: 0 })
 }
 
-fn reached(connection: Connection) -> Reached {
-    Reached { addresses: vec!["192.0.2.9".parse().unwrap()], connection }
+fn reached(connection: Connection) -> Reachability {
+    Reachability { addresses: vec!["192.0.2.9".parse().unwrap()], connection }
 }
 
 fn mk_server(id: u64, state: &str) -> Server {
@@ -35,7 +35,7 @@ fn mk_server(id: u64, state: &str) -> Server {
 fn mk_fleet() -> Fleet {
     let servers = vec![mk_server(1, "Leader"), mk_server(2, "Follower"), mk_server(3, "Follower")];
     let status = Status { leader_id: 1, servers, server_time: in_days(0), ..Status::default() };
-    let asked = (1..=3).map(|id| Asked {
+    let asked = (1..=3).map(|id| ServerProbe {
         url: format!("https://192.0.2.{id}:9445"),
         reached: reached(Connection::Accepted),
         answer: Ok(status.clone()),
@@ -218,7 +218,7 @@ fn what_ends_soon_is_said_while_there_is_time() {
 fn an_endpoint_must_resolve_and_answer_once_there_is_a_control_plane() {
     let endpoint = |initialised, connection: Connection, address: &str| {
         let addresses = if address.is_empty() { Vec::new() } else { vec![address.parse().unwrap()] };
-        let reached = Reached { addresses, connection };
+        let reached = Reachability { addresses, connection };
         let endpoint = Endpoint { cluster: "prod".into(), host: "k8s.prod".into(), port: 6443, initialised, reached };
         move |fleet: &mut Fleet| fleet.endpoints = vec![endpoint]
     };

@@ -20,7 +20,7 @@ use crate::client::reach::health_and_metrics;
 use crate::client::{Client, Session};
 use crate::console::{Document, json_pretty, plain, stamp};
 use crate::doctor::host::{HostAnswers, HostLook};
-use crate::doctor::{Answers, Diagnosis, Fleet};
+use crate::doctor::{Diagnosis, Fleet, Measurements};
 use crate::exit::Failure;
 use crate::show::{is_phase, label};
 
@@ -109,7 +109,7 @@ fn journal() -> Result<String, String> {
 
 /// Gives the lists that did not come, of which `names` therefore knows nothing.
 pub(super) async fn fleet(
-    answers: &Answers,
+    answers: &Measurements,
     bundle: &mut Bundle,
     names: &mut Names,
 ) -> Result<Vec<&'static str>, Failure> {

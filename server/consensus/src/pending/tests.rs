@@ -3,9 +3,9 @@ use tokio::sync::Semaphore;
 use super::*;
 use crate::machine::test_machine::{TestMachine, Write};
 
-type Answer = oneshot::Receiver<Result<u64, ProposeError>>;
+type ReplyReceiver = oneshot::Receiver<Result<u64, ProposeError>>;
 
-fn mk_waiting(text: &str) -> (Waiting<TestMachine>, Answer, Arc<Cancellation>) {
+fn mk_waiting(text: &str) -> (Waiting<TestMachine>, ReplyReceiver, Arc<Cancellation>) {
     let (reply, answer) = oneshot::channel();
     let cancellation = Arc::new(Cancellation::default());
     let room = Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap();

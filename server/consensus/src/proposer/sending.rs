@@ -11,7 +11,7 @@ use openraft::error::ClientWriteError;
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
-use super::{Arrived, REFUSED_PAUSE, Role, Running};
+use super::{Arrived, KnownLeader, REFUSED_PAUSE, Running};
 use crate::append_queue::CoreTurn;
 use crate::batcher::EntrySize;
 use crate::codec;
@@ -105,9 +105,9 @@ impl<M: Machine> Running<M> {
         while self.may_send() && !self.waits_for_more() {
             let waiting = self.waiting();
             let sent = match self.role.clone() {
-                Role::Leads(term) => self.write_entry(term).await,
-                Role::Follows(leader, peer) => self.forward_proposal(leader, peer),
-                Role::Nobody => false,
+                KnownLeader::Leads(term) => self.write_entry(term).await,
+                KnownLeader::Follows(leader, peer) => self.forward_proposal(leader, peer),
+                KnownLeader::Nobody => false,
             };
             if !sent {
                 return;

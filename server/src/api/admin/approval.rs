@@ -5,7 +5,7 @@ use muster_state::{NodeName, State, command::ApproveNode};
 use tonic::{Request, Response};
 
 use super::{
-    Answer,
+    RpcResult,
     call::{changing, workers_only},
     nodes::shown,
     resolve,
@@ -15,15 +15,15 @@ use crate::{
         status::{of_operation, of_propose},
         wire::node::parse_fingerprint,
     },
-    operations::{OperationError, Unsealed},
+    operations::{OperationError, Server},
 };
 
-pub(super) async fn approve(server: &Unsealed, request: Request<ApproveNodeRequest>) -> Answer<Node> {
+pub(super) async fn approve(server: &Server, request: Request<ApproveNodeRequest>) -> RpcResult<Node> {
     let workers_only = workers_only(server, &request);
     let (request, body) = changing(server, request)?;
-    let verb = server.ledger.read(|state| parse(state, body)).map_err(of_operation)?;
-    let (id, key) = (verb.node.clone(), verb.key);
-    server.ledger.propose_for(request, ApproveNode { workers_only, ..verb }).await.map_err(of_propose)?;
+    let command = server.ledger.read(|state| parse(state, body)).map_err(of_operation)?;
+    let (id, key) = (command.node.clone(), command.key);
+    server.ledger.propose_for(request, ApproveNode { workers_only, ..command }).await.map_err(of_propose)?;
     // One that a backup knew goes on under its former id.
     let id = server.ledger.read(|state| state.node_of_key(&key).map(|node| node.id.clone())).unwrap_or(id);
     Ok(Response::new(shown(server, &id, None, workers_only)))
@@ -107,8 +107,8 @@ mod tests {
 
     #[test]
     fn what_is_not_said_is_left_to_the_suggestion() {
-        let verb = parse(&State::default(), mk_body()).unwrap();
-        assert_eq!((verb.cluster, verb.pool, verb.name, verb.replace), (None, None, None, false));
+        let command = parse(&State::default(), mk_body()).unwrap();
+        assert_eq!((command.cluster, command.pool, command.name, command.replace), (None, None, None, false));
         assert!(refusal(ApproveNodeRequest { name: "N1".into(), ..mk_body() }).starts_with("name: "));
         assert!(refusal(ApproveNodeRequest { cluster: "prod".into(), ..mk_body() }).contains("no cluster \"prod\""));
     }

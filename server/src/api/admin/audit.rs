@@ -5,16 +5,16 @@ use muster_state::record::AuditRecord;
 use tonic::Request;
 
 use super::{
-    Answer,
+    RpcResult,
     call::reading,
     stream::{self, Gone, Reader, Streamed},
 };
 use crate::{
     api::{status::of_operation, wire},
-    operations::{OperationError, Unsealed, audit_log},
+    operations::{OperationError, Server, audit_log},
 };
 
-pub(super) async fn export(server: &Unsealed, request: Request<ExportAuditRequest>) -> Answer<Streamed<AuditLine>> {
+pub(super) async fn export(server: &Server, request: Request<ExportAuditRequest>) -> RpcResult<Streamed<AuditLine>> {
     let since_ms = wire::time::millis(reading(request)?.since);
     server.keys().map_err(|why| of_operation(why.into()))?;
     // What was acknowledged before this call is in it.
@@ -27,7 +27,7 @@ pub(super) async fn export(server: &Unsealed, request: Request<ExportAuditReques
     Ok(stream::start(&server.stopping, move |reader| feed(feeding, since_ms, reader)))
 }
 
-async fn feed(server: Unsealed, since_ms: u64, reader: Reader<AuditLine>) -> Result<(), Gone> {
+async fn feed(server: Server, since_ms: u64, reader: Reader<AuditLine>) -> Result<(), Gone> {
     let mut last: Option<AuditRecord> = None;
     loop {
         let page = match audit_log::after(&server, last.as_ref().map_or(0, |last| last.sequence)).await {

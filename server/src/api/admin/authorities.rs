@@ -4,38 +4,38 @@ use muster_proto::admin::v1::{Authorities, FinishRotationRequest, GetAuthorities
 use tonic::{Request, Response, Status};
 
 use super::{
-    Answer,
+    RpcResult,
     call::{changing, reading},
 };
 use crate::{
     api::{status::of_operation, wire},
     operations::{
-        Unsealed,
-        rotate_authorities::{self, Standing},
+        Server,
+        rotate_authorities::{self, RotationStatus},
     },
 };
 
-pub(super) async fn get(server: &Unsealed, request: Request<GetAuthoritiesRequest>) -> Answer<Authorities> {
+pub(super) async fn get(server: &Server, request: Request<GetAuthoritiesRequest>) -> RpcResult<Authorities> {
     let GetAuthoritiesRequest {} = reading(request)?;
     shown(server).await
 }
 
-pub(super) async fn rotate(server: &Unsealed, request: Request<RotateAuthoritiesRequest>) -> Answer<Authorities> {
+pub(super) async fn rotate(server: &Server, request: Request<RotateAuthoritiesRequest>) -> RpcResult<Authorities> {
     let (request, RotateAuthoritiesRequest { request_id: _ }) = changing(server, request)?;
     rotate_authorities::run(server, request).await.map_err(of_operation)?;
     shown(server).await
 }
 
-pub(super) async fn finish(server: &Unsealed, request: Request<FinishRotationRequest>) -> Answer<Authorities> {
+pub(super) async fn finish(server: &Server, request: Request<FinishRotationRequest>) -> RpcResult<Authorities> {
     let (request, FinishRotationRequest { request_id: _, force }) = changing(server, request)?;
     rotate_authorities::finish(server, request, force).await.map_err(of_operation)?;
     shown(server).await
 }
 
-async fn shown(server: &Unsealed) -> Answer<Authorities> {
+async fn shown(server: &Server) -> RpcResult<Authorities> {
     server.follow_authorities();
     let pin = server.anchors.get().pin().map_err(|err| Status::internal(err.to_string()))?.to_string();
-    let Standing { since_ms, former_pin, servers_behind, nodes_behind: (nodes, names) } =
+    let RotationStatus { since_ms, former_pin, servers_behind, nodes_behind: (nodes, names) } =
         rotate_authorities::standing(server).await.map_err(of_operation)?;
     Ok(Response::new(Authorities {
         pin,

@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 
 use crate::{
     api::{caller, status},
-    operations::{NotAVoter, OperationError, Unsealed},
+    operations::{NotAVoter, OperationError, Server},
 };
 
 /// Longest request id: a UUID is 36, a trace id 32.
@@ -79,7 +79,7 @@ impl Changing for wire::TakeSnapshotRequest {
 }
 
 /// What the caller may do; the least if that is not known.
-pub(super) fn role<T>(server: &Unsealed, request: &Request<T>) -> OperatorRole {
+pub(super) fn role<T>(server: &Server, request: &Request<T>) -> OperatorRole {
     let role = caller::operators_peer(request).ok().and_then(|peer| {
         let key = Digest(*peer.spki_fingerprint.as_bytes());
         server.ledger.read(|state| state.role_of_operator(peer.spiffe.id(), &key))
@@ -88,7 +88,7 @@ pub(super) fn role<T>(server: &Unsealed, request: &Request<T>) -> OperatorRole {
 }
 
 /// The caller is no administrator, and so may not let in or unlock a control plane.
-pub(super) fn workers_only<T>(server: &Unsealed, request: &Request<T>) -> bool {
+pub(super) fn workers_only<T>(server: &Server, request: &Request<T>) -> bool {
     role(server, request) < OperatorRole::Administer
 }
 
@@ -100,7 +100,7 @@ pub(super) fn reading<T>(request: Request<T>) -> Result<T, Status> {
 
 /// The body of a call that changes something, by an operator, and what tells its retries apart.
 /// A relay says so at once: the leader would refuse it only together with what its own machines asked for meanwhile.
-pub(super) fn changing<T: Changing>(server: &Unsealed, request: Request<T>) -> Result<(StateRequest, T), Status> {
+pub(super) fn changing<T: Changing>(server: &Server, request: Request<T>) -> Result<(StateRequest, T), Status> {
     let identified = identified(request)?;
     if T::NEEDS_A_VOTER && !server.ledger.votes() {
         return Err(status::of_operation(NotAVoter.into()));

@@ -13,7 +13,7 @@ use muster_state::{
 use tonic::{Request, Response};
 
 use super::{
-    Answer,
+    RpcResult,
     call::{changing, reading},
     resolve,
 };
@@ -24,7 +24,7 @@ use crate::{
     },
     kubernetes,
     operations::{
-        OperationError, Unsealed,
+        OperationError, Server,
         apply_cluster::{self, Applied, ApplyOrder, Outcome},
         ask_custodian,
         create_cluster::{self, Pki},
@@ -32,7 +32,7 @@ use crate::{
     },
 };
 
-pub(super) async fn create(server: &Unsealed, request: Request<CreateClusterRequest>) -> Answer<Cluster> {
+pub(super) async fn create(server: &Server, request: Request<CreateClusterRequest>) -> RpcResult<Cluster> {
     let (request, body) = changing(server, request)?;
     let spec = wire::cluster::parse_spec(body.spec).map_err(of_operation)?;
     let id =
@@ -40,7 +40,7 @@ pub(super) async fn create(server: &Unsealed, request: Request<CreateClusterRequ
     Ok(Response::new(view(server, &id)))
 }
 
-pub(super) async fn apply(server: &Unsealed, request: Request<ApplyClusterRequest>) -> Answer<ApplyClusterResponse> {
+pub(super) async fn apply(server: &Server, request: Request<ApplyClusterRequest>) -> RpcResult<ApplyClusterResponse> {
     let (request, mut body) = changing(server, request)?;
     let tokens = wire::token::parse_node_tokens(&mut body).map_err(of_operation)?;
     let nodes: Vec<NodeName> = tokens.tokens.iter().map(|token| token.node.clone()).collect();
@@ -68,7 +68,7 @@ pub(super) async fn apply(server: &Unsealed, request: Request<ApplyClusterReques
 
 /// The text names another endpoint than the record of a cluster that is up, and the cluster itself does so too. Machines that join find
 /// the cluster by the record, so it follows the cluster and not the other way round.
-async fn has_moved(server: &Unsealed, spec: &ClusterSpec) -> Result<bool, OperationError> {
+async fn has_moved(server: &Server, spec: &ClusterSpec) -> Result<bool, OperationError> {
     // What can't be read is refused with the rest of the text.
     let Ok(endpoint) = spec.kubernetes.endpoint.parse::<Endpoint>() else { return Ok(false) };
     let is_other = |cluster: &&Record| cluster.initialised && cluster.spec.kubernetes.endpoint != endpoint.to_string();
@@ -87,7 +87,7 @@ async fn has_moved(server: &Unsealed, spec: &ClusterSpec) -> Result<bool, Operat
     })
 }
 
-pub(super) fn list(server: &Unsealed, request: Request<ListClustersRequest>) -> Answer<ClusterList> {
+pub(super) fn list(server: &Server, request: Request<ListClustersRequest>) -> RpcResult<ClusterList> {
     let wanted = reading(request)?.cluster;
     let ids = server.ledger.read(|state| match wanted.as_str() {
         "" => Ok(state.clusters.keys().cloned().collect::<Vec<_>>()),
@@ -100,7 +100,7 @@ pub(super) fn list(server: &Unsealed, request: Request<ListClustersRequest>) -> 
     Ok(Response::new(ClusterList { items }))
 }
 
-pub(super) async fn delete(server: &Unsealed, request: Request<DeleteClusterRequest>) -> Answer<Cluster> {
+pub(super) async fn delete(server: &Server, request: Request<DeleteClusterRequest>) -> RpcResult<Cluster> {
     let (request, DeleteClusterRequest { request_id: _, cluster, reason, force }) = changing(server, request)?;
     let id = server.ledger.read(|state| resolve::cluster_id(state, "cluster", &cluster)).map_err(of_operation)?;
     let before = view(server, &id);
@@ -110,7 +110,7 @@ pub(super) async fn delete(server: &Unsealed, request: Request<DeleteClusterRequ
 }
 
 /// The cluster as it is now; its id alone if it is gone.
-pub(super) fn view(server: &Unsealed, id: &ClusterId) -> Cluster {
+pub(super) fn view(server: &Server, id: &ClusterId) -> Cluster {
     let now_ms = server.ledger.now_ms();
     let found =
         server.ledger.read(|state| state.clusters.get(id).map(|cluster| wire::cluster::render(state, cluster, now_ms)));
@@ -126,19 +126,19 @@ fn word(outcome: Outcome) -> &'static str {
 }
 
 pub(super) async fn remove_etcd_member(
-    server: &Unsealed,
+    server: &Server,
     request: Request<RemoveEtcdMemberRequest>,
-) -> Answer<Cluster> {
+) -> RpcResult<Cluster> {
     let (request, RemoveEtcdMemberRequest { request_id: _, cluster, member, reason }) = changing(server, request)?;
     let found = server.ledger.read(|state| resolve::cluster(state, "cluster", &cluster).map(|found| found.id.clone()));
     let cluster = found.map_err(of_operation)?;
     let member = wire::etcd::parse_id("member", &member).map_err(of_operation)?;
-    let verb = RemoveEtcdMember { cluster: cluster.clone(), member, reason };
-    server.ledger.propose_for(request, verb).await.map_err(of_propose)?;
+    let command = RemoveEtcdMember { cluster: cluster.clone(), member, reason };
+    server.ledger.propose_for(request, command).await.map_err(of_propose)?;
     Ok(Response::new(view(server, &cluster)))
 }
 
-pub(super) fn list_permits(server: &Unsealed, request: Request<ListPermitsRequest>) -> Answer<PermitList> {
+pub(super) fn list_permits(server: &Server, request: Request<ListPermitsRequest>) -> RpcResult<PermitList> {
     let ListPermitsRequest { cluster } = reading(request)?;
     let ids = server.ledger.read(|state| match cluster.as_str() {
         "" => Ok(state.clusters.keys().cloned().collect::<Vec<ClusterId>>()),

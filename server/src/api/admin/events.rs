@@ -5,19 +5,19 @@ use muster_state::{ClusterId, State, record::Event as Record};
 use tonic::{Request, Response, Status};
 
 use super::{
-    Answer,
+    RpcResult,
     call::reading,
     resolve::{self, Called},
 };
 use crate::{
     api::{status::of_operation, wire},
-    operations::{OperationError, Unsealed},
+    operations::{OperationError, Server},
 };
 
 /// Events that are looked at in one read. Applying waits for readers, so a page takes well under a millisecond.
 const PAGE: usize = 256;
 
-pub(super) async fn list(server: &Unsealed, request: Request<ListEventsRequest>) -> Answer<EventList> {
+pub(super) async fn list(server: &Server, request: Request<ListEventsRequest>) -> RpcResult<EventList> {
     let (filter, mut after) = Filter::parse(server, reading(request)?)?;
     let mut items = Vec::new();
     // Without a time, what the state has is enough; with one, all that is known since then.
@@ -54,7 +54,7 @@ pub(super) struct Filter {
 
 impl Filter {
     /// Parses a filter, and the sequence number after which events are asked for.
-    pub(super) fn parse(server: &Unsealed, asked: ListEventsRequest) -> Result<(Self, u64), Status> {
+    pub(super) fn parse(server: &Server, asked: ListEventsRequest) -> Result<(Self, u64), Status> {
         let after = asked.after;
         let filter = server.ledger.read(|state| Self::of(state, asked)).map_err(of_operation)?;
         Ok((filter, after))

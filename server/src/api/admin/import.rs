@@ -7,12 +7,12 @@ use muster_secrets::pki::kubeconfig::Kubeconfig;
 use tonic::{Request, Response};
 use zeroize::{Zeroize as _, Zeroizing};
 
-use super::{Answer, call::changing, clusters::view, resolve};
+use super::{RpcResult, call::changing, clusters::view, resolve};
 use crate::{
     api::{status::of_operation, wire},
     kubernetes,
     operations::{
-        OperationError, Unsealed,
+        OperationError, Server,
         create_cluster::PkiFiles,
         import_cluster::{self, Import},
         set_credentials,
@@ -26,7 +26,7 @@ const PKI_FILE_MAX: usize = 64 * 1024;
 /// Bytes of a file's name.
 const PKI_NAME_MAX: usize = 128;
 
-pub(super) async fn cluster(server: &Unsealed, request: Request<ImportClusterRequest>) -> Answer<Cluster> {
+pub(super) async fn cluster(server: &Server, request: Request<ImportClusterRequest>) -> RpcResult<Cluster> {
     let (request, mut body) = changing(server, request)?;
     // First, so that they are wiped whatever else is wrong.
     let text = Zeroizing::new(mem::take(&mut body.kubeconfig));
@@ -42,7 +42,7 @@ pub(super) async fn cluster(server: &Unsealed, request: Request<ImportClusterReq
     Ok(Response::new(view(server, &id)))
 }
 
-pub(super) async fn credentials(server: &Unsealed, request: Request<SetClusterCredentialsRequest>) -> Answer<Cluster> {
+pub(super) async fn credentials(server: &Server, request: Request<SetClusterCredentialsRequest>) -> RpcResult<Cluster> {
     let (request, mut body) = changing(server, request)?;
     let text = Zeroizing::new(mem::take(&mut body.kubeconfig));
     let id =

@@ -9,7 +9,7 @@ use tokio::{sync::mpsc, task::JoinSet, time::interval};
 use tonic::Request;
 
 use super::{
-    Answer,
+    RpcResult,
     call::reading,
     resolve,
     stream::{self, Gone, Reader, Streamed},
@@ -17,7 +17,7 @@ use super::{
 use crate::{
     api::{status::of_operation, wire::time::timestamp},
     ledger::Ledger,
-    operations::Unsealed,
+    operations::Server,
     peers::{
         Client, Peer, TransportError,
         logs::{self, Cursor, LogAsk, LogPart, WAIT_MAX},
@@ -32,7 +32,7 @@ const LOOK: Duration = Duration::from_secs(5);
 /// Lines that wait for the reader, of all servers together.
 const WAITING: usize = 64;
 
-pub(super) fn follow(server: &Unsealed, request: Request<FollowLogsRequest>) -> Answer<Streamed<LogLine>> {
+pub(super) fn follow(server: &Server, request: Request<FollowLogsRequest>) -> RpcResult<Streamed<LogLine>> {
     let FollowLogsRequest { node, no_follow } = reading(request)?;
     let id = server.ledger.read(|state| resolve::node(state, "node", &node).map(|node| node.id.clone()));
     let id = id.map_err(of_operation)?;

@@ -11,7 +11,7 @@ use muster_state::{
 use tonic::{Request, Response, Status};
 
 use super::{
-    Answer,
+    RpcResult,
     call::{changing, reading, workers_only},
     resolve::{self, Called},
 };
@@ -20,7 +20,7 @@ use crate::{
         status::{of_operation, of_propose},
         wire,
     },
-    operations::{OperationError, Unsealed},
+    operations::{OperationError, Server},
 };
 
 /// What an operator decides about one node.
@@ -33,7 +33,7 @@ pub(super) enum Decision {
     Unlock,
 }
 
-pub(super) async fn decide(server: &Unsealed, request: Request<NodeRequest>, decision: Decision) -> Answer<Node> {
+pub(super) async fn decide(server: &Server, request: Request<NodeRequest>, decision: Decision) -> RpcResult<Node> {
     let workers_only = workers_only(server, &request);
     let (request, NodeRequest { node, reason, force, .. }) = changing(server, request)?;
     let id = server.ledger.read(|state| resolve::node_id(state, "node", &node)).map_err(of_operation)?;
@@ -55,30 +55,30 @@ pub(super) async fn decide(server: &Unsealed, request: Request<NodeRequest>, dec
 }
 
 /// It is no control plane, by a majority's word.
-async fn is_sure_to_be_worker(server: &Unsealed, id: &NodeId) -> bool {
+async fn is_sure_to_be_worker(server: &Server, id: &NodeId) -> bool {
     let look = |state: &State| !state.nodes.get(id).is_some_and(Record::is_control_plane);
     server.ledger.linearizable_read(look).await.unwrap_or_default()
 }
 
 pub(super) async fn remove_waiting(
-    server: &Unsealed,
+    server: &Server,
     request: Request<RemoveWaitingRequest>,
-) -> Answer<RemoveWaitingResponse> {
+) -> RpcResult<RemoveWaitingResponse> {
     let (request, body) = changing(server, request)?;
-    let verb = RemoveWaiting { nodes: body.nodes.into_iter().map(NodeId).collect() };
-    let removed = server.ledger.propose_for(request, verb).await.map_err(of_propose)?;
+    let command = RemoveWaiting { nodes: body.nodes.into_iter().map(NodeId).collect() };
+    let removed = server.ledger.propose_for(request, command).await.map_err(of_propose)?;
     Ok(Response::new(RemoveWaitingResponse { removed }))
 }
 
 /// The node as it is now or, once it is gone, as it was; its id alone if it was gone before.
-pub(super) fn shown(server: &Unsealed, id: &NodeId, before: Option<Node>, workers_only: bool) -> Node {
+pub(super) fn shown(server: &Server, id: &NodeId, before: Option<Node>, workers_only: bool) -> Node {
     let gone = || Node { id: id.to_string(), ..Node::default() };
     // Nothing moves on what is no longer there.
     let was = || Node { next: String::new(), ..before.unwrap_or_else(gone) };
     Filter { workers_only, ..Filter::default() }.view(server, id).unwrap_or_else(was)
 }
 
-pub(super) fn list(server: &Unsealed, request: Request<ListNodesRequest>) -> Answer<NodeList> {
+pub(super) fn list(server: &Server, request: Request<ListNodesRequest>) -> RpcResult<NodeList> {
     let filter = Filter::parse(server, request)?;
     let ids = filter.ids(server);
     Ok(Response::new(NodeList { items: ids.iter().filter_map(|id| filter.view(server, id)).collect() }))
@@ -98,7 +98,7 @@ pub(super) struct Filter {
 
 impl Filter {
     /// Parses a filter. The beginning of several ids is refused; the name or id of no node is not, as it may come.
-    pub(super) fn parse(server: &Unsealed, request: Request<ListNodesRequest>) -> Result<Self, Status> {
+    pub(super) fn parse(server: &Server, request: Request<ListNodesRequest>) -> Result<Self, Status> {
         let (workers_only, asked) = (workers_only(server, &request), reading(request)?);
         Ok(Self { workers_only, ..server.ledger.read(|state| Self::of(state, asked)).map_err(of_operation)? })
     }
@@ -119,7 +119,7 @@ impl Filter {
     }
 
     /// All nodes there are that may be asked for.
-    pub(super) fn ids(&self, server: &Unsealed) -> Vec<NodeId> {
+    pub(super) fn ids(&self, server: &Server) -> Vec<NodeId> {
         match &self.called {
             Some(Called::Known(ids)) => ids.clone(),
             Some(Called::Unknown(_)) | None => server.ledger.read(|state| state.nodes.keys().cloned().collect()),
@@ -128,7 +128,7 @@ impl Filter {
 
     /// The node as it is now, if it is asked for. One short read: applying waits for readers, and a list may have ten
     /// thousand nodes.
-    pub(super) fn view(&self, server: &Unsealed, id: &NodeId) -> Option<Node> {
+    pub(super) fn view(&self, server: &Server, id: &NodeId) -> Option<Node> {
         server.ledger.read(|state| {
             let node = state.nodes.get(id).filter(|node| self.takes(state, node))?;
             let shown = wire::node::render(state, node);

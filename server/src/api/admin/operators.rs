@@ -15,7 +15,7 @@ use muster_state::{
 use tonic::{Request, Response};
 
 use super::{
-    Answer,
+    RpcResult,
     call::{changing, reading},
 };
 use crate::{
@@ -24,11 +24,11 @@ use crate::{
         status::{of_operation, of_propose},
         wire::time::timestamp,
     },
-    operations::{OperationError, Unsealed, certify_operator, own_access},
+    operations::{OperationError, Server, certify_operator, own_access},
     sign_in::{CODE_LIVES, NoLink},
 };
 
-pub(super) fn list(server: &Unsealed, request: Request<ListOperatorsRequest>) -> Answer<OperatorList> {
+pub(super) fn list(server: &Server, request: Request<ListOperatorsRequest>) -> RpcResult<OperatorList> {
     let asker = caller::operator(&request)?.name;
     let ListOperatorsRequest { grants_of } = reading(request)?;
     let mut items: Vec<WireOperator> =
@@ -39,7 +39,7 @@ pub(super) fn list(server: &Unsealed, request: Request<ListOperatorsRequest>) ->
     Ok(Response::new(OperatorList { items }))
 }
 
-pub(super) async fn add(server: &Unsealed, request: Request<AddOperatorRequest>) -> Answer<OperatorCertificate> {
+pub(super) async fn add(server: &Server, request: Request<AddOperatorRequest>) -> RpcResult<OperatorCertificate> {
     let (request, AddOperatorRequest { request_id: _, name, role, csr_der }) = changing(server, request)?;
     let role = match WireRole::try_from(role) {
         Ok(WireRole::Look) => OperatorRole::Look,
@@ -52,26 +52,26 @@ pub(super) async fn add(server: &Unsealed, request: Request<AddOperatorRequest>)
     certify_operator::add(server, request, (name, role), &csr_der).await.map(certificate).map_err(of_operation)
 }
 
-pub(super) async fn renew(server: &Unsealed, request: Request<RenewOperatorRequest>) -> Answer<OperatorCertificate> {
+pub(super) async fn renew(server: &Server, request: Request<RenewOperatorRequest>) -> RpcResult<OperatorCertificate> {
     let name = caller::operator(&request)?.name;
     let (request, RenewOperatorRequest { request_id: _, csr_der }) = changing(server, request)?;
     certify_operator::renew(server, request, name, &csr_der).await.map(certificate).map_err(of_operation)
 }
 
-pub(super) async fn revoke(server: &Unsealed, request: Request<RevokeOperatorRequest>) -> Answer<WireOperator> {
+pub(super) async fn revoke(server: &Server, request: Request<RevokeOperatorRequest>) -> RpcResult<WireOperator> {
     let asker = caller::operator(&request)?.name;
     let (request, RevokeOperatorRequest { request_id: _, name, with_all, force }) = changing(server, request)?;
     if !force {
         server.ledger.read(|state| own_access::check(state, &asker, &name)).map_err(of_operation)?;
     }
-    let verb = RevokeOperator { name: name.clone(), with_all_but: with_all.then(|| asker.clone()) };
-    server.ledger.propose_for(request, verb).await.map_err(of_propose)?;
+    let command = RevokeOperator { name: name.clone(), with_all_but: with_all.then(|| asker.clone()) };
+    server.ledger.propose_for(request, command).await.map_err(of_propose)?;
     let found = server.ledger.read(|state| state.operators.get(&name).map(|known| shown(&name, known)));
     let found = found.map(|found| WireOperator { grants: grants(server, &name, &asker), ..found });
     found.map(Response::new).ok_or_else(|| of_propose(Refusal::not_found("operator", name).into()))
 }
 
-pub(super) fn link(server: &Unsealed, request: Request<CreateDashboardLinkRequest>) -> Answer<DashboardLink> {
+pub(super) fn link(server: &Server, request: Request<CreateDashboardLinkRequest>) -> RpcResult<DashboardLink> {
     let caller = caller::operators_peer(&request)?.clone();
     let CreateDashboardLinkRequest {} = reading(request)?;
     // Its pages could do nothing: a server that does not vote puts no operator's word into the log.
@@ -104,7 +104,7 @@ fn shown(name: &str, known: &Operator) -> WireOperator {
     }
 }
 
-fn grants(server: &Unsealed, name: &str, asker: &str) -> Vec<WireGrant> {
+fn grants(server: &Server, name: &str, asker: &str) -> Vec<WireGrant> {
     let now_ms = server.ledger.now_ms();
     server.ledger.read(|state| state.grants_of(name, asker, now_ms)).into_iter().map(shown_grant).collect()
 }

@@ -14,7 +14,7 @@ use muster_state::{
 use rustls_pki_types::CertificateDer;
 use tonic::{Request, Response, Status};
 
-use super::{Answer, call::role, operators::wire_role};
+use super::{RpcResult, call::role, operators::wire_role};
 use crate::{
     api::{
         caller,
@@ -24,14 +24,14 @@ use crate::{
             time::timestamp,
         },
     },
-    operations::{Unsealed, group},
+    operations::{Server, group},
     releases::{Release, ReleaseFile},
 };
 
 /// A flood may come from thousands.
 const FULL_NETWORKS_SHOWN: usize = 16;
 
-pub(super) async fn get(server: &Unsealed, request: &Request<GetStatusRequest>) -> Answer<Overview> {
+pub(super) async fn get(server: &Server, request: &Request<GetStatusRequest>) -> RpcResult<Overview> {
     caller::operator(request)?;
     let (seen, confirmed) = group::look(server).await;
     if let Err(error) = &confirmed

@@ -5,20 +5,20 @@ use muster_state::State;
 use tonic::{Request, Response};
 
 use super::{
-    Answer,
+    RpcResult,
     call::{changing, reading},
 };
 use crate::{
     api::status::of_operation,
-    operations::{Unsealed, start_epoch},
+    operations::{Server, start_epoch},
 };
 
-pub(super) fn get(server: &Unsealed, request: Request<GetSealRequest>) -> Answer<Seal> {
+pub(super) fn get(server: &Server, request: Request<GetSealRequest>) -> RpcResult<Seal> {
     let GetSealRequest {} = reading(request)?;
     Ok(Response::new(server.ledger.read(shown)))
 }
 
-pub(super) async fn rotate(server: &Unsealed, request: Request<RotateDataKeyRequest>) -> Answer<Seal> {
+pub(super) async fn rotate(server: &Server, request: Request<RotateDataKeyRequest>) -> RpcResult<Seal> {
     let (request, RotateDataKeyRequest { request_id: _ }) = changing(server, request)?;
     start_epoch::run(server, Some(request)).await.map_err(of_operation)?;
     Ok(Response::new(server.ledger.read(shown)))

@@ -2,7 +2,7 @@
 
 use muster_proto::admin::v1::{
     ApproveServerRequest, BackupPart, CreateServerTokenRequest, FinishUpgradeRequest, ListServersRequest,
-    RemoveServerRequest, Server, ServerList, ServerRequest, TakeBackupRequest, TakeSnapshotRequest,
+    RemoveServerRequest, Server as ServerView, ServerList, ServerRequest, TakeBackupRequest, TakeSnapshotRequest,
     TakeSnapshotResponse, Token, TransferLeaderRequest, TransferLeaderResponse, backup_part::Part,
 };
 use muster_secrets::backup::Archive;
@@ -11,7 +11,7 @@ use muster_trust::sealing::SealingPublicKey;
 use tonic::{Request, Response};
 
 use super::{
-    Answer,
+    RpcResult,
     call::{changing, reading},
     stream::{self, Gone, Reader, Streamed},
 };
@@ -26,10 +26,10 @@ use crate::{
         },
     },
     ledger::Status,
-    operations::{OperationError, Unsealed, group, remove_server, take_backup, transfer_leader},
+    operations::{OperationError, Server, group, remove_server, take_backup, transfer_leader},
 };
 
-pub(super) async fn list(server: &Unsealed, request: Request<ListServersRequest>) -> Answer<ServerList> {
+pub(super) async fn list(server: &Server, request: Request<ListServersRequest>) -> RpcResult<ServerList> {
     let ListServersRequest { server: id, stale, removed } = reading(request)?;
     let which = match (id, removed) {
         (0, false) => Which::Present,
@@ -52,17 +52,17 @@ pub(super) async fn list(server: &Unsealed, request: Request<ListServersRequest>
     Ok(Response::new(found))
 }
 
-pub(super) async fn create_token(server: &Unsealed, request: Request<CreateServerTokenRequest>) -> Answer<Token> {
+pub(super) async fn create_token(server: &Server, request: Request<CreateServerTokenRequest>) -> RpcResult<Token> {
     let (request, body) = changing(server, request)?;
-    let verb = token::parse_create_server(body).map_err(of_operation)?;
-    let id = verb.id.clone();
-    server.ledger.propose_for(request, verb).await.map_err(of_propose)?;
+    let command = token::parse_create_server(body).map_err(of_operation)?;
+    let id = command.id.clone();
+    server.ledger.propose_for(request, command).await.map_err(of_propose)?;
     let now_ms = server.ledger.now_ms();
     let made = server.ledger.read(|state| state.server_tokens.get(&id).map(|made| token::server(made, now_ms)));
     Ok(Response::new(made.unwrap_or_else(|| Token { id: id.to_string(), ..Token::default() })))
 }
 
-pub(super) async fn approve(server: &Unsealed, request: Request<ApproveServerRequest>) -> Answer<Server> {
+pub(super) async fn approve(server: &Server, request: Request<ApproveServerRequest>) -> RpcResult<ServerView> {
     let (request, ApproveServerRequest { request_id: _, server: id, key_fingerprint }) = changing(server, request)?;
     if key_fingerprint.is_empty() {
         let problem = "is needed: compare what `muster server list -o wide` shows with the server's own console, and \
@@ -74,30 +74,30 @@ pub(super) async fn approve(server: &Unsealed, request: Request<ApproveServerReq
     Ok(Response::new(shown(server, id)))
 }
 
-pub(super) async fn promote(server: &Unsealed, request: Request<ServerRequest>) -> Answer<Server> {
+pub(super) async fn promote(server: &Server, request: Request<ServerRequest>) -> RpcResult<ServerView> {
     let (request, ServerRequest { request_id: _, server: id }) = changing(server, request)?;
     server.ledger.propose_for(request, PromoteServer { server: id }).await.map_err(of_propose)?;
     Ok(Response::new(shown(server, id)))
 }
 
-pub(super) async fn remove(server: &Unsealed, request: Request<RemoveServerRequest>) -> Answer<Server> {
+pub(super) async fn remove(server: &Server, request: Request<RemoveServerRequest>) -> RpcResult<ServerView> {
     let operator = caller::operator(&request)?.name;
     let (request, RemoveServerRequest { request_id: _, server: id, reason, force }) = changing(server, request)?;
-    let verb = RemoveServer { server: id, force, reason };
+    let command = RemoveServer { server: id, force, reason };
     // By force, it does not matter who answers, and the leader need not be asked.
     let seen = if force {
         server.ledger.status()
     } else {
         group::view(server).await.map_err(|why| of_operation(why.into()))?
     };
-    remove_server::run(server, &seen, (&operator, request), verb).await.map_err(of_operation)?;
+    remove_server::run(server, &seen, (&operator, request), command).await.map_err(of_operation)?;
     Ok(Response::new(shown(server, id)))
 }
 
 pub(super) async fn transfer(
-    server: &Unsealed,
+    server: &Server,
     request: Request<TransferLeaderRequest>,
-) -> Answer<TransferLeaderResponse> {
+) -> RpcResult<TransferLeaderResponse> {
     let (_, TransferLeaderRequest { request_id: _, server: to, from }) = changing(server, request)?;
     let some = |id: u64| (id != 0).then_some(id);
     let done = |status: Status| {
@@ -115,29 +115,32 @@ pub(super) async fn transfer(
     done(Status { leader: Some(to), term: server.ledger.status().term.max(seen.term + 1), ..seen })
 }
 
-pub(super) async fn finish_upgrade(server: &Unsealed, request: Request<FinishUpgradeRequest>) -> Answer<ServerList> {
+pub(super) async fn finish_upgrade(server: &Server, request: Request<FinishUpgradeRequest>) -> RpcResult<ServerList> {
     let (request, FinishUpgradeRequest { request_id: _ }) = changing(server, request)?;
     server.ledger.propose_for(request, FinishUpgrade {}).await.map_err(of_propose)?;
     let own = server.ledger.status();
     Ok(Response::new(server.ledger.read(|state| wire::list(state, &own, &own, Which::Present, false))))
 }
 
-pub(super) async fn snapshot(server: &Unsealed, request: Request<TakeSnapshotRequest>) -> Answer<TakeSnapshotResponse> {
+pub(super) async fn snapshot(
+    server: &Server,
+    request: Request<TakeSnapshotRequest>,
+) -> RpcResult<TakeSnapshotResponse> {
     changing(server, request)?;
     let snapshot_index = group::take_snapshot(server).await.map_err(of_operation)?;
     Ok(Response::new(TakeSnapshotResponse { server_id: server.ledger.status().id, snapshot_index }))
 }
 
 /// The server as it is now.
-fn shown(server: &Unsealed, id: u64) -> Server {
+fn shown(server: &Server, id: u64) -> ServerView {
     server.ledger.read(|state| wire::render(state, &server.ledger.status(), id))
 }
 
 /// Decided in the log, then sent part by part.
 pub(super) async fn take_backup(
-    server: &Unsealed,
+    server: &Server,
     request: Request<TakeBackupRequest>,
-) -> Answer<Streamed<BackupPart>> {
+) -> RpcResult<Streamed<BackupPart>> {
     let (request, body) = changing(server, request)?;
     let public = SealingPublicKey::from_bytes(&body.public_key)
         .map_err(|error| of_operation(OperationError::invalid("public_key", error)))?;

@@ -12,7 +12,7 @@ use muster_state::{
 use tonic::{Request, Response};
 
 use super::{
-    Answer,
+    RpcResult,
     call::{changing, reading},
     resolve,
 };
@@ -21,7 +21,7 @@ use crate::{
         status::{of_operation, of_propose},
         wire::{time::timestamp, token},
     },
-    operations::{OperationError, Unsealed, join_command as join},
+    operations::{OperationError, Server, join_command as join},
 };
 
 /// How long a join line works where nothing was said.
@@ -29,16 +29,16 @@ const JOIN_TTL_DEFAULT_MS: u64 = 2 * 3600 * 1000;
 /// Longest life of a join line: kubeadm's own default for tokens. It is known to whoever saw the terminal.
 const JOIN_TTL_MAX_MS: u64 = 24 * 3600 * 1000;
 
-pub(super) async fn create(server: &Unsealed, request: Request<CreateTokenRequest>) -> Answer<Token> {
+pub(super) async fn create(server: &Server, request: Request<CreateTokenRequest>) -> RpcResult<Token> {
     let (request, body) = changing(server, request)?;
     let cluster = cluster_id(server, &body.cluster).map_err(of_operation)?;
-    let verb = token::parse_create(body, cluster).map_err(of_operation)?;
-    let id = verb.id.clone();
-    server.ledger.propose_for(request, verb).await.map_err(of_propose)?;
+    let command = token::parse_create(body, cluster).map_err(of_operation)?;
+    let id = command.id.clone();
+    server.ledger.propose_for(request, command).await.map_err(of_propose)?;
     Ok(Response::new(view(server, &id)))
 }
 
-pub(super) fn list(server: &Unsealed, request: Request<ListTokensRequest>) -> Answer<TokenList> {
+pub(super) fn list(server: &Server, request: Request<ListTokensRequest>) -> RpcResult<TokenList> {
     let ListTokensRequest { cluster } = reading(request)?;
     let cluster = (!cluster.is_empty()).then(|| cluster_id(server, &cluster)).transpose().map_err(of_operation)?;
     let of_cluster = |id: &ClusterId| cluster.as_ref().is_none_or(|cluster| cluster == id);
@@ -53,14 +53,14 @@ pub(super) fn list(server: &Unsealed, request: Request<ListTokensRequest>) -> An
     Ok(Response::new(TokenList { items: ids.iter().map(|id| view(server, id)).collect() }))
 }
 
-pub(super) async fn revoke(server: &Unsealed, request: Request<RevokeTokenRequest>) -> Answer<Token> {
+pub(super) async fn revoke(server: &Server, request: Request<RevokeTokenRequest>) -> RpcResult<Token> {
     let (request, body) = changing(server, request)?;
     let id = TokenId(body.id);
     server.ledger.propose_for(request, RevokeToken { id: id.clone() }).await.map_err(of_propose)?;
     Ok(Response::new(view(server, &id)))
 }
 
-pub(super) async fn renew(server: &Unsealed, request: Request<RenewTokenRequest>) -> Answer<Token> {
+pub(super) async fn renew(server: &Server, request: Request<RenewTokenRequest>) -> RpcResult<Token> {
     let (request, body) = changing(server, request)?;
     let id = TokenId(body.id);
     let ttl_ms = token::parse_ttl(body.ttl_seconds).map_err(of_operation)?;
@@ -76,7 +76,10 @@ pub(super) async fn renew(server: &Unsealed, request: Request<RenewTokenRequest>
 }
 
 /// The line is made anew for a retry: no reply that holds a secret is stored. A retry finds the token of the first.
-pub(super) async fn join_command(server: &Unsealed, request: Request<CreateJoinCommandRequest>) -> Answer<JoinCommand> {
+pub(super) async fn join_command(
+    server: &Server,
+    request: Request<CreateJoinCommandRequest>,
+) -> RpcResult<JoinCommand> {
     let (request, body) = changing(server, request)?;
     let parsed = cluster_id(server, &body.cluster).and_then(|id| Ok((id, join_order(&body, request.caller)?)));
     let (id, order) = parsed.map_err(of_operation)?;
@@ -120,12 +123,12 @@ fn join_ttl(seconds: u64) -> Result<u64, OperationError> {
     token::bounded_ttl(seconds, JOIN_TTL_DEFAULT_MS, JOIN_TTL_MAX_MS)
 }
 
-fn cluster_id(server: &Unsealed, text: &str) -> Result<ClusterId, OperationError> {
+fn cluster_id(server: &Server, text: &str) -> Result<ClusterId, OperationError> {
     server.ledger.read(|state| resolve::cluster(state, "cluster", text).map(|cluster| cluster.id.clone()))
 }
 
 /// The token as it is now; its id alone if it is gone. One short read each: there may be a hundred thousand.
-fn view(server: &Unsealed, id: &TokenId) -> Token {
+fn view(server: &Server, id: &TokenId) -> Token {
     let now_ms = server.ledger.now_ms();
     let found = server.ledger.read(|state| {
         let enrolment = state.enrolment_tokens.get(id).map(|found| token::enrolment(state, found, now_ms));

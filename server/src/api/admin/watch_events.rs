@@ -5,20 +5,20 @@ use muster_state::Change;
 use tonic::{Request, Status};
 
 use super::{
-    Answer,
+    RpcResult,
     call::reading,
     events::{Filter, Page},
     stream::{self, Gone, Reader, Streamed},
 };
-use crate::operations::Unsealed;
+use crate::operations::Server;
 
-pub(super) fn start(server: &Unsealed, request: Request<ListEventsRequest>) -> Answer<Streamed<Event>> {
+pub(super) fn start(server: &Server, request: Request<ListEventsRequest>) -> RpcResult<Streamed<Event>> {
     let (filter, after) = Filter::parse(server, reading(request)?)?;
     let feeding = server.clone();
     Ok(stream::start(&server.stopping, move |reader| feed(feeding, filter, after, reader)))
 }
 
-async fn feed(server: Unsealed, filter: Filter, mut after: u64, reader: Reader<Event>) -> Result<(), Gone> {
+async fn feed(server: Server, filter: Filter, mut after: u64, reader: Reader<Event>) -> Result<(), Gone> {
     // Before the first look, so that nothing falls between the look and the watch.
     let mut watch = server.ledger.watch(|change| matches!(change, Change::Event(_)));
     // What is no longer kept when the watch begins was never promised.

@@ -13,27 +13,27 @@ use tokio::time::{Instant, sleep_until};
 use tonic::Request;
 
 use super::{
-    Answer,
+    RpcResult,
     nodes::Filter,
     stream::{self, Gone, Reader, Streamed},
 };
 use crate::{
     ledger::{Moved, Stopped, Watch},
-    operations::Unsealed,
+    operations::Server,
 };
 
 /// Shortest time between two looks. A node that changes often is shown as it is then; an eye sees no more, and a thousand
 /// lines a second of all agents wake a watcher ten times, not a thousand.
 const PACE: Duration = Duration::from_millis(100);
 
-pub(super) fn start(server: &Unsealed, request: Request<ListNodesRequest>) -> Answer<Streamed<Node>> {
+pub(super) fn start(server: &Server, request: Request<ListNodesRequest>) -> RpcResult<Streamed<Node>> {
     let with_removed = request.get_ref().with_removed;
     let filter = Filter::parse(server, request)?;
     let feeding = server.clone();
     Ok(stream::start(&server.stopping, move |reader| feed(feeding, filter, with_removed, reader)))
 }
 
-async fn feed(server: Unsealed, filter: Filter, with_removed: bool, reader: Reader<Node>) -> Result<(), Gone> {
+async fn feed(server: Server, filter: Filter, with_removed: bool, reader: Reader<Node>) -> Result<(), Gone> {
     // Before the first look, so that nothing falls between the look and the watch.
     let mut watching = Watching::new(&server);
     let mut sent = Sent::default();
@@ -64,7 +64,7 @@ struct Watching {
 }
 
 impl Watching {
-    fn new(server: &Unsealed) -> Self {
+    fn new(server: &Server) -> Self {
         Self { watch: server.ledger.watch(|change| matches!(change, Change::Node(_))) }
     }
 

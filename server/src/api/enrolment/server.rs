@@ -1,7 +1,7 @@
 //! A server asks to join the fleet's servers, and waits on the same stream until an operator decides.
 
 use muster_proto::enrolment::v1::{
-    EnrolRequest, JoinServerResponse, Refused, ServerPending, join_server_response::Message as Answer,
+    EnrolRequest, JoinServerResponse, Refused, ServerPending, join_server_response::Message as ResponseMessage,
 };
 use muster_state::{Change, Refusal, record::ServerStanding};
 use tokio::{sync::mpsc, time::Instant};
@@ -10,21 +10,21 @@ use tonic::{Status, Streaming};
 use super::{End, PENDING_TIMEOUT, Strangers, prove, until_news};
 use crate::{
     api::wire::statement,
-    operations::{Unsealed, admit_server},
+    operations::{Server, admit_server},
     peers::backend::SignError,
 };
 
-type Answers = mpsc::Sender<Result<JoinServerResponse, Status>>;
+type JoinServerSender = mpsc::Sender<Result<JoinServerResponse, Status>>;
 
 /// Holds the whole conversation; gives its last answer.
 pub(super) async fn conversation(
-    server: &Unsealed,
+    server: &Server,
     strangers: &Strangers,
     from: &str,
     asked: Streaming<EnrolRequest>,
-    answers: &Answers,
+    answers: &JoinServerSender,
 ) -> Result<JoinServerResponse, End> {
-    let challenged = |challenge| answer(Answer::Challenge(challenge));
+    let challenged = |challenge| answer(ResponseMessage::Challenge(challenge));
     let (nonce, proof) = prove(server, asked, answers, challenged).await?;
     let claims = statement::parse_server(&proof.statement).map_err(SignError::Statement)?;
     strangers.count(from, &proof)?;
@@ -34,18 +34,18 @@ pub(super) async fn conversation(
     let mut watch = server.ledger.watch(move |change| *change == Change::Server(id));
     while let Some(key_fingerprint) = waits(server, id)? {
         let pending = ServerPending { server_id: id, key_fingerprint };
-        answers.send(Ok(answer(Answer::Pending(pending)))).await.map_err(|_| End::Gone)?;
+        answers.send(Ok(answer(ResponseMessage::Pending(pending)))).await.map_err(|_| End::Gone)?;
         until_news(server, answers, closing, watch.changed()).await?;
     }
     let certificate = admit_server::certificate(server, id).await?;
     server.ledger.read(|state| {
         let fleet = state.fleet.as_ref().ok_or_else(|| End::Broken(Status::internal("no fleet")))?;
-        Ok(answer(Answer::Admitted(statement::admitted(state, fleet, id, certificate))))
+        Ok(answer(ResponseMessage::Admitted(statement::admitted(state, fleet, id, certificate))))
     })
 }
 
 /// The fingerprint that an operator is to compare, as long as none has; a removal ends the conversation.
-fn waits(server: &Unsealed, id: u64) -> Result<Option<String>, End> {
+fn waits(server: &Server, id: u64) -> Result<Option<String>, End> {
     let record = server.ledger.read(|state| state.server(id).cloned())?;
     match record.standing {
         ServerStanding::Pending => Ok(Some(record.key.to_string())),
@@ -56,9 +56,9 @@ fn waits(server: &Unsealed, id: u64) -> Result<Option<String>, End> {
 
 /// The last answer to a host that is not let in.
 pub(super) fn refusal(refused: Refused) -> JoinServerResponse {
-    answer(Answer::Refused(refused))
+    answer(ResponseMessage::Refused(refused))
 }
 
-fn answer(message: Answer) -> JoinServerResponse {
+fn answer(message: ResponseMessage) -> JoinServerResponse {
     JoinServerResponse { message: Some(message) }
 }

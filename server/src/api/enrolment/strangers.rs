@@ -16,8 +16,8 @@ use muster_state::{Digest, NodeId, TokenId, limits::network, record::TokenStandi
 
 use super::{End, refused};
 use crate::{
-    operations::Unsealed,
-    web::places::{Place, Places},
+    operations::Server,
+    web::places::{ConnectionSlot, ConnectionSlots},
 };
 
 /// KiB of statements that one network may bring at once. An ordinary one has less than one: all that may wait there can ask four times.
@@ -33,20 +33,20 @@ const STREAMS_PER_KEY_MAX: usize = 2;
 pub(super) struct Strangers {
     // Held for a map operation, never over an await.
     rates: Mutex<Rates>,
-    streams: Places<(), Digest>,
+    streams: ConnectionSlots<(), Digest>,
 }
 
 impl Default for Strangers {
     fn default() -> Self {
         // The listener bounds how many there are in all.
-        Self { rates: Mutex::default(), streams: Places::new(usize::MAX, STREAMS_PER_KEY_MAX) }
+        Self { rates: Mutex::default(), streams: ConnectionSlots::new(usize::MAX, STREAMS_PER_KEY_MAX) }
     }
 }
 
 impl Strangers {
     /// As [`Self::count`], unless the machine names a live token or a node's key. Who names one and does not hold it fails at the
     /// signatures, before anything is written.
-    pub(super) fn count_machine(&self, server: &Unsealed, from: &str, proof: &Proof, csr: &[u8]) -> Result<(), End> {
+    pub(super) fn count_machine(&self, server: &Server, from: &str, proof: &Proof, csr: &[u8]) -> Result<(), End> {
         if names_live_token(server, proof) || names_node(server, csr) { Ok(()) } else { self.count(from, proof) }
     }
 
@@ -61,7 +61,11 @@ impl Strangers {
     }
 
     /// As [`Self::waits`], if that machine does.
-    pub(super) fn machine_waits(&self, server: &Unsealed, id: &NodeId) -> Result<Option<Place<(), Digest>>, End> {
+    pub(super) fn machine_waits(
+        &self,
+        server: &Server,
+        id: &NodeId,
+    ) -> Result<Option<ConnectionSlot<(), Digest>>, End> {
         let key = server
             .ledger
             .read(|state| state.nodes.get(id).filter(|node| node.placement().is_none()).map(|node| node.identity.key));
@@ -69,7 +73,7 @@ impl Strangers {
     }
 
     /// Counts a stream of that key until the value is dropped, or refuses it.
-    pub(super) fn waits(&self, key: Digest) -> Result<Place<(), Digest>, End> {
+    pub(super) fn waits(&self, key: Digest) -> Result<ConnectionSlot<(), Digest>, End> {
         self.streams
             .take_for(key)
             .ok_or_else(|| later("this key waits here on other connections already; asking again later"))
@@ -80,7 +84,7 @@ fn later(message: &str) -> End {
     End::Refused(refused("Unavailable", message.to_owned(), true))
 }
 
-fn names_live_token(server: &Unsealed, proof: &Proof) -> bool {
+fn names_live_token(server: &Server, proof: &Proof) -> bool {
     let Some(token) = &proof.token else { return false };
     let (id, key, now_ms) = (TokenId(token.id.clone()), digest(&SHA256, &token.public_key), server.ledger.now_ms());
     server.ledger.read(|state| {
@@ -89,7 +93,7 @@ fn names_live_token(server: &Unsealed, proof: &Proof) -> bool {
     })
 }
 
-fn names_node(server: &Unsealed, csr: &[u8]) -> bool {
+fn names_node(server: &Server, csr: &[u8]) -> bool {
     let Ok(request) = CertificateRequest::parse(csr) else { return false };
     let key = Digest(*request.pin().as_bytes());
     server

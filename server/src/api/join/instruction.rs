@@ -8,7 +8,7 @@ use crate::{
     api::wire,
     ledger::ProposeError,
     operations::{
-        Unsealed,
+        Server,
         instruction::{self, Instruction, StepOf},
         signing,
     },
@@ -35,7 +35,7 @@ pub(in crate::api) fn current(state: &State, id: &NodeId, key: &Digest) -> Optio
 /// # Errors
 /// [`SignError::Moved`] if the state has gone on meanwhile; [`SignError::Unavailable`].
 pub(in crate::api) async fn finish(
-    server: &Unsealed,
+    server: &Server,
     (node, key): (&NodeId, Digest),
     current: &Current,
 ) -> Result<WireInstruction, SignError> {
@@ -54,7 +54,7 @@ pub(in crate::api) async fn finish(
 
 /// Trust rule 6: the release commits first; only then is anything unsealed, and sealed again to this node's key.
 async fn released(
-    server: &Unsealed,
+    server: &Server,
     (node, key): (&NodeId, Digest),
     (attempt, step): (u32, &StepOf),
     sealing_key: &Bytes,

@@ -23,7 +23,7 @@ use crate::{
     api::{caller::NodeCaller, status, wire},
     clock::now_ms,
     ledger::ProposeError,
-    operations::{Unsealed, instruction::Instruction, signing, urls::Urls},
+    operations::{Server, instruction::Instruction, signing, urls::Urls},
     peers::backend::{AttachmentAsk, InstructionAsk, SignError, SignedInstruction},
     sessions::Session,
     web::metrics::{self, AuthenticationFailure},
@@ -35,7 +35,7 @@ pub(super) type Down = Box<Result<ServerMessage, Status>>;
 
 /// A node's stream, and what serves it.
 pub(super) struct NodeStream {
-    pub(super) server: Unsealed,
+    pub(super) server: Server,
     pub(super) node: NodeCaller,
     pub(super) session: Session,
     pub(super) out: mpsc::Sender<Down>,
@@ -48,10 +48,11 @@ impl NodeStream {
     /// agents that come back at once cost the log no more than that.
     async fn attach(&self, hello: Hello) -> Result<(), Status> {
         let (streams, signature) = (hello.streams, Bytes(hello.signature.clone()));
-        let verb = RecordHello { key: Some(self.node.key), instance: self.instance, streams, ..self.verb_of(hello)? };
+        let command =
+            RecordHello { key: Some(self.node.key), instance: self.instance, streams, ..self.command_of(hello)? };
         let recorded = match self.server.keys() {
-            Ok(_) => self.server.ledger.propose(verb).await.map_err(SignError::from),
-            Err(_) => signing::attach(&self.server, AttachmentAsk { hello: verb, signature }).await,
+            Ok(_) => self.server.ledger.propose(command).await.map_err(SignError::from),
+            Err(_) => signing::attach(&self.server, AttachmentAsk { hello: command, signature }).await,
         };
         recorded.map_err(super::of_identity)?;
         // A copied key is noticed by its use, and locks the node.
@@ -59,7 +60,7 @@ impl NodeStream {
         locked.map_or(Ok(()), |reason| Err(status::of_propose(Refusal::Locked(reason).into())))
     }
 
-    fn verb_of(&self, hello: Hello) -> Result<RecordHello, Status> {
+    fn command_of(&self, hello: Hello) -> Result<RecordHello, Status> {
         Ok(RecordHello {
             node: self.node.id.clone(),
             boot_id: hello.boot_id,
@@ -243,7 +244,7 @@ fn signed(SignedInstruction { instruction, by }: SignedInstruction) -> ToAgent {
 async fn take(stream: &NodeStream, message: FromAgent) -> Result<(), Status> {
     let NodeStream { server, node, .. } = stream;
     match message {
-        FromAgent::Hello(hello) => server.ledger.propose(stream.verb_of(hello)?).await.map_err(status::of_propose),
+        FromAgent::Hello(hello) => server.ledger.propose(stream.command_of(hello)?).await.map_err(status::of_propose),
         FromAgent::Preflight(preflight) => fresh_preflight(stream, preflight).await,
         FromAgent::Probe(Probe {}) => match last_hello(stream) {
             Some(known) => server.ledger.propose(known).await.map_err(status::of_propose),
@@ -264,8 +265,9 @@ async fn take(stream: &NodeStream, message: FromAgent) -> Result<(), Status> {
 
 async fn fresh_preflight(stream: &NodeStream, preflight: muster_proto::join::v1::Preflight) -> Result<(), Status> {
     let Some(known) = last_hello(stream) else { return Ok(()) };
-    let verb = RecordHello { preflight: wire::preflight::parse(preflight, stream.server.ledger.clock_ms()), ..known };
-    stream.server.ledger.propose(verb).await.map_err(status::of_propose)
+    let command =
+        RecordHello { preflight: wire::preflight::parse(preflight, stream.server.ledger.clock_ms()), ..known };
+    stream.server.ledger.propose(command).await.map_err(status::of_propose)
 }
 
 /// Says again where the agent is, when the fleet has forgotten it: a hello on an earlier stream, to another server, was carried out
@@ -306,7 +308,7 @@ fn last_hello(stream: &NodeStream) -> Option<RecordHello> {
 
 /// Commits a report. A refusal is final, so it is acknowledged too: sending it again would not change it. Not so for a
 /// locked node: the stream ends, and the agent keeps its report until the node is unlocked.
-async fn record_report(server: &Unsealed, node: &NodeCaller, report: Report) -> Result<(), Status> {
+async fn record_report(server: &Server, node: &NodeCaller, report: Report) -> Result<(), Status> {
     let step = report.step.clone();
     let result = if let Some(number) = CustodianTask::number_of(&report.step) {
         match wire::report::task_outcome(report) {
@@ -314,8 +316,8 @@ async fn record_report(server: &Unsealed, node: &NodeCaller, report: Report) -> 
             None => Ok(()),
         }
     } else {
-        let verb = wire::report::parse(node.id.clone(), report).map_err(Status::invalid_argument)?;
-        server.ledger.propose(verb).await
+        let command = wire::report::parse(node.id.clone(), report).map_err(Status::invalid_argument)?;
+        server.ledger.propose(command).await
     };
     match result {
         Err(ProposeError::Refused(refusal)) if !matches!(refusal, Refusal::Locked(_)) => {

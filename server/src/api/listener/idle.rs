@@ -16,10 +16,10 @@ use tokio::{
 
 /// The calls of one connection.
 #[derive(Clone, Debug)]
-pub(super) struct Calls(Arc<(Mutex<Seen>, Notify)>);
+pub(super) struct Calls(Arc<(Mutex<CallActivity>, Notify)>);
 
 #[derive(Debug)]
-struct Seen {
+struct CallActivity {
     under_way: usize,
     /// When the last one ended, or the connection began.
     quiet_since: Instant,
@@ -28,11 +28,11 @@ struct Seen {
 impl Calls {
     /// Of a connection that begins now.
     pub(super) fn none_yet() -> Self {
-        Self(Arc::new((Mutex::new(Seen { under_way: 0, quiet_since: Instant::now() }), Notify::new())))
+        Self(Arc::new((Mutex::new(CallActivity { under_way: 0, quiet_since: Instant::now() }), Notify::new())))
     }
 
     // Held to look or to count, never over an await.
-    fn seen(&self) -> MutexGuard<'_, Seen> {
+    fn seen(&self) -> MutexGuard<'_, CallActivity> {
         self.0.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -85,8 +85,8 @@ impl Patience {
         while self.timer.as_mut().poll(cx).is_ready() {
             let now = Instant::now();
             let quiet_since = match *self.calls.seen() {
-                Seen { under_way: 0, quiet_since } => quiet_since,
-                Seen { .. } => now,
+                CallActivity { under_way: 0, quiet_since } => quiet_since,
+                CallActivity { .. } => now,
             };
             if quiet_since + self.within <= now {
                 return Err(io::Error::new(io::ErrorKind::TimedOut, "nothing was asked for on this connection"));

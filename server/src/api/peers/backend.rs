@@ -17,7 +17,7 @@ use prost::Message as _;
 use crate::{
     api::{join::instruction, wire::statement},
     ledger::MembershipError,
-    operations::{NotAVoter, Unsealed, admit_server, audit_log, enrol_machine, signing},
+    operations::{NotAVoter, Server, admit_server, audit_log, enrol_machine, signing},
     peers::{
         backend::{
             AttachmentAsk, Backend, CertificateAsk, InstructionAsk, ProofAsk, ServerInfo, SignError, SignedInstruction,
@@ -27,7 +27,7 @@ use crate::{
 };
 
 #[async_trait::async_trait]
-impl Backend for Unsealed {
+impl Backend for Server {
     fn standing(&self, id: u64) -> ServerInfo {
         let member = self.ledger.status().members.get(&id).map(|member| member.voter);
         self.ledger.read(|state| {
@@ -123,7 +123,7 @@ impl Backend for Unsealed {
 }
 
 /// Looks at state that holds at least what the relay has seen, on a server that could act on it: one without keys sends it to another.
-async fn read_for_relay<T>(server: &Unsealed, look: impl FnOnce(&State) -> T + Send) -> Result<T, SignError> {
+async fn read_for_relay<T>(server: &Server, look: impl FnOnce(&State) -> T + Send) -> Result<T, SignError> {
     server.keys()?;
     server.ledger.linearizable_read(look).await.map_err(|error| SignError::Unavailable(error.to_string()))
 }

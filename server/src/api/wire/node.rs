@@ -22,7 +22,7 @@ const SHA256: &str = "sha256:";
 
 /// A machine as it is shown.
 pub fn render(state: &State, node: &Node) -> Wire {
-    let place = Place::of(state, node);
+    let place = PoolView::of(state, node);
     let shown = Wire {
         id: node.id.to_string(),
         name: node.placement().map(|placement| placement.name.to_string()).unwrap_or_default(),
@@ -88,13 +88,13 @@ fn message(state: &State, node: &Node) -> String {
 /// Where a machine belongs or, while an operator still has to decide, where it would go. A name is shown only once it is
 /// frozen: until then it rests on claims.
 #[derive(Default)]
-struct Place<'a> {
+struct PoolView<'a> {
     spec: Option<&'a ClusterSpec>,
     pool: &'a str,
     role: Option<Role>,
 }
 
-impl<'a> Place<'a> {
+impl<'a> PoolView<'a> {
     fn of(state: &'a State, node: &'a Node) -> Self {
         let spec = |cluster| state.clusters.get(cluster).map(|cluster| &cluster.spec);
         match &state.undoable(node).unwrap_or(node).standing {
@@ -122,7 +122,7 @@ pub fn cluster_of(node: &Node) -> Option<&ClusterId> {
 
 /// The pool and the role that it has there.
 pub fn place_of<'a>(state: &'a State, node: &'a Node) -> (&'a str, Option<Role>) {
-    let Place { pool, role, .. } = Place::of(state, node);
+    let PoolView { pool, role, .. } = PoolView::of(state, node);
     (pool, role)
 }
 

@@ -83,7 +83,7 @@ pub fn render(state: &State, status: &Status, id: u64) -> Wire {
     let clock_offset_ms = member.and_then(|member| member.clock_offset_ms);
     let message = if message.is_empty() { clock(clock_offset_ms.unwrap_or(0)) } else { message };
     let role = member.map(|member| if member.voter { "voter" } else { "learner" });
-    let place = Place::of(status, id, member);
+    let place = LogPosition::of(status, id, member);
     let of_group = Wire {
         id,
         address: member.map(|member| member.peer.address.clone()).unwrap_or_default(),
@@ -217,13 +217,13 @@ fn promoting(member: &Member) -> String {
 
 /// How far a server is, as far as this one knows.
 #[derive(Default)]
-struct Place {
+struct LogPosition {
     term: Option<u64>,
     index: Option<u64>,
     lag: Option<u64>,
 }
 
-impl Place {
+impl LogPosition {
     fn of(status: &Status, id: u64, member: Option<&Member>) -> Self {
         let leads = status.role == Role::Leader;
         if id == status.id {

@@ -89,7 +89,7 @@ impl World {
             credentials: None,
             workers_only: String::new(),
         };
-        world.state.apply_verb(world.now_ms, create).expect("a cluster");
+        world.state.apply_command(world.now_ms, create).expect("a cluster");
         for name in cps.iter().chain(&ws) {
             world.enrol(name, version);
         }
@@ -117,7 +117,7 @@ impl World {
             ttl_ms: 60_000,
             uses: 1,
         };
-        self.state.apply_verb(self.now_ms, create).expect("a token");
+        self.state.apply_command(self.now_ms, create).expect("a token");
         let facts = Facts { uuid: format!("u-{name}"), ..Facts::default() };
         let enrol = Enrol {
             candidate: NodeId(format!("id-{name}")),
@@ -128,7 +128,7 @@ impl World {
             facts: facts.clone(),
             from: "192.0.2.1".into(),
         };
-        let node = self.state.apply_verb(self.now_ms, enrol).expect("enrolled").node;
+        let node = self.state.apply_command(self.now_ms, enrol).expect("enrolled").node;
         let preflight = Preflight {
             kubeadm_version: version.into(),
             kubelet_version: version.into(),
@@ -148,7 +148,7 @@ impl World {
             streams: 0,
             relayed: false,
         };
-        self.state.apply_verb(self.now_ms, hello).expect("hello");
+        self.state.apply_command(self.now_ms, hello).expect("hello");
         self.attached.insert(node);
     }
 
@@ -173,25 +173,25 @@ impl World {
         let (state, now_ms) = (&mut self.state, self.now_ms);
         // Refusals are part of the game: the state moves on while a plan is carried out.
         let _ = match planned {
-            Planned::Judge(verb) => state.apply_verb(now_ms, verb).map(|_| ()),
-            Planned::Grant(verb) => state.apply_verb(now_ms, verb).map(|_| ()),
-            Planned::DropLearner(verb) => state.apply_verb(now_ms, verb).map(|_| ()),
-            Planned::Instruct(verb) => state.apply_verb(now_ms, verb).map(|_| ()),
-            Planned::Retry(verb) => state.apply_verb(now_ms, verb).map(|_| ()),
-            Planned::CustodianTask(verb) => state.apply_verb(now_ms, verb).map(|_| ()),
-            Planned::EndTask(verb) => state.apply_verb(now_ms, verb).map(|_| ()),
-            Planned::Sweep(verb) => state.apply_verb(now_ms, verb).map(|_| ()),
+            Planned::Judge(command) => state.apply_command(now_ms, command).map(|_| ()),
+            Planned::Grant(command) => state.apply_command(now_ms, command).map(|_| ()),
+            Planned::DropLearner(command) => state.apply_command(now_ms, command).map(|_| ()),
+            Planned::Instruct(command) => state.apply_command(now_ms, command).map(|_| ()),
+            Planned::Retry(command) => state.apply_command(now_ms, command).map(|_| ()),
+            Planned::CustodianTask(command) => state.apply_command(now_ms, command).map(|_| ()),
+            Planned::EndTask(command) => state.apply_command(now_ms, command).map(|_| ()),
+            Planned::Sweep(command) => state.apply_command(now_ms, command).map(|_| ()),
             Planned::Mint { cluster, node } => {
                 self.minted += 1;
                 let id = TokenId(format!("{:06}", self.minted));
-                let verb = MintBootstrapToken {
+                let command = MintBootstrapToken {
                     id,
                     cluster,
                     purpose: Purpose::Node(node),
                     secret: sealed(),
                     ttl_ms: 3_600_000,
                 };
-                state.apply_verb(now_ms, verb).map(|_| ())
+                state.apply_command(now_ms, command).map(|_| ())
             }
         };
     }
@@ -203,8 +203,8 @@ impl World {
             let tasks: Vec<_> = self.state.open_tasks(id).map(|task| (task.number, task.kind.clone())).collect();
             for (number, kind) in tasks {
                 let outcome = self.outcome(kind);
-                let verb = CompleteTask { number, node: id.clone(), outcome };
-                self.state.apply_verb(self.now_ms, verb).expect("a task");
+                let command = CompleteTask { number, node: id.clone(), outcome };
+                self.state.apply_command(self.now_ms, command).expect("a task");
             }
             self.step(id);
         }
@@ -213,22 +213,22 @@ impl World {
     fn step(&mut self, id: &NodeId) {
         let Some(node) = self.state.nodes.get(id) else { return };
         let Some(step) = node.current_step().filter(|step| self.state.may_run(node, step.kind)) else { return };
-        let (verb, attempt, name) = (step.kind, node.attempt, node.label());
-        let (report, fails) = match self.fails.remove(&(id.clone(), verb.step_id())) {
+        let (kind, attempt, name) = (step.kind, node.attempt, node.label());
+        let (report, fails) = match self.fails.remove(&(id.clone(), kind.step_id())) {
             Some(clean) => {
                 let (cause, message) = ("ApiServerUnreachable".into(), "no answer".into());
                 (StepOutcome::Failed { cause, message, clean }, true)
             }
             None => (StepOutcome::Succeeded { members: None, observation: None }, false),
         };
-        let joins_etcd = matches!(verb, StepKind::Init | StepKind::JoinEtcd | StepKind::JoinWhole) && !fails;
+        let joins_etcd = matches!(kind, StepKind::Init | StepKind::JoinEtcd | StepKind::JoinWhole) && !fails;
         if joins_etcd {
             self.etcd.push(EtcdMember { id: name.clone(), name, peer_urls: Vec::new(), learner: false });
         }
         let report = match report {
             StepOutcome::Succeeded { .. } => StepOutcome::Succeeded {
                 members: joins_etcd.then(|| self.etcd.clone()),
-                observation: (verb == StepKind::WaitReady).then(|| Observation {
+                observation: (kind == StepKind::WaitReady).then(|| Observation {
                     found: true,
                     ready: true,
                     ..Observation::default()
@@ -236,9 +236,9 @@ impl World {
             },
             other => other,
         };
-        let (node, step) = (id.clone(), verb.step_id().to_owned());
-        let verb = Report { node, attempt, step, outcome: report, elapsed_ms: 5 };
-        self.state.apply_verb(self.now_ms, verb).expect("a report");
+        let (node, step) = (id.clone(), kind.step_id().to_owned());
+        let command = Report { node, attempt, step, outcome: report, elapsed_ms: 5 };
+        self.state.apply_command(self.now_ms, command).expect("a report");
     }
 
     fn run(&mut self, rounds: usize) {
@@ -295,7 +295,7 @@ fn an_unclean_init_stays_where_it_is_until_an_operator_says_so() {
     assert_eq!(world.node("cp0").phase, Phase::Failed);
     assert_eq!(world.node("cp1").phase, Phase::WaitingForInit);
     let retry = muster_state::command::RetryNode { node: NodeId::from("id-cp0"), automatic: false };
-    world.state.apply_verb(world.now_ms, retry).expect("a retry");
+    world.state.apply_command(world.now_ms, retry).expect("a retry");
     world.run(30);
     assert!(world.all_ready());
     assert!(world.node("cp0").step("init").is_some(), "init stays with its first holder");
@@ -354,7 +354,7 @@ impl World {
         let mut spec = cluster.spec.clone();
         spec.pools.push(mk_pool("late", Role::Worker, &[name.to_owned()]));
         let update = muster_state::command::UpdateCluster::new(self.cluster.clone(), cluster.revision, spec);
-        self.state.apply_verb(self.now_ms, update).expect("an update");
+        self.state.apply_command(self.now_ms, update).expect("an update");
         self.enrol(name, version);
     }
 }

@@ -13,7 +13,6 @@ use muster_trust::{
     IdentityCell, TokenProof, sealing::SealingPrivateKey, server_config_with, statement::Purpose, token_key_sha256,
 };
 use tokio::net::TcpListener;
-use tonic::transport::Server;
 
 use super::super::*;
 use crate::{
@@ -24,7 +23,7 @@ use crate::{
     clock::now_ms,
     identity::{Membership, keys::IdentityKey},
     operations::{
-        Unsealed,
+        Server,
         founded::Founded,
         keyring::{Keyring, Keys},
         urls,
@@ -35,14 +34,14 @@ use crate::{
 const SOON: Duration = Duration::from_secs(20);
 
 struct Served {
-    server: Unsealed,
+    server: Server,
     url: Uri,
     founded: Founded,
 }
 
 impl Served {
     async fn start() -> Self {
-        let founded = Founded::start(urls::Places::default()).await;
+        let founded = Founded::start(urls::UrlSettings::default()).await;
         let server = founded.server.clone();
         let url = listen(&server, &server.keys().unwrap()).await;
         Self { server, url, founded }
@@ -68,7 +67,7 @@ fn mk_own() -> OwnKeys {
     }
 }
 
-async fn listen(server: &Unsealed, keys: &Keys) -> Uri {
+async fn listen(server: &Server, keys: &Keys) -> Uri {
     let socket = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
     let url = format!("https://{}/", socket.local_addr().unwrap()).parse().unwrap();
     let shown = keys.pki.issue(&LeafTerms::voter("1", vec!["127.0.0.1".into()]), now_ms()).unwrap().to_tls();
@@ -77,7 +76,7 @@ async fn listen(server: &Unsealed, keys: &Keys) -> Uri {
     let incoming = accept(socket, tls, limits, server.stopping.clone());
     let service = EnrolmentServiceServer::new(Enrolment::new(server.clone()));
     let stop = server.stopping.clone().cancelled_owned();
-    tokio::spawn(Server::builder().add_service(service).serve_with_incoming_shutdown(incoming, stop));
+    tokio::spawn(tonic::transport::Server::builder().add_service(service).serve_with_incoming_shutdown(incoming, stop));
     url
 }
 
@@ -97,7 +96,7 @@ impl Host {
             key: &self.key,
             sealing: self.sealing.public(),
             token: token.cloned(),
-            places: Places {
+            places: ServerAddresses {
                 address: "192.0.2.7:9446".into(),
                 enrolment: vec!["https://192.0.2.7:9443".into()],
                 nodes: Vec::new(),
@@ -178,7 +177,7 @@ async fn a_server_without_the_fleets_keys_sends_the_host_to_another_one() {
     let served = Served::start().await;
     let (host, token) = (Host::new(), served.token("aaaaaaaa").await);
     let keys = served.server.keys().unwrap();
-    let relay = Unsealed { keyring: Keyring::new(9, Arc::new(mk_own())), ..served.server.clone() };
+    let relay = Server { keyring: Keyring::new(9, Arc::new(mk_own())), ..served.server.clone() };
     let relay = Served { url: listen(&relay, &keys).await, server: relay, ..served };
     match host.join(&relay, Some(&token)).await {
         Err(JoinError::Refused { reason, retryable: true, .. }) => assert_eq!(reason, "Unavailable"),

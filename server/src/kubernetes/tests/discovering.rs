@@ -34,11 +34,11 @@ use crate::{
     clock::now_ms,
     discovery,
     operations::{
-        OperationError, Unsealed,
+        OperationError, Server,
         discovery_file::DiscoveryFiles,
         join_command::{Approval, Discovery, JoinCommandOrder, PrintedJoinCommand, run},
         keyring::Keyring,
-        urls::{DiscoveryPlace, Places},
+        urls::{DiscoveryPlace, UrlSettings},
     },
 };
 
@@ -52,7 +52,7 @@ struct Served {
 }
 
 impl Served {
-    async fn start(world: &World, server: Unsealed) -> Self {
+    async fn start(world: &World, server: Server) -> Self {
         let keys = world.server.keys().unwrap();
         let identity = keys.pki.issue(&LeafTerms::server("1", vec!["127.0.0.1".into()]), now_ms()).unwrap();
         let mut roots = RootCertStore::empty();
@@ -97,13 +97,13 @@ impl Served {
     }
 }
 
-fn at_a_place(world: &World, of_fleet: bool) -> Unsealed {
+fn at_a_place(world: &World, of_fleet: bool) -> Server {
     let discovery = Some(DiscoveryPlace { url: "https://boot.prod:9447".into(), of_fleet });
-    Unsealed { places: Arc::new(Places { discovery, ..Places::default() }), ..world.server.clone() }
+    Server { places: Arc::new(UrlSettings { discovery, ..UrlSettings::default() }), ..world.server.clone() }
 }
 
 async fn print(
-    server: &Unsealed,
+    server: &Server,
     discovery: Discovery,
     name: Option<&str>,
 ) -> Result<PrintedJoinCommand, OperationError> {
@@ -252,7 +252,7 @@ async fn a_server_without_keys_gives_what_is_public_and_says_so_of_the_rest() {
     let (_double, world) = start().await;
     let line = print(&at_a_place(&world, false), Discovery::HttpsEmbedded, None).await.unwrap();
     let keyring = Keyring::new(2, world.server.keyring.own().clone());
-    let served = Served::start(&world, Unsealed { keyring, ..world.server.clone() }).await;
+    let served = Served::start(&world, Server { keyring, ..world.server.clone() }).await;
     assert_eq!(served.get(FILE, None).await.0, 200);
     let answers = [world.whole_token(&line.token), "zzzzzz.0123456789abcdef".to_owned()];
     for token in answers {

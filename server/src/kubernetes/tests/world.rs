@@ -28,7 +28,7 @@ use crate::{
     clock::now_ms,
     kubernetes,
     operations::{
-        Unsealed, cluster_pki, founded::Founded, mint_token, sealed_secret::Secret, set_credentials, urls::Places,
+        Server, cluster_pki, founded::Founded, mint_token, sealed_secret::Secret, set_credentials, urls::UrlSettings,
     },
 };
 
@@ -52,7 +52,7 @@ pub(super) fn mk_pki() -> ClusterPki {
 }
 
 pub(super) struct World {
-    pub(super) server: Unsealed,
+    pub(super) server: Server,
     founded: Founded,
     stop: CancellationToken,
     links: JoinHandle<Option<()>>,
@@ -78,7 +78,7 @@ impl World {
 
     /// A cluster of that PKI at that endpoint, without any machine. The links run.
     pub(super) async fn early(pki: &ClusterPki, endpoint: &str, custodian_secrets: bool) -> Self {
-        let founded = Founded::start(Places::default()).await;
+        let founded = Founded::start(UrlSettings::default()).await;
         let create = mk_create(&founded.server, pki, endpoint);
         founded.server.ledger.propose(CreateCluster { custodian_secrets, ..create }).await.unwrap();
         Self::linked(founded)
@@ -91,7 +91,7 @@ impl World {
 
     /// A cluster that exists, with that PKI, brought in by that kubeconfig. The links run.
     pub(super) async fn imported(pki: &ClusterPki, kubeconfig: &Kubeconfig, workers_only: &str) -> Self {
-        let founded = Founded::start(Places::default()).await;
+        let founded = Founded::start(UrlSettings::default()).await;
         let create = mk_imported(&founded.server, pki, kubeconfig, workers_only);
         founded.server.ledger.propose(create).await.unwrap();
         Self::linked(founded)
@@ -249,7 +249,7 @@ impl World {
     }
 }
 
-fn mk_imported(server: &Unsealed, pki: &ClusterPki, kubeconfig: &Kubeconfig, workers_only: &str) -> CreateCluster {
+fn mk_imported(server: &Server, pki: &ClusterPki, kubeconfig: &Kubeconfig, workers_only: &str) -> CreateCluster {
     let create = mk_create(server, pki, &kubeconfig.server);
     let credentials = set_credentials::seal(&server.keys().unwrap().sealer, &create.id, 1, kubeconfig).unwrap();
     let mut spec = create.spec.clone();
@@ -258,7 +258,7 @@ fn mk_imported(server: &Unsealed, pki: &ClusterPki, kubeconfig: &Kubeconfig, wor
     CreateCluster { spec, origin: Origin::Imported, credentials, workers_only, ..create }
 }
 
-fn mk_create(server: &Unsealed, pki: &ClusterPki, endpoint: &str) -> CreateCluster {
+fn mk_create(server: &Server, pki: &ClusterPki, endpoint: &str) -> CreateCluster {
     let id = ClusterId::from(CLUSTER);
     let keys = server.keys().unwrap();
     let stored = cluster_pki::store(&keys.sealer, &id, pki).unwrap();
@@ -283,7 +283,7 @@ fn mk_create(server: &Unsealed, pki: &ClusterPki, endpoint: &str) -> CreateClust
     }
 }
 
-async fn first_control_plane(server: &Unsealed, address: &str) {
+async fn first_control_plane(server: &Server, address: &str) {
     let node = admit(server, "machine-cp1", "cp", "cp1", address).await;
     let grant = GrantPermit { cluster: CLUSTER.into(), kind: PermitKind::Init, node: node.clone() };
     server.ledger.propose(grant).await.unwrap();
@@ -295,7 +295,7 @@ async fn first_control_plane(server: &Unsealed, address: &str) {
 }
 
 /// Enrolled, approved into a pool under a name, attached, and found fit.
-async fn admit(server: &Unsealed, id: &str, pool: &str, name: &str, address: &str) -> NodeId {
+async fn admit(server: &Server, id: &str, pool: &str, name: &str, address: &str) -> NodeId {
     let (ledger, key) = (&server.ledger, key_of(id));
     let node = ledger.propose(mk_enrol(id, None)).await.unwrap().node;
     let approve = ledger.read(|state| mk_approval(state, &node, pool, name));
@@ -311,7 +311,7 @@ async fn admit(server: &Unsealed, id: &str, pool: &str, name: &str, address: &st
     node
 }
 
-async fn succeed(server: &Unsealed, node: &NodeId, step: StepKind) {
+async fn succeed(server: &Server, node: &NodeId, step: StepKind) {
     let attempt = server.ledger.read(|state| state.nodes[node].attempt);
     let observation = Observation { found: true, ready: true, ..Observation::default() };
     let outcome = StepOutcome::Succeeded { members: None, observation: Some(observation) };

@@ -38,7 +38,7 @@ async fn a_server_opens_what_was_restored_as_the_first_of_the_new_fleet() {
     assert_eq!(state, restored.state);
     consensus.shutdown().await;
     let identity = Identity::read(host.data_dir()).unwrap().expect("an identity");
-    assert_eq!(*identity.standing(), Standing::Founder);
+    assert_eq!(*identity.standing(), MembershipStatus::Founder);
     identity.open(seal_key::find(&host.config, false, |_| ()).unwrap()).unwrap();
 }
 

@@ -1,20 +1,20 @@
 use muster_state::{command::CreateServerToken, record::AuditRecord};
 
 use super::*;
-use crate::operations::{founded::Founded, urls::Places};
+use crate::operations::{founded::Founded, urls::UrlSettings};
 
 async fn action(founded: &Founded, id: &str) {
-    let verb = CreateServerToken { id: id.into(), key_sha256: Digest([1; 32]), ttl_ms: 60_000 };
-    founded.server.ledger.propose(verb).await.unwrap();
+    let command = CreateServerToken { id: id.into(), key_sha256: Digest([1; 32]), ttl_ms: 60_000 };
+    founded.server.ledger.propose(command).await.unwrap();
 }
 
-fn kept(server: &Unsealed) -> Vec<AuditRecord> {
+fn kept(server: &Server) -> Vec<AuditRecord> {
     server.history.audit_records(0, usize::MAX).unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_log_is_on_the_disk_whole_and_is_written_anew_if_it_was_another_ones() {
-    let mut founded = Founded::start(Places::default()).await;
+    let mut founded = Founded::start(UrlSettings::default()).await;
     let home = tempfile::tempdir().unwrap();
     founded.server.history = History::open(home.path());
     for id in ["one", "two", "three"] {

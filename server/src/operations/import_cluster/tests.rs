@@ -13,7 +13,7 @@ use crate::{
         founded::Founded,
         sealed_secret::Secret,
         set_credentials,
-        urls::Places,
+        urls::UrlSettings,
     },
 };
 
@@ -106,7 +106,7 @@ async fn import(
     kubeconfig: Kubeconfig,
     found: ClusterConfiguration,
 ) -> Result<(Founded, ClusterId), String> {
-    let founded = Founded::start(Places::default()).await;
+    let founded = Founded::start(UrlSettings::default()).await;
     let files = pki.map(mk_files).unwrap_or_default();
     let import = Import { spec: bare(), files, kubeconfig: Some(kubeconfig), found: Some(found) };
     let request = Request { caller: "ann".into(), id: "r1".into(), digest: muster_state::Digest([1; 32]) };

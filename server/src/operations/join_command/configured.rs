@@ -15,8 +15,8 @@ use muster_state::record::{BootstrapToken, Cluster, Role};
 
 use super::{Approval, Discovery, JoinCommandOrder, PrintedJoinCommand};
 use crate::operations::{
-    OperationError, Unsealed,
-    payload::{Place, open_certificate_key, open_token},
+    OperationError, Server,
+    payload::{NodeSettings, open_certificate_key, open_token},
 };
 
 /// How long a machine looks for the cluster. kubeadm's own five minutes are for one that is there.
@@ -37,13 +37,13 @@ pub(super) fn check(cluster: &Cluster, order: &JoinCommandOrder) -> Result<(), O
 }
 
 /// Where the node of a named line belongs: to the pool that names it, or to the only one of its role.
-fn place<'a>(cluster: &'a Cluster, record: &'a BootstrapToken) -> Option<(Place<'a>, Role)> {
+fn place<'a>(cluster: &'a Cluster, record: &'a BootstrapToken) -> Option<(NodeSettings<'a>, Role)> {
     let spec = &cluster.spec;
     let (name, role) = record.purpose.line_name().zip(record.purpose.line_role())?;
     let mut of_role = spec.pools.iter().filter(|pool| pool.role == role);
     let only = of_role.next().filter(|_| of_role.next().is_none());
     let pool = spec.named_node(name).map(|(pool, _)| pool).or(only);
-    Some((Place { spec, pool, name, machine: None }, role))
+    Some((NodeSettings { spec, pool, name, machine: None }, role))
 }
 
 /// Whether the cluster file says more of the node than its name.
@@ -56,7 +56,7 @@ pub(super) fn is_needed(cluster: &Cluster, record: &BootstrapToken) -> bool {
 
 /// The line. Before the cluster is up it has a time limit as well, for which kubeadm has no flag either.
 pub(super) fn render(
-    server: &Unsealed,
+    server: &Server,
     cluster: &Cluster,
     record: &BootstrapToken,
 ) -> Result<PrintedJoinCommand, OperationError> {

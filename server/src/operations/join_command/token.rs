@@ -10,14 +10,14 @@ use muster_state::{
 use tokio::time::timeout;
 
 use super::cluster as cluster_of;
-use crate::operations::{OperationError, Unsealed, mint_token};
+use crate::operations::{OperationError, Server, mint_token};
 
 /// How long a custodian or a link may take to make the token known: a second, and a busy API server some more. The bootstrap
 /// signer takes a fraction of one.
 const KNOWN_WITHIN: Duration = Duration::from_secs(25);
 
 /// Tokens of lines for the same node that work, or will.
-pub(super) fn lines_for(server: &Unsealed, cluster: &ClusterId, purpose: &Purpose) -> Vec<TokenId> {
+pub(super) fn lines_for(server: &Server, cluster: &ClusterId, purpose: &Purpose) -> Vec<TokenId> {
     let Some(name) = purpose.line_name() else { return Vec::new() };
     let is_one = |token: &&Record| {
         token.cluster == *cluster && token.purpose.line_name() == Some(name) && token.state.is_wanted()
@@ -29,7 +29,7 @@ pub(super) fn lines_for(server: &Unsealed, cluster: &ClusterId, purpose: &Purpos
 /// Takes a live token of that kind that nobody has used, or mints one and waits until the cluster knows it and, where it is
 /// linked and the cluster is discovered with it, has signed it. One that is not known in time is taken back: nobody waits for it any more.
 pub(super) async fn known_token(
-    server: &Unsealed,
+    server: &Server,
     cluster: &Cluster,
     purpose: Purpose,
     ttl_ms: u64,
@@ -63,7 +63,7 @@ pub(super) async fn known_token(
 
 /// Takes a token that waits for its cluster already, or mints one.
 pub(super) async fn coming_token(
-    server: &Unsealed,
+    server: &Server,
     cluster: &ClusterId,
     purpose: Purpose,
     ttl_ms: u64,
@@ -77,7 +77,7 @@ pub(super) async fn coming_token(
 }
 
 /// Waits until `kubeadm-certs` is there. The token of a control plane's line keeps it there for as long as it lives.
-async fn certificates(server: &Unsealed, cluster: &Cluster) -> Result<(), OperationError> {
+async fn certificates(server: &Server, cluster: &Cluster) -> Result<(), OperationError> {
     let mut watch = server.ledger.watch(|_| true);
     let uploaded = timeout(KNOWN_WITHIN, async {
         while !cluster_of(server, &cluster.id)?.has_certificates(server.ledger.now_ms()) {
@@ -93,7 +93,7 @@ async fn certificates(server: &Unsealed, cluster: &Cluster) -> Result<(), Operat
 }
 
 /// Somebody can make a token known to the cluster now: the link, or a custodian.
-fn check_way(server: &Unsealed, cluster: &Cluster) -> Result<(), OperationError> {
+fn check_way(server: &Server, cluster: &Cluster) -> Result<(), OperationError> {
     let name = &cluster.spec.name;
     if !cluster.secrets_by_custodian() {
         return match &cluster.link {
@@ -119,7 +119,7 @@ fn check_way(server: &Unsealed, cluster: &Cluster) -> Result<(), OperationError>
 
 /// The longest-lived token for this that nobody has used and that is as good as wanted.
 fn unused(
-    server: &Unsealed,
+    server: &Server,
     cluster: &ClusterId,
     purpose: &Purpose,
     is_good: impl Fn(&Record) -> bool,
@@ -140,7 +140,7 @@ fn unused(
 }
 
 /// Waits until the cluster knows it.
-async fn present(server: &Unsealed, cluster: &ClusterId, id: &TokenId) -> Result<(), OperationError> {
+async fn present(server: &Server, cluster: &ClusterId, id: &TokenId) -> Result<(), OperationError> {
     let mut watch = server.ledger.watch(|_| true);
     let found = timeout(KNOWN_WITHIN, async {
         loop {

@@ -11,14 +11,14 @@ use muster_state::record::BootstrapTokenState;
 use zeroize::Zeroizing;
 
 use super::{File, Payload, Records, open_certificate_key, open_token, pki_files};
-use crate::operations::Unsealed;
+use crate::operations::Server;
 
 const CONFIG: &str = "init.yaml";
 /// The leader uploads kubeadm-certs through its link, and only while somebody needs it. The second phase depends on the first: kubeadm
 /// refuses to skip one without the other.
 const LINKED_SKIPS: [&str; 2] = ["upload-certs", "show-join-command"];
 
-pub(super) fn render(server: &Unsealed, records: &Records) -> anyhow::Result<Payload> {
+pub(super) fn render(server: &Server, records: &Records) -> anyhow::Result<Payload> {
     let (rendered, scrub) = config(server, records)?;
     let mut files = pki_files::render(server, &records.cluster)?;
     let file = File::transient(CONFIG, rendered.file.expose());
@@ -28,7 +28,7 @@ pub(super) fn render(server: &Unsealed, records: &Records) -> anyhow::Result<Pay
 }
 
 /// `init.yaml`, and what in it must never be shown. `kubeadm init phase upload-certs` reads the same file.
-pub(super) fn config(server: &Unsealed, records: &Records) -> anyhow::Result<(Rendered, Vec<Zeroizing<String>>)> {
+pub(super) fn config(server: &Server, records: &Records) -> anyhow::Result<(Rendered, Vec<Zeroizing<String>>)> {
     let spec = &records.cluster.spec;
     let certificate_key = open_certificate_key(server, &records.cluster.id, &records.cluster)?;
     let mut scrub = vec![Zeroizing::new(certificate_key.expose().expose().to_owned())];

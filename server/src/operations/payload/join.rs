@@ -12,14 +12,14 @@ use muster_state::record::{self, CaCertificate, Certificates, Pool, Role, StepKi
 use zeroize::Zeroizing;
 
 use super::{File, Payload, Records, open_certificate_key, open_token, pki_files};
-use crate::operations::Unsealed;
+use crate::operations::Server;
 
 const CONFIG: &str = "join.yaml";
 const DISCOVERY: &str = "discovery.conf";
 /// A control plane's own way to the API, from the first step of its join on.
 const ADMIN: &str = "/etc/kubernetes/admin.conf";
 
-pub(super) fn render(server: &Unsealed, records: &Records, verb: StepKind) -> anyhow::Result<Payload> {
+pub(super) fn render(server: &Server, records: &Records, kind: StepKind) -> anyhow::Result<Payload> {
     let cluster = &records.cluster;
     let pool =
         cluster.spec.pool(&records.place.pool).ok_or_else(|| anyhow!("pool {} is no more", records.place.pool))?;
@@ -29,10 +29,10 @@ pub(super) fn render(server: &Unsealed, records: &Records, verb: StepKind) -> an
     let endpoint = records.endpoint()?;
     let mut scrub = vec![Zeroizing::new(token.expose_secret().to_owned())];
     let mut files = Vec::new();
-    let found = match verb {
+    let found = match kind {
         // Its own credentials are better than a token that may be gone by now: with `csrApproval: strict` it is.
         StepKind::JoinEtcd | StepKind::JoinFinish => {
-            Found { way: Discovery::File { path: ADMIN.into() }, tls_token: None }
+            DiscoveryInputs { way: Discovery::File { path: ADMIN.into() }, tls_token: None }
         }
         _ => by_token(pool, ca, endpoint, token, &mut files)?,
     };
@@ -69,7 +69,7 @@ pub(super) fn render(server: &Unsealed, records: &Records, verb: StepKind) -> an
 }
 
 /// How kubeadm finds the cluster, and what its kubelet shows there at first.
-struct Found {
+struct DiscoveryInputs {
     way: Discovery,
     tls_token: Option<BootstrapToken>,
 }
@@ -81,15 +81,15 @@ fn by_token(
     endpoint: Endpoint,
     token: BootstrapToken,
     files: &mut Vec<File>,
-) -> anyhow::Result<Found> {
+) -> anyhow::Result<DiscoveryInputs> {
     if pool.discovery == record::Discovery::File {
         let text = discovery::Discovery { ca_pem: &ca.pem, endpoint: &endpoint }.file_with_token(&token);
         let file = File::transient(DISCOVERY, text.expose());
         let way = Discovery::File { path: file.path.clone() };
         files.push(file);
-        return Ok(Found { way, tls_token: Some(token) });
+        return Ok(DiscoveryInputs { way, tls_token: Some(token) });
     }
     let unsafe_skip = pool.discovery == record::Discovery::TokenUnsafe;
     let pins = if unsafe_skip { Vec::new() } else { pins_of_pem(ca.pem.as_bytes())? };
-    Ok(Found { way: Discovery::Token { token, endpoint, pins, unsafe_skip }, tls_token: None })
+    Ok(DiscoveryInputs { way: Discovery::Token { token, endpoint, pins, unsafe_skip }, tls_token: None })
 }

@@ -15,7 +15,7 @@ use muster_state::{
 use super::Records;
 
 /// The node that kubeadm is to make of a machine.
-pub(in crate::operations) struct Place<'a> {
+pub(in crate::operations) struct NodeSettings<'a> {
     /// Its cluster.
     pub spec: &'a ClusterSpec,
     /// The pool that it belongs to.
@@ -28,13 +28,13 @@ pub(in crate::operations) struct Place<'a> {
 
 impl Records {
     /// Whom this payload is for.
-    pub(super) fn of_machine(&self) -> Place<'_> {
+    pub(super) fn of_machine(&self) -> NodeSettings<'_> {
         let spec = &self.cluster.spec;
-        Place { spec, pool: spec.pool(&self.place.pool), name: &self.place.name, machine: Some(&self.node) }
+        NodeSettings { spec, pool: spec.pool(&self.place.pool), name: &self.place.name, machine: Some(&self.node) }
     }
 }
 
-impl Place<'_> {
+impl NodeSettings<'_> {
     /// What kubeadm is told about the machine.
     pub(in crate::operations) fn node_inputs(&self) -> NodeInputs {
         let mut kubelet_args = Vec::new();

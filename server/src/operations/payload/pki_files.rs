@@ -9,10 +9,10 @@ use muster_state::record::Cluster;
 use zeroize::Zeroizing;
 
 use super::File;
-use crate::operations::{Unsealed, sealed_secret::Secret};
+use crate::operations::{Server, sealed_secret::Secret};
 
 /// Certificates, public key and every private key that is stored.
-pub(super) fn render(server: &Unsealed, cluster: &Cluster) -> anyhow::Result<Vec<File>> {
+pub(super) fn render(server: &Server, cluster: &Cluster) -> anyhow::Result<Vec<File>> {
     let keys = server.keys()?;
     let lay = |name: &str, mode, content: Zeroizing<Vec<u8>>| File {
         path: format!("{DEFAULT_CERTIFICATES_DIR}/{name}"),
@@ -57,7 +57,7 @@ mod tests {
         create_cluster::PkiFiles,
         founded::Founded,
         import_cluster::{self, Import},
-        urls::Places,
+        urls::UrlSettings,
     };
 
     #[tokio::test]
@@ -76,7 +76,7 @@ mod tests {
             kubeconfig: Some(kubeconfig),
             found: Some(ClusterConfiguration::parse(&configuration).unwrap()),
         };
-        let founded = Founded::start(Places::default()).await;
+        let founded = Founded::start(UrlSettings::default()).await;
         let request = Request { caller: "ann".into(), id: "r1".into(), digest: Digest([1; 32]) };
         let id = import_cluster::run(&founded.server, request, import).await.unwrap();
         let cluster = founded.server.ledger.read(|state| state.clusters[&id].clone());

@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
 use super::{File, Payload, Records, init};
-use crate::operations::{Unsealed, token_object};
+use crate::operations::{Server, token_object};
 
-pub(super) fn render(server: &Unsealed, records: &Records, task: &CustodianTask) -> anyhow::Result<Payload> {
+pub(super) fn render(server: &Server, records: &Records, task: &CustodianTask) -> anyhow::Result<Payload> {
     match &task.kind {
         TaskKind::ApplyTokens(_) => apply_tokens(server, records),
         TaskKind::DeleteTokens(tokens) => {
@@ -57,7 +57,7 @@ pub(super) fn custodian(records: &Records) -> anyhow::Result<Payload> {
     Ok(Payload { manifest: list(items)?, delete, ..Payload::default() })
 }
 
-fn apply_tokens(server: &Unsealed, records: &Records) -> anyhow::Result<Payload> {
+fn apply_tokens(server: &Server, records: &Records) -> anyhow::Result<Payload> {
     let (mut items, mut scrub) = (Vec::new(), Vec::new());
     for record in &records.tokens {
         let made = token_object::render(server, &records.cluster.spec, record)?;

@@ -31,7 +31,7 @@ fn keys_of(state: &State, seal: SealKey, server: u64) -> Keys {
 /// What a backup of a fleet with one cluster holds.
 pub(crate) fn mk_contents() -> Contents {
     let mut state = State::default();
-    state.apply_verb(NOW_MS, found_fleet::make(&mk_seal_key(1), 1, NOW_MS).unwrap()).unwrap();
+    state.apply_command(NOW_MS, found_fleet::make(&mk_seal_key(1), 1, NOW_MS).unwrap()).unwrap();
     let keys = keys_of(&state, mk_seal_key(1), 1);
     let (cluster, token) = (ClusterId::from(CLUSTER), TokenId::from(TOKEN));
     let seal = |secret: Secret<'_>, plain: &str| secret.seal(&keys.sealer, 1, plain.as_bytes()).unwrap();
@@ -50,7 +50,7 @@ pub(crate) fn mk_contents() -> Contents {
         credentials: None,
         workers_only: String::new(),
     };
-    state.apply_verb(NOW_MS, create).unwrap();
+    state.apply_command(NOW_MS, create).unwrap();
     let head =
         Head { fleet: state.fleet.as_ref().unwrap().id.to_string(), made_ms: NOW_MS, index: 3, version: String::new() };
     let keys = keys.sealer.epochs().map(|epoch| keys.sealer.data_key(epoch).unwrap().clone()).collect();

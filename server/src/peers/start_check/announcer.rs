@@ -31,7 +31,7 @@ pub struct Announcer<M: Machine> {
     /// Whom a task asks, or has asked.
     asked: BTreeSet<ServerId>,
     /// The tasks; each ends with its answer.
-    answers: JoinSet<Result<Answer, StartError>>,
+    answers: JoinSet<Result<AnnouncementOutcome, StartError>>,
     /// Find out who is at the addresses that were written down. They end with this.
     searches: JoinSet<()>,
 }
@@ -50,7 +50,7 @@ struct Context<M: Machine> {
 
 /// What a task came to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Answer {
+enum AnnouncementOutcome {
     /// That peer accepts this start, or has left the group.
     Accepted(ServerId),
     /// No other process is this server, as far as one can ask.
@@ -116,11 +116,11 @@ impl<M: Machine> Announcer<M> {
                 biased;
                 answered = self.answers.join_next() => match answered.map(answer).transpose()? {
                     None => true,
-                    Some(Answer::Accepted(id)) => {
+                    Some(AnnouncementOutcome::Accepted(id)) => {
                         needs_voter &= !self.may_vote(id);
                         false
                     }
-                    Some(Answer::Alone) => false,
+                    Some(AnnouncementOutcome::Alone) => false,
                 },
                 () = self.context.access.called() => false,
                 () = sleep_until(until) => {
@@ -181,7 +181,9 @@ impl<M: Machine> Announcer<M> {
 }
 
 /// What a task came to.
-fn answer(ended: Result<Result<Answer, StartError>, JoinError>) -> Result<Answer, StartError> {
+fn answer(
+    ended: Result<Result<AnnouncementOutcome, StartError>, JoinError>,
+) -> Result<AnnouncementOutcome, StartError> {
     // Nobody aborts these tasks, so one that is gone has panicked, and so does this.
     ended.unwrap_or_else(|gone| std::panic::resume_unwind(gone.into_panic()))
 }
@@ -196,14 +198,14 @@ impl<M: Machine> Clone for Context<M> {
 
 impl<M: Machine> Context<M> {
     /// Asks one peer until it accepts this start or has left the group.
-    async fn until_accepted(self, id: ServerId) -> Result<Answer, StartError> {
+    async fn until_accepted(self, id: ServerId) -> Result<AnnouncementOutcome, StartError> {
         let was_member = self.logged(id).is_some();
         loop {
             let logged = self.logged(id);
             let has_left = was_member && logged.is_none();
             if has_left || self.is_accepted_by(id, logged.as_ref()).await? {
                 self.access.accepted_by(id);
-                return Ok(Answer::Accepted(id));
+                return Ok(AnnouncementOutcome::Accepted(id));
             }
             sleep(PAUSE).await;
         }
@@ -253,10 +255,10 @@ impl<M: Machine> Context<M> {
     }
 
     /// Asks where this server was last whether another process is there, and runs on the data of which this one has a copy.
-    async fn alone(self, logged: Peer) -> Result<Answer, StartError> {
+    async fn alone(self, logged: Peer) -> Result<AnnouncementOutcome, StartError> {
         match self.client.confirm_start(self.id, &logged, (self.start, &self.place)).await {
             Ok(false) => Err(Refused::Running { address: logged.address }.into()),
-            Ok(true) | Err(_) => Ok(Answer::Alone),
+            Ok(true) | Err(_) => Ok(AnnouncementOutcome::Alone),
         }
     }
 

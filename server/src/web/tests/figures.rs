@@ -34,7 +34,7 @@ fn mk_node(id: &str, role: Option<Role>, timeline: &[(Phase, u64)]) -> Node {
         from: "10.0.0.9".to_owned(),
     };
     let mut state = State::default();
-    state.apply_verb(1, enrol).unwrap();
+    state.apply_command(1, enrol).unwrap();
     let mut node = state.nodes.remove(&NodeId::from(id)).unwrap();
     if let Some(role) = role {
         node.standing = Standing::Admitted(Placement {

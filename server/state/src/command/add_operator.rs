@@ -29,7 +29,10 @@ impl AddOperator {
                 return Err(Refusal::invalid("name", "is not that of this server's host"));
             }
             None if name.starts_with(OF_HOSTS) => {
-                return Err(Refusal::invalid("name", "names beginning with server- are those of the servers' own hosts"));
+                return Err(Refusal::invalid(
+                    "name",
+                    "names beginning with server- are those of the servers' own hosts",
+                ));
             }
             _ => {}
         }

@@ -198,7 +198,8 @@ impl ApproveNode {
         let mut replaced: Vec<NodeId> = Vec::new();
         for (what, other) in state.twins(&node.facts).into_iter().filter(|_| !self.beside) {
             if !self.replace && other.attached.is_some() && other.probed_ms.is_none() {
-                let problem = format!("it shows the same {what} as {}, which answers: let it in with --beside", other.label());
+                let problem =
+                    format!("it shows the same {what} as {}, which answers: let it in with --beside", other.label());
                 return Err(Refusal::WrongPhase { phase: node.phase, problem });
             }
             if !self.replace {
@@ -226,7 +227,9 @@ fn check_replaceable(state: &State, id: &NodeId) -> Result<(), Refusal> {
     };
     let (label, cluster) = (node.label(), state.cluster(&place.cluster)?);
     let problem = if state.is_only_control_plane(node) {
-        format!("{label} is the only control plane of its cluster, and no machine can join in its place: see docs/machines.md")
+        format!(
+            "{label} is the only control plane of its cluster, and no machine can join in its place: see docs/machines.md"
+        )
     } else if !cluster.etcd.as_ref().is_some_and(EtcdView::is_current) {
         format!(
             "{label} may hold an etcd member, which no other machine can go on with: look as docs/machines.md says, then `muster node remove {label}`, \
@@ -247,7 +250,8 @@ fn check_replaceable(state: &State, id: &NodeId) -> Result<(), Refusal> {
 /// Not of a machine that was switched off before its turn at etcd came. A record from a backup may not know of its turn.
 fn may_be_in_etcd(state: &State, node: &Node) -> bool {
     let had_turn = |step: &Step| step.state != StepState::Waiting || step.released_to.is_some();
-    let has_permit = |cluster: &Cluster| cluster.permits.values().any(|permit| permit.holder.as_ref() == Some(&node.id));
+    let has_permit =
+        |cluster: &Cluster| cluster.permits.values().any(|permit| permit.holder.as_ref() == Some(&node.id));
     let cluster = node.placement().and_then(|place| state.clusters.get(&place.cluster));
     node.attempt > 1
         || (node.attempt == 1 && !node.is_proven())

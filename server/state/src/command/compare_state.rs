@@ -51,7 +51,9 @@ impl CompareState {
 /// Says each thing once: who differs from the majority, or that there is none.
 fn tell(state: &mut State, index: u64, before: &Comparison, after: &Comparison) {
     if after.disputed && !before.disputed {
-        let text = format!("the voters' states differ at log entry {index} and no majority has the same one; all of them stop");
+        let text = format!(
+            "the voters' states differ at log entry {index} and no majority has the same one; all of them stop"
+        );
         state.event(true, "StatesDiffer", text, None, None);
     }
     let wrong = |comparison: &Comparison, server: &u64| {

@@ -6,7 +6,7 @@ use crate::{
     ClusterId, NodeId, Refusal, State, TokenId,
     failure::backoff_ms,
     limits,
-    record::{BootstrapToken, BootstrapTokenState, TaskKind, TaskState, EtcdMember, RequestsSeen},
+    record::{BootstrapToken, BootstrapTokenState, EtcdMember, RequestsSeen, TaskKind, TaskState},
     state::{Change, Context},
 };
 
@@ -39,8 +39,7 @@ impl CompleteTask {
             return Err(Refusal::Locked(reason.clone()));
         }
         let task = state.tasks.get(&self.number);
-        let Some(task) = task.filter(|task| task.state == TaskState::Open && task.custodian == self.node)
-        else {
+        let Some(task) = task.filter(|task| task.state == TaskState::Open && task.custodian == self.node) else {
             // Swept or reassigned: a late report has nothing to say.
             return Ok(());
         };

@@ -1,7 +1,11 @@
 use serde::{Deserialize, Serialize};
 
 use super::lock_node::lock_as_copied;
-use crate::{Digest, NodeId, Refusal, State, record::Identity, state::{Change, Context}};
+use crate::{
+    Digest, NodeId, Refusal, State,
+    record::Identity,
+    state::{Change, Context},
+};
 
 /// Keys of earlier generations that are remembered, to notice a copy.
 pub(super) const PREVIOUS_KEPT: usize = 8;

@@ -2,10 +2,17 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{enrol::correct_queue, set_credentials::check_bounds, update_cluster::{check_roles, check_spec}};
+use super::{
+    enrol::correct_queue,
+    set_credentials::check_bounds,
+    update_cluster::{check_roles, check_spec},
+};
 use crate::{
     ClusterId, NodeTokens, Refusal, State, TokenId, limits,
-    record::{BootstrapToken, BootstrapTokenState, CaCertificate, Cluster, ClusterSpec, Credentials, Origin, Purpose, Role, SealedSecret},
+    record::{
+        BootstrapToken, BootstrapTokenState, CaCertificate, Cluster, ClusterSpec, Credentials, Origin, Purpose, Role,
+        SealedSecret,
+    },
     state::{Change, Context},
 };
 
@@ -77,7 +84,8 @@ impl CreateCluster {
             state.bootstrap_tokens.insert(token.clone(), record);
             token
         });
-        let message = format!("cluster {} at {} was {}", self.spec.name, self.spec.kubernetes.endpoint, origin_word(self.origin));
+        let message =
+            format!("cluster {} at {} was {}", self.spec.name, self.spec.kubernetes.endpoint, origin_word(self.origin));
         let cluster = Cluster {
             id: id.clone(),
             spec: self.spec,

@@ -41,7 +41,9 @@ impl CreateEnrolmentToken {
                 return Err(Refusal::invalid("pool", problem));
             }
             (pool, None) if pool.is_empty() && cluster.spec.pools.len() == 1 => cluster.spec.pools[0].name.clone(),
-            (pool, None) if pool.is_empty() => return Err(Refusal::invalid("pool", "is needed: the cluster has several")),
+            (pool, None) if pool.is_empty() => {
+                return Err(Refusal::invalid("pool", "is needed: the cluster has several"));
+            }
             (pool, None) => pool.clone(),
         };
         if cluster.spec.pool(&pool).is_none() {
@@ -67,7 +69,13 @@ impl CreateEnrolmentToken {
     /// Makes the record; everything was checked.
     pub(crate) fn insert(self, pool: String, state: &mut State, context: Context) {
         let whom = self.node_name.as_ref().map_or_else(|| format!("pool {pool}"), |name| format!("node {name}"));
-        state.event(false, "TokenCreated", format!("enrolment token {} for {whom}", self.id), Some(self.cluster.clone()), None);
+        state.event(
+            false,
+            "TokenCreated",
+            format!("enrolment token {} for {whom}", self.id),
+            Some(self.cluster.clone()),
+            None,
+        );
         let token = EnrolmentToken {
             id: self.id.clone(),
             key_sha256: self.key_sha256,

@@ -40,7 +40,10 @@ impl DecideCsr {
         match &judgement.decision {
             CsrDecision::Approve | CsrDecision::Deny(_) | CsrDecision::Hold(_) => {}
             CsrDecision::Wait(why) => {
-                let text = format!("certificate request {} waits: {why}; `kubectl certificate approve {}`", self.name, self.name);
+                let text = format!(
+                    "certificate request {} waits: {why}; `kubectl certificate approve {}`",
+                    self.name, self.name
+                );
                 tell(state, &cluster, context, (true, "CsrWaiting", text), judgement.node);
                 return Ok(judgement.decision);
             }
@@ -55,7 +58,9 @@ impl DecideCsr {
             at_ms: context.now_ms,
             hold: judgement.hold,
         };
-        let is_line = |token: &&TokenId| state.bootstrap_tokens.get(*token).is_some_and(|token| token.purpose.line_name().is_some());
+        let is_line = |token: &&TokenId| {
+            state.bootstrap_tokens.get(*token).is_some_and(|token| token.purpose.line_name().is_some())
+        };
         match (&judgement.node, judgement.token.as_ref().filter(is_line)) {
             (Some(node), _) => self.of_node(state, &node.clone(), judged, &judgement, context),
             (None, Some(token)) => self.of_join_command(state, &token.clone(), judged, &judgement),
@@ -67,14 +72,7 @@ impl DecideCsr {
         Ok(judgement.decision)
     }
 
-    fn of_node(
-        &self,
-        state: &mut State,
-        id: &NodeId,
-        judged: JudgedRequest,
-        judgement: &Judgement,
-        context: Context,
-    ) {
+    fn of_node(&self, state: &mut State, id: &NodeId, judged: JudgedRequest, judgement: &Judgement, context: Context) {
         // A thief may ask as often as a token still authenticates: after some requests nothing more is told.
         let noted = state.nodes.get_mut(id).map_or(Noted::Nothing, |node| note(&mut node.requests, judged));
         if noted == Noted::News {
@@ -88,7 +86,10 @@ impl DecideCsr {
         end_held(state, judgement);
         if judgement.stolen {
             let token = judgement.token.as_ref().map(ToString::to_string).unwrap_or_default();
-            let why = format!("bootstrap token {token} is in other hands as well; certificate request {} was denied", self.name);
+            let why = format!(
+                "bootstrap token {token} is in other hands as well; certificate request {} was denied",
+                self.name
+            );
             lock_as_copied(state, id, &why);
         }
         if noted != Noted::Nothing || !judgement.hold.is_waiting() {
@@ -155,7 +156,8 @@ fn tell(
     if count <= limits::REQUESTS_TOLD_MAX {
         state.event(warning, reason, text, Some(id.clone()), node);
     } else if count == limits::REQUESTS_TOLD_MAX + 1 {
-        let text = format!("more than {} certificate requests in a minute; not all are told", limits::REQUESTS_TOLD_MAX);
+        let text =
+            format!("more than {} certificate requests in a minute; not all are told", limits::REQUESTS_TOLD_MAX);
         state.event(true, "CsrFlood", text, Some(id.clone()), None);
     }
 }
@@ -202,7 +204,8 @@ fn note(requests: &mut Vec<JudgedRequest>, judged: JudgedRequest) -> Noted {
         *held = judged;
         return if goes_on { Noted::Step } else { Noted::News };
     }
-    let same = |seen: &JudgedRequest| seen.uid == judged.uid && (seen.approved, seen.hold) == (judged.approved, judged.hold);
+    let same =
+        |seen: &JudgedRequest| seen.uid == judged.uid && (seen.approved, seen.hold) == (judged.approved, judged.hold);
     if requests.iter().any(same) {
         return Noted::Nothing;
     }

@@ -38,7 +38,8 @@ impl DeleteCluster {
         let name = state.cluster(&id)?.spec.name.clone();
         let nodes: Vec<NodeId> = state.nodes_of(&id).map(|node| node.id.clone()).collect();
         let reason = if reason.is_empty() { "by an operator" } else { &reason };
-        let text = format!("cluster {name} was deleted, with {} nodes and the keys of its authorities: {reason}", nodes.len());
+        let text =
+            format!("cluster {name} was deleted, with {} nodes and the keys of its authorities: {reason}", nodes.len());
         state.event(true, "ClusterDeleted", text, Some(id.clone()), None);
         state.clusters.remove(&id);
         state.tasks.retain(|_, task| task.cluster != id);

@@ -1,6 +1,9 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{Refusal, State, state::{Change, Context}};
+use crate::{
+    Refusal, State,
+    state::{Change, Context},
+};
 
 /// Forgets a data key that seals nothing any more: all copies of it are dropped, and what lies in old logs and snapshots
 /// under it can't be opened by anybody who did not have it.

@@ -12,7 +12,7 @@ use crate::{
 pub struct FinishRotation {}
 
 impl FinishRotation {
-    #[expect(clippy::unnecessary_wraps, reason = "all verbs have one shape")]
+    #[expect(clippy::unnecessary_wraps, reason = "all commands have one shape")]
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let behind: Vec<NodeId> = state.nodes_behind().map(|node| node.id.clone()).collect();
         let Some(former) = state.fleet.as_mut().and_then(|fleet| fleet.former.take()) else { return Ok(()) };
@@ -23,7 +23,10 @@ impl FinishRotation {
             node.identity.certificate.take_if(is_former);
             node.identity.next.iter_mut().for_each(|next| drop(next.certificate.take_if(is_former)));
         }
-        let text = format!("what the fleet's authorities before these have issued ends; {} machines had not followed", behind.len());
+        let text = format!(
+            "what the fleet's authorities before these have issued ends; {} machines had not followed",
+            behind.len()
+        );
         state.event(true, "RotationFinished", text, None, None);
         state.changes.push(Change::Fleet);
         Ok(())

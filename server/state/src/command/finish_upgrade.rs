@@ -19,7 +19,8 @@ impl FinishUpgrade {
             Upgrade::Waits(servers) => return Err(Refusal::UpgradeWaits(servers)),
             Upgrade::Ready(version) => {
                 state.version = version;
-                let text = format!("the state has version {version} now, and no server can go back to an earlier program");
+                let text =
+                    format!("the state has version {version} now, and no server can go back to an earlier program");
                 state.event(false, "UpgradeFinished", text, None, None);
                 state.changes.push(Change::Fleet);
             }

@@ -2,7 +2,12 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Bytes, FleetId, Refusal, State, record::{Fleet, SealedSecret}, state::{Change, Context}, version::Version};
+use crate::{
+    Bytes, FleetId, Refusal, State,
+    record::{Fleet, SealedSecret},
+    state::{Change, Context},
+    version::Version,
+};
 
 /// Founds the installation, once: its id, its roots of trust, its first data key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,7 +1,11 @@
 use serde::{Deserialize, Serialize};
 
 use super::grant_permit::drop_etcd_lists;
-use crate::{ClusterId, NodeId, Refusal, State, limits, record::{PermitKind, StepState, StepKind}, state::Context};
+use crate::{
+    ClusterId, NodeId, Refusal, State, limits,
+    record::{PermitKind, StepKind, StepState},
+    state::Context,
+};
 
 /// Takes a permit from its holder by an operator's word: for a machine that is gone and of which no evidence will
 /// come. Names the holder that the operator saw. What it does on its machine is not stopped.
@@ -38,7 +42,8 @@ impl FreePermit {
             withdraw_init(state, &self.holder);
         }
         let reason = if self.reason.is_empty() { "no reason given" } else { &self.reason };
-        let text = format!("permit {} was taken from {} by an operator: {}", self.kind, self.holder, limits::clip(reason));
+        let text =
+            format!("permit {} was taken from {} by an operator: {}", self.kind, self.holder, limits::clip(reason));
         state.event(true, "PermitFreed", text, Some(self.cluster.clone()), Some(self.holder.clone()));
         state.touch(&self.holder);
         state.refresh_cluster(&self.cluster);

@@ -4,7 +4,7 @@ use super::open_task::drop_tasks;
 use crate::{
     ClusterId, NodeId, Refusal, State, etcd, limits,
     planted::{Bug, is_planted},
-    record::{TaskKind, Node, Permit, PermitKind, Role, StepState},
+    record::{Node, Permit, PermitKind, Role, StepState, TaskKind},
     state::Context,
 };
 

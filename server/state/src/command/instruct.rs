@@ -26,12 +26,11 @@ impl Instruct {
         if let Some(reason) = &node.locked {
             return Err(Refusal::Locked(reason.clone()));
         }
-        self.problem(state, node, context).map_or(Ok(()), |problem| {
-            Err(Refusal::WrongPhase { phase: node.phase, problem: problem.into() })
-        })?;
+        self.problem(state, node, context)
+            .map_or(Ok(()), |problem| Err(Refusal::WrongPhase { phase: node.phase, problem: problem.into() }))?;
         // A token made before the node was chosen as the first control plane has no use any more.
         let idle = node.bootstrap_token.clone().filter(|token| self.token.as_ref() != Some(token));
-        let steps = self.steps.iter().map(|verb| Step::waiting(*verb)).collect();
+        let steps = self.steps.iter().map(|kind| Step::waiting(*kind)).collect();
         let Some(node) = state.nodes.get_mut(&self.node) else { return Err(Refusal::not_found("node", self.node)) };
         node.attempt += 1;
         node.steps = steps;
@@ -87,16 +86,19 @@ impl Instruct {
 
     /// The steps make a member of that role, and no two of them answer to one id.
     fn fits_role(&self, role: Role) -> bool {
-        let for_role = |verb: &StepKind| match verb {
+        let for_role = |kind: &StepKind| match kind {
             StepKind::JoinWorker => role == Role::Worker,
-            StepKind::Init | StepKind::Custodian | StepKind::JoinPrepare | StepKind::JoinEtcd | StepKind::JoinFinish | StepKind::JoinWhole => {
-                role == Role::ControlPlane
-            }
+            StepKind::Init
+            | StepKind::Custodian
+            | StepKind::JoinPrepare
+            | StepKind::JoinEtcd
+            | StepKind::JoinFinish
+            | StepKind::JoinWhole => role == Role::ControlPlane,
             StepKind::WaitReady | StepKind::Reset => true,
         };
-        let ids: BTreeSet<&str> = self.steps.iter().map(|verb| verb.step_id()).collect();
+        let ids: BTreeSet<&str> = self.steps.iter().map(|kind| kind.step_id()).collect();
         self.steps.iter().all(for_role)
             && ids.len() == self.steps.len()
-            && self.steps.iter().any(|verb| verb.makes_member())
+            && self.steps.iter().any(|kind| kind.makes_member())
     }
 }

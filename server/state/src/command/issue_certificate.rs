@@ -1,6 +1,10 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{Digest, NodeId, Refusal, State, record::Certificate, state::{Change, Context}};
+use crate::{
+    Digest, NodeId, Refusal, State,
+    record::Certificate,
+    state::{Change, Context},
+};
 
 /// Stores the certificate for a key. Whoever comes first wins: the reply is the stored one, which is the one to give.
 /// One that has run out gives way: a machine that was off for days proves its key anew.

@@ -83,9 +83,7 @@ impl MintBootstrapToken {
 /// Two tokens for one name would certify two machines under it.
 fn end_lines_for(state: &mut State, cluster: &ClusterId, name: &NodeName) {
     let earlier = state.bootstrap_tokens.values().filter(|token| {
-        token.cluster == *cluster
-            && token.purpose.line_name() == Some(name)
-            && token.state.is_wanted()
+        token.cluster == *cluster && token.purpose.line_name() == Some(name) && token.state.is_wanted()
     });
     let earlier: Vec<TokenId> = earlier.map(|token| token.id.clone()).collect();
     earlier.iter().for_each(|id| state.end_bootstrap_token(id));

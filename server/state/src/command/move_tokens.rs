@@ -1,6 +1,9 @@
 use serde::{Deserialize, Serialize};
 
-use super::{complete_task::{delete_tokens, move_tokens}, record_link::check_linked};
+use super::{
+    complete_task::{delete_tokens, move_tokens},
+    record_link::check_linked,
+};
 use crate::{
     ClusterId, Refusal, State, TokenId, limits,
     record::{BootstrapToken, BootstrapTokenState},
@@ -42,7 +45,8 @@ impl MoveTokens {
             let limit = limits::TASK_TOKENS_MAX as u64;
             return Err(Refusal::Full { what: "tokens of one command".into(), limit });
         }
-        let of_cluster = |id: &TokenId| state.bootstrap_tokens.get(id).is_some_and(|token| token.cluster == self.cluster);
+        let of_cluster =
+            |id: &TokenId| state.bootstrap_tokens.get(id).is_some_and(|token| token.cluster == self.cluster);
         let tokens: Vec<TokenId> = self.tokens.into_iter().filter(of_cluster).collect();
         match self.to {
             TokenStep::Offered => {
@@ -58,7 +62,9 @@ impl MoveTokens {
             }
             TokenStep::Renewed => each(state, &tokens, BootstrapToken::end_renewal),
             // One that was ended meanwhile stays ended: a deletion follows.
-            TokenStep::Present => move_tokens(state, &tokens, BootstrapTokenState::Minted, BootstrapTokenState::Present),
+            TokenStep::Present => {
+                move_tokens(state, &tokens, BootstrapTokenState::Minted, BootstrapTokenState::Present)
+            }
             TokenStep::Deleted => delete_tokens(state, &tokens, context.now_ms),
         }
         state.changes.push(Change::Other);

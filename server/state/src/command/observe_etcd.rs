@@ -38,7 +38,8 @@ impl ObserveEtcd {
         match &self.seen {
             EtcdSeen::Nothing(_) => view.is_none_or(|view| view.problem.is_none()),
             EtcdSeen::Members(members) => {
-                let is_same = view.is_some_and(|view| view.problem.is_none() && view.members == bounded(members.clone()));
+                let is_same =
+                    view.is_some_and(|view| view.problem.is_none() && view.members == bounded(members.clone()));
                 !is_same || (is_evidence(state, &self.cluster, self.after).is_some() && !members.iter().any(is_learner))
             }
         }
@@ -163,16 +164,27 @@ pub(super) fn judge_members(state: &mut State, cluster: &ClusterId, about: &Node
     } else if is_awaited {
         permit.holder = None;
         permit.evidence_wanted = false;
-        ("PermitReleased", "the machine of etcd's only learner, which has never run, is back and goes on with it".to_owned())
+        (
+            "PermitReleased",
+            "the machine of etcd's only learner, which has never run, is back and goes on with it".to_owned(),
+        )
     } else {
         let ids: Vec<&str> = learners.iter().map(|learner| learner.id.as_str()).collect();
         let ids = ids.join(", ");
-        let remedy = if linked { format!("`muster etcd remove {name} …`") } else { "etcdctl (docs/machines.md)".to_owned() };
-        let text = format!("permit etcd-join is kept: etcd still has learner {ids}; remove it with {remedy} if its machine is gone");
+        let remedy =
+            if linked { format!("`muster etcd remove {name} …`") } else { "etcdctl (docs/machines.md)".to_owned() };
+        let text = format!(
+            "permit etcd-join is kept: etcd still has learner {ids}; remove it with {remedy} if its machine is gone"
+        );
         ("EvidenceMissing", text)
     };
     // It is looked at every ten seconds, for days if nobody does anything.
-    let is_told = state.events.iter().rev().find(|event| event.node.as_ref() == Some(about)).is_some_and(|last| last.message == text);
+    let is_told = state
+        .events
+        .iter()
+        .rev()
+        .find(|event| event.node.as_ref() == Some(about))
+        .is_some_and(|last| last.message == text);
     if !is_told {
         state.event(reason == "EvidenceMissing", reason, text, Some(cluster.clone()), Some(about.clone()));
     }

@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, NodeId, Refusal, State, TokenId, limits,
-    record::{BootstrapTokenState, CsrApproval, CustodianTask, TaskKind, TaskState, Role},
+    record::{BootstrapTokenState, CsrApproval, CustodianTask, Role, TaskKind, TaskState},
     state::Context,
 };
 
@@ -102,7 +102,9 @@ impl OpenTask {
         };
         match tokens.iter().find(|token| !is_wanted(token)) {
             None => Ok(()),
-            Some(token) => Err(Refusal::invalid("tokens", format!("{token} is not to be applied, or not to be deleted"))),
+            Some(token) => {
+                Err(Refusal::invalid("tokens", format!("{token} is not to be applied, or not to be deleted")))
+            }
         }
     }
 

@@ -1,6 +1,10 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{NodeId, Refusal, State, record::Attachment, state::{Change, Context}};
+use crate::{
+    NodeId, Refusal, State,
+    record::Attachment,
+    state::{Change, Context},
+};
 
 /// A server has lost the stream of a node. Says nothing if the node has another stream by now.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,7 +3,13 @@ use serde::{Deserialize, Serialize};
 mod rivals;
 
 use super::confirm_identity::confirm;
-use crate::{Digest, NodeId, Refusal, State, facts::{Facts, Preflight}, limits, record::Attachment, state::Context};
+use crate::{
+    Digest, NodeId, Refusal, State,
+    facts::{Facts, Preflight},
+    limits,
+    record::Attachment,
+    state::Context,
+};
 
 /// A node's agent has attached: what it is and what its machine looks like now. With a key it confirms the node's identity
 /// first, as [`super::ConfirmIdentity`] does, so that to attach is one command; if that locks the node, nothing else is recorded.
@@ -97,6 +103,7 @@ impl RecordHello {
 fn comparable(report: &Preflight) -> Preflight {
     // Offsets below a minute harm nobody; larger ones are findings.
     let clock_offset_ms = report.clock_offset_ms / 60_000;
-    let findings = report.findings.iter().filter(|finding| finding.check != super::judge_preflight::JUDGED).cloned().collect();
+    let findings =
+        report.findings.iter().filter(|finding| finding.check != super::judge_preflight::JUDGED).cloned().collect();
     Preflight { clock_offset_ms, findings, ..report.clone() }
 }

@@ -27,7 +27,8 @@ impl RecordTokenMisuse {
         if state.server_tokens.contains_key(&self.token) {
             return self.of_server_token(state, context);
         }
-        let Some(token) = state.enrolment_tokens.get(&self.token).filter(|token| token.key_sha256 == self.key_sha256) else {
+        let Some(token) = state.enrolment_tokens.get(&self.token).filter(|token| token.key_sha256 == self.key_sha256)
+        else {
             return Err(Refusal::TokenUnknown);
         };
         if token.standing(context.now_ms) == TokenStanding::Live {
@@ -38,7 +39,8 @@ impl RecordTokenMisuse {
         token.misuses = token.misuses.saturating_add(1);
         if token.misuses <= limits::MISUSES_TOLD_MAX {
             let from = limits::clip_to(&self.from, limits::CLAIM_MAX);
-            let text = format!("key {} came from {from} with token {}, which can't be used any more", self.key, self.token);
+            let text =
+                format!("key {} came from {from} with token {}, which can't be used any more", self.key, self.token);
             state.event(true, "TokenMisused", text, Some(cluster), winner);
         }
         state.changes.push(Change::Other);
@@ -56,7 +58,10 @@ impl RecordTokenMisuse {
         let winner = token.used_by.map_or_else(String::new, |server| format!("; server {server} used it"));
         if is_told {
             let from = limits::clip_to(&self.from, limits::CLAIM_MAX);
-            let text = format!("key {} came from {from} with server token {}, which can't be used any more{winner}", self.key, self.token);
+            let text = format!(
+                "key {} came from {from} with server token {}, which can't be used any more{winner}",
+                self.key, self.token
+            );
             state.event(true, "TokenMisused", text, None, None);
         }
         state.changes.push(Change::Other);

@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Digest, NodeId, Refusal, State,
-    record::{CustodianTask, TaskState, StepState},
+    record::{CustodianTask, StepState, TaskState},
     state::Context,
 };
 
@@ -37,9 +37,8 @@ impl Release {
             return Err(Refusal::SeenDiffers { what: "the identity key".into() });
         }
         let first = if let Some(number) = CustodianTask::number_of(&self.step) {
-            let task = state.tasks.get(&number).filter(|task| {
-                task.custodian == self.node && task.state == TaskState::Open
-            });
+            let task =
+                state.tasks.get(&number).filter(|task| task.custodian == self.node && task.state == TaskState::Open);
             if task.is_none() {
                 return wrong("that task is not its own, or done");
             }
@@ -47,7 +46,9 @@ impl Release {
             task.released_to.replace(self.key) != Some(self.key)
         } else {
             let open = node.attempt == self.attempt
-                && node.step(&self.step).is_some_and(|step| step.state != StepState::Done && state.may_run(node, step.kind));
+                && node
+                    .step(&self.step)
+                    .is_some_and(|step| step.state != StepState::Done && state.may_run(node, step.kind));
             if !open {
                 return wrong("that step is not open to it");
             }
@@ -58,7 +59,10 @@ impl Release {
             step.released_to.replace(self.key) != Some(self.key)
         };
         if first {
-            let message = format!("secrets of step {} (attempt {}) go to key {} by {}", self.step, self.attempt, self.key, self.caller);
+            let message = format!(
+                "secrets of step {} (attempt {}) go to key {} by {}",
+                self.step, self.attempt, self.key, self.caller
+            );
             state.node_event(false, "SecretsReleased", message, &self.node);
         }
         Ok(())

@@ -20,7 +20,8 @@ impl ReleaseBackup {
         if state.fleet.is_none() {
             return Err(Refusal::Fleet("there is no fleet to back up yet".into()));
         }
-        let text = format!("a backup of everything, sealed to key {}, goes to {} by {}", self.key, self.caller, self.server);
+        let text =
+            format!("a backup of everything, sealed to key {}, goes to {} by {}", self.key, self.caller, self.server);
         state.event(true, "BackupReleased", text, None, None);
         Ok(())
     }

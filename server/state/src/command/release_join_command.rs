@@ -22,7 +22,10 @@ pub struct ReleaseJoinCommand {
 impl ReleaseJoinCommand {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let token = state.bootstrap_tokens.get(&self.token);
-        let token = token.filter(|token| token.purpose.line_role() == Some(self.role) && (token.is_live(context.now_ms) || token.state == BootstrapTokenState::Minted));
+        let token = token.filter(|token| {
+            token.purpose.line_role() == Some(self.role)
+                && (token.is_live(context.now_ms) || token.state == BootstrapTokenState::Minted)
+        });
         let Some(token) = token else { return Err(Refusal::not_found("live token for a join line", self.token)) };
         let cluster = token.cluster.clone();
         let name = token.purpose.line_name().map(|name| format!(" for node {name}")).unwrap_or_default();

@@ -23,7 +23,8 @@ impl RemoveEtcdMember {
             return Err(Refusal::Etcd("etcd's members have not been seen yet".into()));
         };
         if let Some(problem) = &view.problem {
-            let text = format!("etcd can't be asked for its members: {}; use etcdctl on a control plane", problem.message);
+            let text =
+                format!("etcd can't be asked for its members: {}; use etcdctl on a control plane", problem.message);
             return Err(Refusal::Etcd(text));
         }
         let Some(watched) = view.member(&self.member) else {

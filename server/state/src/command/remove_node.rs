@@ -1,7 +1,12 @@
 use serde::{Deserialize, Serialize};
 
 use super::{grant_permit::drop_etcd_lists, lock_node::recall_approvals, open_task::drop_tasks};
-use crate::{NodeId, Refusal, State, node_phase::is_no_member, record::PermitKind, state::{Change, Context}};
+use crate::{
+    NodeId, Refusal, State,
+    node_phase::is_no_member,
+    record::PermitKind,
+    state::{Change, Context},
+};
 
 /// Takes a machine out: its identity is no longer accepted, its token is ended, and no token of a pool lets it in again. Does nothing to the
 /// machine or to its Node. An `etcd-join` permit it holds is passed on only when etcd shows no learner.

@@ -1,6 +1,10 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{Refusal, State, TokenId, record::TokenStanding, state::{Change, Context}};
+use crate::{
+    Refusal, State, TokenId,
+    record::TokenStanding,
+    state::{Change, Context},
+};
 
 /// Gives an enrolment token that is not spent or revoked a new end. Replies with it, milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,7 +1,11 @@
 use serde::{Deserialize, Serialize};
 
 use super::lock_node::lock_as_copied;
-use crate::{Bytes, Digest, NodeId, Refusal, State, limits, record::NextIdentity, state::{Change, Context}};
+use crate::{
+    Bytes, Digest, NodeId, Refusal, State, limits,
+    record::NextIdentity,
+    state::{Change, Context},
+};
 
 /// Binds a node's next key. Two different keys from one generation lock the node; the reply is then 0, else the
 /// next generation.

@@ -1,7 +1,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Digest, Refusal, State, state::{Change, Context},
+    Digest, Refusal, State,
+    state::{Change, Context},
 };
 
 /// An operator goes on with another certificate: the audit record, after which a voter signs.

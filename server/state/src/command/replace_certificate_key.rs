@@ -3,7 +3,7 @@ use serde::{Deserialize, Serialize};
 use super::open_task::drop_tasks;
 use crate::{
     ClusterId, Refusal, State,
-    record::{TaskKind, Node, Role, SealedSecret},
+    record::{Node, Role, SealedSecret, TaskKind},
     state::{Change, Context},
 };
 
@@ -31,7 +31,8 @@ impl ReplaceCertificateKey {
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         }
         if state.is_line_for_a_control_plane_out(&self.cluster, context.now_ms) {
-            let problem = "a join line with the present certificate key was printed, and is good until its token runs out";
+            let problem =
+                "a join line with the present certificate key was printed, and is good until its token runs out";
             return Err(Refusal::invalid("certificate_key", problem));
         }
         if let Some(cluster) = state.clusters.get_mut(&self.cluster) {

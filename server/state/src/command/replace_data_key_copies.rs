@@ -3,7 +3,10 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::hand_data_keys::check_copy;
-use crate::{Bytes, Refusal, State, state::{Change, Context}};
+use crate::{
+    Bytes, Refusal, State,
+    state::{Change, Context},
+};
 
 /// A server puts other copies of the data keys in place of its own, which it alone can open: sealed to its sealing key
 /// instead of under a seal key that is to be changed.

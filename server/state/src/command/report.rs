@@ -5,7 +5,7 @@ mod succeeded;
 
 use crate::{
     NodeId, Refusal, State, limits,
-    record::{EtcdMember, Node, Observation, StepState, StepKind},
+    record::{EtcdMember, Node, Observation, StepKind, StepState},
     state::Context,
 };
 
@@ -70,19 +70,19 @@ impl Report {
         if let Some(reason) = &node.locked {
             return Err(Refusal::Locked(reason.clone()));
         }
-        let Some((index, verb)) = self.step_of(node) else { return Ok(()) };
+        let Some((index, kind)) = self.step_of(node) else { return Ok(()) };
         let step = &node.steps[index];
         let is_next = node.steps[..index].iter().all(|before| before.state == StepState::Done);
         // A step that was begun under a permit may end without it: what happened on the machine has happened.
-        let may_run = step.state == StepState::Running || state.may_run(node, verb);
+        let may_run = step.state == StepState::Running || state.may_run(node, kind);
         if !is_next || !may_run {
             return Err(Refusal::WrongPhase { phase: node.phase, problem: format!("step {} is not open", self.step) });
         }
-        let at = At { node: &self.node, index, kind: verb, elapsed_ms: self.elapsed_ms, now_ms: context.now_ms };
+        let at = At { node: &self.node, index, kind, elapsed_ms: self.elapsed_ms, now_ms: context.now_ms };
         match self.outcome {
             StepOutcome::Running { phase, observation } => running(state, &at, &phase, observation),
             StepOutcome::Succeeded { members, observation } => {
-                if verb == StepKind::WaitReady && !observation.as_ref().is_some_and(|seen| seen.ready) {
+                if kind == StepKind::WaitReady && !observation.as_ref().is_some_and(|seen| seen.ready) {
                     return Err(Refusal::invalid("node", "a Ready report needs a Node that is Ready"));
                 }
                 succeeded::apply(state, &at, members.as_deref(), observation);
@@ -122,7 +122,8 @@ fn running(state: &mut State, at: &At<'_>, phase: &str, observation: Option<Obse
 fn observe(node: &mut Node, observation: Option<Observation>) {
     if let Some(seen) = observation {
         let claim = |text: &str| limits::clip_to(text, limits::CLAIM_MAX);
-        let (message, kubelet_version, uid) = (limits::clip(&seen.message), claim(&seen.kubelet_version), claim(&seen.uid));
+        let (message, kubelet_version, uid) =
+            (limits::clip(&seen.message), claim(&seen.kubelet_version), claim(&seen.uid));
         node.observation = Some(Observation { message, kubelet_version, uid, ..seen });
     }
 }

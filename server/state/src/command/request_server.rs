@@ -117,9 +117,8 @@ impl RequestServer {
 
     fn check_token(&self, state: &State, context: Context) -> Result<TokenId, Refusal> {
         let shown = self.token.as_ref();
-        let record = shown.and_then(|(id, key_sha256)| {
-            state.server_tokens.get(id).filter(|token| token.key_sha256 == *key_sha256)
-        });
+        let record = shown
+            .and_then(|(id, key_sha256)| state.server_tokens.get(id).filter(|token| token.key_sha256 == *key_sha256));
         let Some(token) = record else { return Err(Refusal::ServerTokenUnknown) };
         if token.used_by.is_some() {
             return Err(Refusal::ServerTokenSpent(token.id.clone()));
@@ -173,7 +172,9 @@ pub(super) fn check_places(address: &str, urls: &ServerUrls) -> Result<(), Refus
     }
     let ServerUrls { enrolment, nodes, operators } = urls;
     for (field, urls) in [("enrolment", enrolment), ("nodes", nodes), ("operators", operators)] {
-        if urls.len() > limits::SERVER_URLS_MAX || !urls.iter().all(|url| url.strip_prefix("https://").is_some_and(is_fit)) {
+        if urls.len() > limits::SERVER_URLS_MAX
+            || !urls.iter().all(|url| url.strip_prefix("https://").is_some_and(is_fit))
+        {
             let problem = format!("must be at most {} URLs like https://HOST:PORT", limits::SERVER_URLS_MAX);
             return Err(Refusal::invalid(&format!("urls.{field}"), problem));
         }

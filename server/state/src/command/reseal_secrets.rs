@@ -37,7 +37,8 @@ impl ResealSecrets {
         }
         let epoch = fleet.epoch;
         if let Some(late) = self.secrets.iter().find(|resealed| resealed.secret.sealed.epoch != epoch) {
-            let problem = format!("data key {epoch} seals now, {} was sealed with {}", late.name, late.secret.sealed.epoch);
+            let problem =
+                format!("data key {epoch} seals now, {} was sealed with {}", late.name, late.secret.sealed.epoch);
             return Err(Refusal::Epoch(problem));
         }
         let mut replaced = 0;

@@ -1,6 +1,10 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{NodeId, Refusal, State, record::{Step, StepState}, state::Context};
+use crate::{
+    NodeId, Refusal, State,
+    record::{Step, StepState},
+    state::Context,
+};
 
 /// Lets a failed node start a new attempt. What it had done is kept if the failed step came after its join: then only
 /// that step is run again.

@@ -30,7 +30,8 @@ impl RevokeOperator {
             return Err(Refusal::not_found("operator", name));
         }
         if state.are_last_administrators(|name| operators.contains(name)) {
-            let problem = "is the last administrator, or ends the last ones; add another one first: `muster operator add`";
+            let problem =
+                "is the last administrator, or ends the last ones; add another one first: `muster operator add`";
             return Err(Refusal::invalid("operator", problem));
         }
         operators.iter().for_each(|name| state.revoke_operator(name, context));
@@ -68,14 +69,17 @@ impl State {
     }
 
     fn are_last_administrators(&self, goes: impl Fn(&str) -> bool) -> bool {
-        let administers = |operator: &Operator| operator.role == OperatorRole::Administer && operator.revoked_ms.is_none();
+        let administers =
+            |operator: &Operator| operator.role == OperatorRole::Administer && operator.revoked_ms.is_none();
         let mut all = self.operators.iter().filter(|(_, operator)| administers(operator)).peekable();
         all.peek().is_some() && all.all(|(name, _)| goes(name))
     }
 
     /// Takes power back from an operator who has any.
     pub(super) fn revoke_operator(&mut self, name: &str, context: Context) {
-        let Some(operator) = self.operators.get_mut(name).filter(|operator| operator.revoked_ms.is_none()) else { return };
+        let Some(operator) = self.operators.get_mut(name).filter(|operator| operator.revoked_ms.is_none()) else {
+            return;
+        };
         operator.revoked_ms = Some(context.now_ms);
         let text = format!("operator {name} was revoked: key {} commands nothing any more", operator.key);
         self.event(true, "OperatorRevoked", text, None, None);

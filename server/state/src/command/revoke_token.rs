@@ -1,6 +1,10 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{Refusal, State, TokenId, record::BootstrapTokenState, state::{Change, Context}};
+use crate::{
+    Refusal, State, TokenId,
+    record::BootstrapTokenState,
+    state::{Change, Context},
+};
 
 /// Takes a token back: an enrolment token or a server token is no longer good, a bootstrap token is deleted from
 /// its cluster.

@@ -48,7 +48,9 @@ impl SetCredentials {
 /// What comes from outside has bounds.
 pub(super) fn check_bounds(credentials: &Credentials) -> Result<(), Refusal> {
     let texts = [&credentials.server, &credentials.user];
-    if texts.iter().any(|text| text.len() > limits::CLAIM_MAX) || credentials.secret.sealed.bytes.0.len() > limits::CREDENTIALS_MAX {
+    if texts.iter().any(|text| text.len() > limits::CLAIM_MAX)
+        || credentials.secret.sealed.bytes.0.len() > limits::CREDENTIALS_MAX
+    {
         return Err(Refusal::invalid("kubeconfig", "it is longer than any that has one server and one user"));
     }
     Ok(())

@@ -6,7 +6,9 @@ use super::{
 };
 use crate::{
     NodeId, Refusal, State, limits,
-    record::{BootstrapToken, BootstrapTokenState, EnrolmentToken, Node, ServerRecord, ServerStanding, ServerToken, Standing},
+    record::{
+        BootstrapToken, BootstrapTokenState, EnrolmentToken, Node, ServerRecord, ServerStanding, ServerToken, Standing,
+    },
     state::{Change, Context},
 };
 
@@ -30,7 +32,7 @@ impl Sweep {
             || is_return_due(state, now_ms)
     }
 
-    #[expect(clippy::unnecessary_wraps, reason = "all verbs have one shape")]
+    #[expect(clippy::unnecessary_wraps, reason = "all commands have one shape")]
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let now_ms = context.now_ms;
         if !Self::is_due(state, now_ms) {

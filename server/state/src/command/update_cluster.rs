@@ -70,8 +70,12 @@ impl UpdateCluster {
             return Err(Refusal::Changed { kind: "cluster".into(), name, now: cluster.revision });
         }
         check_frozen(&cluster.spec, &self.spec, cluster.initialised)?;
-        if cluster.initialised && cluster.spec.kubernetes.endpoint != self.spec.kubernetes.endpoint && !self.endpoint_confirmed {
-            let problem = format!("is {:?}, and the cluster does not say that it has moved", cluster.spec.kubernetes.endpoint);
+        if cluster.initialised
+            && cluster.spec.kubernetes.endpoint != self.spec.kubernetes.endpoint
+            && !self.endpoint_confirmed
+        {
+            let problem =
+                format!("is {:?}, and the cluster does not say that it has moved", cluster.spec.kubernetes.endpoint);
             return Err(Refusal::invalid("spec.kubernetes.endpoint", problem));
         }
         check_roles(&self.spec, &cluster.workers_only)?;
@@ -127,7 +131,8 @@ fn check_frozen(old: &ClusterSpec, new: &ClusterSpec, initialised: bool) -> Resu
         ("spec.kubernetes.dnsDomain", &was_domain, &domain, initialised),
     ];
     if initialised && old.is_linked() != new.is_linked() {
-        let problem = "can't be changed once the cluster has a control plane: that is when the leader's rights are installed";
+        let problem =
+            "can't be changed once the cluster has a control plane: that is when the leader's rights are installed";
         return Err(Refusal::invalid("spec.kubernetes.access", problem));
     }
     if initialised && old.csr_approval().is_musters() != new.csr_approval().is_musters() {
@@ -141,7 +146,8 @@ fn check_frozen(old: &ClusterSpec, new: &ClusterSpec, initialised: bool) -> Resu
         return Err(Refusal::invalid("spec.kubernetes.clusterInfo", problem));
     }
     if initialised && was_closed && !is_closed {
-        let problem = "is closed and is not opened again by Muster; `kubeadm init phase bootstrap-token` on a control plane does";
+        let problem =
+            "is closed and is not opened again by Muster; `kubeadm init phase bootstrap-token` on a control plane does";
         return Err(Refusal::invalid("spec.kubernetes.clusterInfo", problem));
     }
     for (field, was, is, is_frozen) in frozen {
@@ -155,9 +161,10 @@ fn check_frozen(old: &ClusterSpec, new: &ClusterSpec, initialised: bool) -> Resu
 /// No pool of control planes where none can be added.
 pub(super) fn check_roles(spec: &ClusterSpec, workers_only: &str) -> Result<(), Refusal> {
     match spec.pools.iter().position(|pool| pool.role == Role::ControlPlane) {
-        Some(at) if !workers_only.is_empty() => {
-            Err(Refusal::invalid(&format!("spec.pools[{at}].role"), format!("only workers can be added: {workers_only}")))
-        }
+        Some(at) if !workers_only.is_empty() => Err(Refusal::invalid(
+            &format!("spec.pools[{at}].role"),
+            format!("only workers can be added: {workers_only}"),
+        )),
         Some(_) | None => Ok(()),
     }
 }

@@ -3,7 +3,7 @@
 
 use super::{CsrDecision, NextAction};
 use crate::{
-    ClusterId, Refusal, State, VerbOf,
+    ClusterId, Refusal, State, TypedCommand,
     command::{DecideCsr, drop_tasks},
     limits,
     record::{DetachedRequests, JudgedRequest, RequestsSeen, SeenRequest, TaskKind, Verdict},
@@ -115,7 +115,7 @@ impl State {
             return Some(CsrDecision::Ignore);
         }
         let SeenRequest { uid, name, digest, claim, .. } = seen.clone();
-        VerbOf::apply(DecideCsr { cluster: id.clone(), uid, name, digest, claim }, self, context).ok()
+        TypedCommand::apply(DecideCsr { cluster: id.clone(), uid, name, digest, claim }, self, context).ok()
     }
 
     /// What a custodian is to say to the cluster now.

@@ -146,11 +146,6 @@ impl Cluster {
     pub fn permit(&self, kind: PermitKind) -> Permit {
         self.permits.get(&kind).cloned().unwrap_or_default()
     }
-
-    /// Name of a secret's object in associated data.
-    pub fn secret_object(&self, name: &str) -> String {
-        format!("{}/{name}", self.id)
-    }
 }
 
 /// What a kubeconfig gave. It stands in for the key of the cluster's authority, with which the leader certifies itself elsewhere.

@@ -22,6 +22,6 @@ pub struct Event {
     pub cluster: Option<ClusterId>,
     /// The node it concerns.
     pub node: Option<NodeId>,
-    /// The server it concerns. Nothing is written where there is none, as before there were any.
+    /// The server it concerns.
     pub server: Option<u64>,
 }

@@ -11,8 +11,8 @@ use proptest::prelude::*;
 use super::{c1, drop_learner, grant, machine, one_at_etcd, remove, watched};
 use crate::world::{World, friendly::failure};
 
-/// Any verb on etcd, on any member, and now and then what somebody would do next.
-fn random_verb(world: &World, [what, a, b]: [u8; 3]) -> muster_state::Verb {
+/// Any command on etcd, on any member, and now and then what somebody would do next.
+fn random_command(world: &World, [what, a, b]: [u8; 3]) -> muster_state::Command {
     let id = format!("{:x}", a % 5);
     let machines: Vec<NodeId> = world.state.nodes.keys().cloned().collect();
     let node = &machines[usize::from(a) % machines.len()];
@@ -53,9 +53,9 @@ proptest! {
         let (mut world, _) = one_at_etcd();
         machine(&mut world, 3);
         for choice in choices {
-            let verb = random_verb(&world, choice);
+            let command = random_command(&world, choice);
             world.now_ms += 1_000;
-            let _ = world.command(muster_state::Command { request: None, verb });
+            let _ = world.command(muster_state::CommandEnvelope { request: None, command });
         }
         let bytes = world.state.to_snapshot().unwrap();
         prop_assert_eq!(muster_state::State::from_snapshot(&bytes).unwrap(), world.state);

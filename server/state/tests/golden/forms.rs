@@ -4,7 +4,7 @@
 use std::{collections::BTreeSet, fs};
 
 use muster_state::{
-    Command, Refusal, Reply, State,
+    CommandEnvelope, Refusal, Reply, State,
     record::{EtcdView, JudgedRequest, Permit},
     version::newest,
 };
@@ -83,7 +83,7 @@ impl Prober {
 #[test]
 fn no_stored_type_has_other_fields_than_it_had_or_passes_over_one() {
     let kinds: [(&str, Refuses); 6] = [
-        ("command/", refuses::<Command>),
+        ("command/", refuses::<CommandEnvelope>),
         ("reply/", refuses::<Result<Reply, Refusal>>),
         ("refusal/", refuses::<Result<Reply, Refusal>>),
         ("record/EtcdView.json", refuses::<EtcdView>),

@@ -5,7 +5,7 @@
 use std::{collections::BTreeSet, fmt::Write as _, fs, path::PathBuf};
 
 use muster_state::{
-    Change, Command, Stamp, State,
+    Change, CommandEnvelope, Stamp, State,
     version::{OLDEST, Version, newest},
 };
 use sha2::{Digest as _, Sha256};
@@ -43,7 +43,7 @@ impl Replayed {
         Self { state, replies: Sha256::new(), changed: BTreeSet::new() }
     }
 
-    fn apply(&mut self, stamp: Stamp, command: Command) {
+    fn apply(&mut self, stamp: Stamp, command: CommandEnvelope) {
         let applied = self.state.apply(stamp, command);
         self.replies.update(serde_json::to_vec(&applied.reply).expect("it is JSON"));
         self.changed.extend(applied.changes);
@@ -63,7 +63,7 @@ impl Replayed {
 fn record(begin: &State) -> String {
     let mut world = World { state: begin.clone(), now_ms: begin.now_ms };
     let mut history = play(&mut world, &(0..COMMANDS).map(choice).collect::<Vec<_>>());
-    // Each verb there is, if only to be refused.
+    // Each command there is, if only to be refused.
     history.extend(samples::commands().into_iter().map(|(_, command)| (Stamp { now_ms: world.now_ms }, command)));
     let (mut replayed, mut text) = (Replayed::new(begin.clone()), String::new());
     for (number, (Stamp { now_ms }, command)) in history.into_iter().enumerate() {
@@ -109,8 +109,8 @@ fn replay(history: &str, state: State, version: Version) {
             );
             continue;
         }
-        let command: Command = serde_json::from_str(rest).expect("it decodes");
-        names.insert(command.verb.name());
+        let command: CommandEnvelope = serde_json::from_str(rest).expect("it decodes");
+        names.insert(command.command.name());
         replayed.apply(Stamp { now_ms: first.parse().expect("a time") }, command);
     }
     assert!(names.len() > 30, "a history of little: {names:?}");

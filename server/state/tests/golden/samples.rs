@@ -9,7 +9,7 @@ mod servers;
 use std::collections::BTreeMap;
 
 use muster_state::{
-    Bytes, Command, Reply, Request, Stamp, State,
+    Bytes, CommandEnvelope, Reply, Request, Stamp, State,
     command::{
         ApproveNode, CompleteTask, ConfirmIdentity, DeleteCluster, DenyNode, Enrolled, FreePermit, GrantPermit,
         Instruct, IssueCertificate, JudgePreflight, LockNode, MintBootstrapToken, OpenTask, RecordDetached,
@@ -27,8 +27,8 @@ use muster_state::{
 
 use crate::world::{self, DAY_MS, START_MS, World, digest, friendly, name, secret};
 
-fn plain(verb: impl Into<muster_state::Verb>) -> Command {
-    Command { request: None, verb: verb.into() }
+fn plain(command: impl Into<muster_state::Command>) -> CommandEnvelope {
+    CommandEnvelope { request: None, command: command.into() }
 }
 
 fn certificate() -> Certificate {
@@ -40,7 +40,7 @@ fn authority() -> CaCertificate {
     CaCertificate { name: "ca.crt".into(), pem: "PEM".into(), pins, not_after_ms: START_MS + DAY_MS }
 }
 
-fn report(outcome: StepOutcome) -> Command {
+fn report(outcome: StepOutcome) -> CommandEnvelope {
     let step = "etcd-join".into();
     plain(Report { node: "n1".into(), attempt: 2, step, outcome, elapsed_ms: 1_500 })
 }
@@ -60,8 +60,8 @@ fn members() -> Vec<EtcdMember> {
     vec![EtcdMember { id: "8e9e05c52164694d".into(), name: "cp1".into(), peer_urls, learner: true }]
 }
 
-/// Every verb, and every shape of those that have several.
-pub(super) fn commands() -> Vec<(&'static str, Command)> {
+/// Every command, and every shape of those that have several.
+pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let mut all = clusters_and_tokens();
     all.extend(machines());
     all.extend(planning());
@@ -72,7 +72,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command)> {
     all
 }
 
-fn clusters_and_tokens() -> Vec<(&'static str, Command)> {
+fn clusters_and_tokens() -> Vec<(&'static str, CommandEnvelope)> {
     let request = Request { caller: "spiffe://fleet/operator/anna".into(), id: "r-1".into(), digest: digest(1) };
     let imported =
         muster_state::command::CreateCluster { origin: Origin::Imported, first_token: None, ..world::create("c2") };
@@ -81,7 +81,7 @@ fn clusters_and_tokens() -> Vec<(&'static str, Command)> {
         muster_state::command::CreateEnrolmentToken { selector, ..world::token("t2", "c1", "control", Some("cp1"), 1) };
     vec![
         ("FoundFleet", plain(world::found())),
-        ("CreateCluster", Command { request: Some(request), verb: world::create("c1").into() }),
+        ("CreateCluster", CommandEnvelope { request: Some(request), command: world::create("c1").into() }),
         ("CreateCluster-imported", plain(imported)),
         ("UpdateCluster", plain(UpdateCluster::new("c1".into(), 3, world::spec("c1")))),
         ("RenewAuthorities", plain(RenewAuthorities { cluster: "c1".into(), certificates: vec![authority()] })),
@@ -103,7 +103,7 @@ fn clusters_and_tokens() -> Vec<(&'static str, Command)> {
     ]
 }
 
-fn machines() -> Vec<(&'static str, Command)> {
+fn machines() -> Vec<(&'static str, CommandEnvelope)> {
     let (node, key) = (|| "n1".into(), digest(1));
     let mut enrol = world::enrol(1, Some(("t1".into(), digest(3))));
     enrol.facts.labels.insert("rack".into(), "7".into());
@@ -164,7 +164,7 @@ fn hello() -> RecordHello {
     RecordHello { preflight, ..world::hello(&"n1".into(), world::facts(1)) }
 }
 
-fn planning() -> Vec<(&'static str, Command)> {
+fn planning() -> Vec<(&'static str, CommandEnvelope)> {
     let (node, cluster) = (|| "n1".into(), || "c1".into());
     let task = |kind| plain(OpenTask { cluster: cluster(), kind, custodian: node() });
     let every_step = vec![
@@ -219,7 +219,7 @@ fn planning() -> Vec<(&'static str, Command)> {
     ]
 }
 
-fn reports() -> Vec<(&'static str, Command)> {
+fn reports() -> Vec<(&'static str, CommandEnvelope)> {
     let complete = |outcome| plain(CompleteTask { number: 7, node: "n1".into(), outcome });
     let (cause, message) = ("LearnerNotInSync".into(), "etcd: not in sync".into());
     let running = StepOutcome::Running { phase: "etcd-join".into(), observation: Some(observation()) };
@@ -336,7 +336,7 @@ pub(crate) fn rich() -> State {
     world.done(OpenTask { cluster: "c1".into(), kind, custodian: "02node".into() });
     servers::join(&mut world);
     let request = Request { caller: "spiffe://fleet/operator/anna".into(), id: "r-1".into(), digest: digest(1) };
-    let command = Command { request: Some(request), verb: Sweep {}.into() };
+    let command = CommandEnvelope { request: Some(request), command: Sweep {}.into() };
     world.state.apply(Stamp { now_ms: world.now_ms }, command).reply.expect("swept");
     world.state
 }

@@ -2,7 +2,7 @@
 //! forward.
 
 use muster_state::{
-    Bytes, ClusterId, Command, NodeId, State, TokenId, Verb,
+    Bytes, ClusterId, Command, CommandEnvelope, NodeId, State, TokenId,
     command::{
         CompleteTask, FreePermit, GrantPermit, Instruct, IssueCertificate, JudgePreflight, MintBootstrapToken,
         OpenTask, Report, RetryNode, StepOutcome, Sweep, TaskOutcome, UnlockNode,
@@ -16,7 +16,7 @@ use muster_state::{
 use super::{World, hello, secret, servers};
 
 /// The next command for each node, task and token that can move.
-pub(crate) fn next(state: &State) -> Vec<Verb> {
+pub(crate) fn next(state: &State) -> Vec<Command> {
     let nodes = state.nodes.values().filter_map(|node| next_for(state, node));
     let tasks = state.tasks.values().filter(|task| task.state == muster_state::record::TaskState::Open);
     let reports = tasks.map(|task| {
@@ -24,7 +24,7 @@ pub(crate) fn next(state: &State) -> Vec<Verb> {
         let outcome = TaskOutcome::Done(members);
         CompleteTask { number: task.number, node: task.custodian.clone(), outcome }.into()
     });
-    let opened = state.clusters.keys().filter_map(|cluster| task_for(state, cluster)).map(Verb::from);
+    let opened = state.clusters.keys().filter_map(|cluster| task_for(state, cluster)).map(Command::from);
     let sweep = Sweep::is_due(state, state.now_ms).then(|| Sweep {}.into());
     nodes.chain(reports).chain(opened).chain(servers::next(state)).chain(sweep).collect()
 }
@@ -34,7 +34,7 @@ pub(crate) fn member(name: &str, learner: bool) -> EtcdMember {
 }
 
 /// What is next for one node.
-pub(crate) fn next_for(state: &State, node: &Node) -> Option<Verb> {
+pub(crate) fn next_for(state: &State, node: &Node) -> Option<Command> {
     let id = node.id.clone();
     let place = node.placement().filter(|_| node.is_proven())?;
     if node.locked.is_some() {
@@ -60,7 +60,7 @@ pub(crate) fn next_for(state: &State, node: &Node) -> Option<Verb> {
     }
 }
 
-fn begin(state: &State, node: &Node, place: &Placement) -> Option<Verb> {
+fn begin(state: &State, node: &Node, place: &Placement) -> Option<Command> {
     let cluster = &state.clusters[&place.cluster];
     let id = node.id.clone();
     if !cluster.initialised {
@@ -92,7 +92,7 @@ fn begin(state: &State, node: &Node, place: &Placement) -> Option<Verb> {
     }
 }
 
-fn mint(state: &State, node: &Node, place: &Placement) -> Verb {
+fn mint(state: &State, node: &Node, place: &Placement) -> Command {
     // One that was never there, as if it were minted at random: not every change is an event.
     let mut fresh = (state.last_event..).map(|number| TokenId(format!("b{}-{number}", node.id)));
     let id = fresh.find(|id| !state.bootstrap_tokens.contains_key(id)).unwrap_or_else(|| "none".into());
@@ -110,7 +110,7 @@ fn mint(state: &State, node: &Node, place: &Placement) -> Verb {
     .into()
 }
 
-fn at_step(state: &State, node: &Node, place: &Placement, step: &Step) -> Option<Verb> {
+fn at_step(state: &State, node: &Node, place: &Placement, step: &Step) -> Option<Command> {
     if step.state == StepState::Waiting && !state.may_run(node, step.kind) {
         let kind = step.kind.permit()?;
         let permit = state.clusters[&place.cluster].permit(kind);
@@ -159,12 +159,12 @@ impl World {
         for _ in 0..400 {
             let mut moves = next(&self.state);
             if moves.is_empty() {
-                moves = self.freed().map(Verb::from).into_iter().collect();
+                moves = self.freed().map(Command::from).into_iter().collect();
             }
             let before = self.state.clone();
-            for verb in moves {
+            for command in moves {
                 // One may make another needless; that is no harm.
-                let _ = self.command(Command { request: None, verb });
+                let _ = self.command(CommandEnvelope { request: None, command });
             }
             self.now_ms += 1_000;
             let idle = before == self.state;
@@ -213,12 +213,13 @@ impl World {
                 return;
             }
             let own = next_for(&self.state, node);
-            let others =
-                next(&self.state).into_iter().filter(|verb| matches!(verb, Verb::OpenTask(_) | Verb::CompleteTask(_)));
-            let moves: Vec<Verb> = own.into_iter().chain(others).collect();
+            let others = next(&self.state)
+                .into_iter()
+                .filter(|command| matches!(command, Command::OpenTask(_) | Command::CompleteTask(_)));
+            let moves: Vec<Command> = own.into_iter().chain(others).collect();
             assert!(!moves.is_empty(), "{id} is stuck at {} before {}", self.node(id).message, step.step_id());
-            for verb in moves {
-                let _ = self.command(Command { request: None, verb });
+            for command in moves {
+                let _ = self.command(CommandEnvelope { request: None, command });
             }
             self.now_ms += 1_000;
         }

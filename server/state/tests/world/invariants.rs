@@ -6,25 +6,25 @@ mod servers;
 use std::collections::BTreeSet;
 
 use muster_state::{
-    Applied, Change, Command, Digest, NodeId, NodeName, Stamp, State, Verb, limits,
+    Applied, Change, Command, CommandEnvelope, Digest, NodeId, NodeName, Stamp, State, limits,
     record::{Node, Origin, PermitKind, Purpose, Role, Standing, Step, StepState, TaskState},
 };
 
 /// Applies a command and checks all that must hold between the state before and the state after.
 #[track_caller]
-pub(crate) fn apply_watched(state: &mut State, stamp: Stamp, command: Command) -> Applied {
+pub(crate) fn apply_watched(state: &mut State, stamp: Stamp, envelope: CommandEnvelope) -> Applied {
     let before = state.clone();
-    let applied = state.apply(stamp, command.clone());
+    let applied = state.apply(stamp, envelope.clone());
     if applied.reply.is_err() {
-        assert!(applied.changes.is_empty(), "{command:?} was refused and woke somebody");
-        assert_eq!(traceless(&before), traceless(state), "{command:?} was refused and left a trace");
+        assert!(applied.changes.is_empty(), "{envelope:?} was refused and woke somebody");
+        assert_eq!(traceless(&before), traceless(state), "{envelope:?} was refused and left a trace");
     }
     assert!(state.now_ms >= before.now_ms, "time went back");
-    check_wakes(&before, state, &applied.changes, &command);
-    check_permits(&before, state, &command);
+    check_wakes(&before, state, &applied.changes, &envelope);
+    check_permits(&before, state, &envelope);
     check_placements(&before, state);
     etcd::check_step(&before, state);
-    servers::check_step(&before, state, &applied.changes, &command);
+    servers::check_step(&before, state, &applied.changes, &envelope);
     check(state);
     applied
 }
@@ -160,7 +160,7 @@ fn told(state: &State, node: &Node) -> impl PartialEq + use<> {
 }
 
 #[track_caller]
-fn check_wakes(before: &State, after: &State, changes: &[Change], command: &Command) {
+fn check_wakes(before: &State, after: &State, changes: &[Change], envelope: &CommandEnvelope) {
     let ids: BTreeSet<&NodeId> = before.nodes.keys().chain(after.nodes.keys()).collect();
     for id in ids {
         let woken = changes.contains(&Change::Node(id.clone()));
@@ -171,7 +171,7 @@ fn check_wakes(before: &State, after: &State, changes: &[Change], command: &Comm
                 let differs = told(before, was) != told(after, is);
                 assert!(
                     is.revision > was.revision || !differs,
-                    "{command:?} tells {id} something new without a revision"
+                    "{envelope:?} tells {id} something new without a revision"
                 );
             }
             (None, Some(_)) | (Some(_), None) => assert!(woken, "{id} came or went and nobody wakes"),
@@ -183,37 +183,41 @@ fn check_wakes(before: &State, after: &State, changes: &[Change], command: &Comm
     }
     let records =
         |state: &State| (state.clusters.clone(), state.enrolment_tokens.clone(), state.bootstrap_tokens.clone());
-    assert!(!changes.is_empty() || records(before) == records(after), "{command:?} changed records and nobody wakes");
+    assert!(!changes.is_empty() || records(before) == records(after), "{envelope:?} changed records and nobody wakes");
 }
 
-/// A permit moves only for a reason that the design names; every other verb is none.
-fn check_permits(before: &State, after: &State, command: &Command) {
+/// A permit moves only for a reason that the design names; every other command is none.
+fn check_permits(before: &State, after: &State, envelope: &CommandEnvelope) {
     for (id, cluster) in &after.clusters {
         let Some(was) = before.clusters.get(id) else { continue };
         for kind in [PermitKind::Init, PermitKind::EtcdJoin] {
             let (old, new) = (was.permit(kind), cluster.permit(kind));
             assert!(!was.initialised || kind != PermitKind::Init || old.grants == new.grants, "init was granted again");
             let Some(holder) = old.holder.filter(|holder| new.holder.as_ref() != Some(holder)) else { continue };
-            if came_back(before, &holder, new.holder.as_ref(), command) {
+            if came_back(before, &holder, new.holder.as_ref(), envelope) {
                 continue;
             }
             assert_eq!(new.holder, None, "permit {kind} went from one holder to another in one step");
-            let has_reason = match &command.verb {
-                Verb::Report(report) => report.node == holder,
+            let has_reason = match &envelope.command {
+                Command::Report(report) => report.node == holder,
                 // Of an etcd member something may be left, unless etcd is outside of the cluster.
-                Verb::RemoveNode(_) | Verb::ApproveNode(_) => kind == PermitKind::Init || was.spec.has_external_etcd(),
-                Verb::CompleteTask(_) | Verb::ObserveEtcd(_) => kind == PermitKind::EtcdJoin && old.evidence_wanted,
-                Verb::FreePermit(_) => true,
+                Command::RemoveNode(_) | Command::ApproveNode(_) => {
+                    kind == PermitKind::Init || was.spec.has_external_etcd()
+                }
+                Command::CompleteTask(_) | Command::ObserveEtcd(_) => {
+                    kind == PermitKind::EtcdJoin && old.evidence_wanted
+                }
+                Command::FreePermit(_) => true,
                 _ => false,
             };
-            assert!(has_reason, "permit {kind} left {holder} by {command:?}");
+            assert!(has_reason, "permit {kind} left {holder} by {envelope:?}");
         }
     }
 }
 
 /// The same machine under the id of its new enrolment.
-fn came_back(before: &State, old: &NodeId, new: Option<&NodeId>, command: &Command) -> bool {
-    let approved = matches!(&command.verb, Verb::ApproveNode(approval) if Some(&approval.node) == new);
+fn came_back(before: &State, old: &NodeId, new: Option<&NodeId>, envelope: &CommandEnvelope) -> bool {
+    let approved = matches!(&envelope.command, Command::ApproveNode(approval) if Some(&approval.node) == new);
     approved && before.nodes.get(old).is_some_and(|node| !node.is_proven())
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use muster_state::{
-    Bytes, Command, Digest, Sealed, State, Verb,
+    Bytes, Command, CommandEnvelope, Digest, Sealed, State,
     command::{
         ApproveServer, CompareState, CreateServerToken, HandDataKeys, IssueServerCertificate, PromoteServer,
         RecordServer, RequestServer, ResealSecrets, Resealed, StartEpoch,
@@ -121,14 +121,14 @@ pub(crate) fn next_epoch(state: &State) -> StartEpoch {
 }
 
 /// What is next for the servers: the leader hands keys over and starts epochs, an approved server gets its certificate.
-pub(super) fn next(state: &State) -> Vec<Verb> {
+pub(super) fn next(state: &State) -> Vec<Command> {
     let founder = state.servers.is_empty().then(|| record_server(1).into());
     let epoch = (state.is_epoch_due() && !state.epoch_holders().is_empty()).then(|| next_epoch(state).into());
     let each = state.servers.values().filter_map(|server| next_for(state, server));
     founder.into_iter().chain(epoch).chain(each).collect()
 }
 
-fn next_for(state: &State, server: &ServerRecord) -> Option<Verb> {
+fn next_for(state: &State, server: &ServerRecord) -> Option<Command> {
     let id = server.id;
     match server.standing {
         ServerStanding::Pending => Some(ApproveServer { server: id, fingerprint: server.key }.into()),
@@ -143,7 +143,7 @@ fn next_for(state: &State, server: &ServerRecord) -> Option<Verb> {
 
 impl World {
     /// A command on servers that may be refused.
-    pub(crate) fn tried(&mut self, verb: impl Into<Verb>) -> bool {
-        self.command(Command { request: None, verb: verb.into() }).reply.is_ok()
+    pub(crate) fn tried(&mut self, command: impl Into<Command>) -> bool {
+        self.command(CommandEnvelope { request: None, command: command.into() }).reply.is_ok()
     }
 }

@@ -10,9 +10,9 @@ const COUNTS: Counts = Counts { permits: 2, registers: 2, counters: 2 };
 
 fn prepared() -> State {
     let mut state = State::default();
-    for verb in setup(COUNTS) {
-        let name = verb.name();
-        let reply = state.apply(Stamp { now_ms: 1_000 }, Command { request: None, verb }).reply;
+    for command in setup(COUNTS) {
+        let name = command.name();
+        let reply = state.apply(Stamp { now_ms: 1_000 }, CommandEnvelope { request: None, command }).reply;
         assert!(reply.is_ok(), "{name}: {reply:?}");
     }
     state

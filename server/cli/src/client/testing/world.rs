@@ -25,7 +25,7 @@ pub(crate) struct World {
     pub(crate) calls: u32,
     /// Answer every call with this.
     pub(crate) refuse: Option<Refusal>,
-    /// Changing requests, in order, as `verb detail`.
+    /// Changing requests, in order, as `action detail`.
     pub(crate) changes: Vec<String>,
     pub(crate) approvals: Vec<ApproveNodeRequest>,
     pub(crate) new_tokens: Vec<CreateTokenRequest>,

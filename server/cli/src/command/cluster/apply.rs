@@ -79,13 +79,13 @@ fn show_outcome(response: &ApplyClusterResponse, dry_run: bool, console: &mut Co
     let Some(cluster) = &response.cluster else {
         return console.data(&plain(&response.outcome));
     };
-    let verb = if dry_run { format!("{} (dry run)", plain(&response.outcome)) } else { plain(&response.outcome) };
+    let outcome = if dry_run { format!("{} (dry run)", plain(&response.outcome)) } else { plain(&response.outcome) };
     if response.outcome == "created" && !dry_run {
-        made(cluster, &verb, console)?;
+        made(cluster, &outcome, console)?;
     } else if console.format == Format::Name {
         console.data(&format!("cluster/{}", plain(&show::cluster_name(cluster))))?;
     } else {
-        console.data(&format!("cluster/{} {verb}", plain(&show::cluster_name(cluster))))?;
+        console.data(&format!("cluster/{} {outcome}", plain(&show::cluster_name(cluster))))?;
     }
     if console.for_people() {
         for change in &response.changes {

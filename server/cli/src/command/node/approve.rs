@@ -59,16 +59,21 @@ pub(super) async fn run(
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Place {
+struct TargetPool {
     cluster: String,
     pool: String,
 }
 
 /// Where the node goes, as far as the options say.
-async fn place(args: &ApproveArgs, node: &Node, session: &Session, cluster: Option<&str>) -> Result<Place, Failure> {
+async fn place(
+    args: &ApproveArgs,
+    node: &Node,
+    session: &Session,
+    cluster: Option<&str>,
+) -> Result<TargetPool, Failure> {
     let named = cluster.or(Some(node.cluster.as_str()).filter(|cluster| !cluster.is_empty()));
     if args.pool.is_none() && args.role.is_none() {
-        return Ok(Place { cluster: cluster.unwrap_or_default().to_owned(), pool: String::new() });
+        return Ok(TargetPool { cluster: cluster.unwrap_or_default().to_owned(), pool: String::new() });
     }
     let cluster = session.chosen_cluster(named).await?;
     let pool = match (&args.pool, &args.role) {
@@ -76,7 +81,7 @@ async fn place(args: &ApproveArgs, node: &Node, session: &Session, cluster: Opti
         (None, Some(role)) => pool_of_role(&cluster, role)?,
         (None, None) => String::new(),
     };
-    Ok(Place { cluster: show::cluster_name(&cluster), pool })
+    Ok(TargetPool { cluster: show::cluster_name(&cluster), pool })
 }
 
 fn pool_of_role(cluster: &Cluster, role: &str) -> Result<String, Failure> {

@@ -4,33 +4,33 @@
 use muster_common::boot::archive;
 use serde_json::json;
 
-use super::Told;
+use super::SnippetInputs;
 use super::system::fetch;
 
 /// Where the first server has the archive.
-fn first_archive(told: &Told<'_>, architecture: &str) -> String {
+fn first_archive(told: &SnippetInputs<'_>, architecture: &str) -> String {
     told.endpoint.boot().urls.first().map(|url| archive(url, architecture)).unwrap_or_default()
 }
 
-pub(super) fn ipxe(told: &Told<'_>) -> String {
+pub(super) fn ipxe(told: &SnippetInputs<'_>) -> String {
     let arguments = format!("ARGUMENTS {}", told.kernel_args().join(" "));
     muster_common::boot::ipxe("KERNEL", "IMAGE", &arguments, &told.endpoint.boot().urls)
 }
 
 /// GRUB takes one server: if an archive is missing, it starts the machine without it.
-pub(super) fn grub(told: &Told<'_>) -> String {
+pub(super) fn grub(told: &SnippetInputs<'_>) -> String {
     let first = first_archive(told, "${grub_cpu}");
     let place = first.trim_start_matches("http://").split_once('/').map(|(host, path)| format!("(http,{host})/{path}"));
     format!("linux KERNEL ARGUMENTS {}\ninitrd IMAGE {}", told.kernel_args().join(" "), place.unwrap_or_default())
 }
 
-pub(super) fn matchbox(told: &Told<'_>) -> String {
+pub(super) fn matchbox(told: &SnippetInputs<'_>) -> String {
     let initrd = ["IMAGE".to_owned(), first_archive(told, "x86_64")];
     let profile = json!({"id": "muster", "name": "muster", "boot": {"kernel": "KERNEL", "initrd": initrd, "args": told.kernel_args()}});
     profile.to_string()
 }
 
-pub(super) fn terraform(told: &Told<'_>) -> String {
+pub(super) fn terraform(told: &SnippetInputs<'_>) -> String {
     let args: Vec<String> = told.kernel_args().iter().map(|arg| format!("{arg:?}")).collect();
     let archive = first_archive(told, "x86_64");
     format!("locals {{\n  muster_args   = [{}]\n  muster_initrd = {archive:?}\n}}", args.join(", "))
@@ -38,7 +38,7 @@ pub(super) fn terraform(told: &Told<'_>) -> String {
 
 /// For an initramfs that has the agent in it, and the arguments too. It stays on a disk, so what goes into it is checked: all of it stands in one pair
 /// of parentheses, because a shell forgets `set -e` in those that an `&&` follows.
-pub(super) fn dracut(told: &Told<'_>) -> String {
+pub(super) fn dracut(told: &SnippetInputs<'_>) -> String {
     format!(
         "(set -e; mkdir -p /run/muster/root; cd /run/muster; {}; cd root; zcat ../$(uname -m).cpio.gz | cpio -idu\n\
          dracut --force --include /run/muster/root / --kernel-cmdline \"{}\")",

@@ -2,20 +2,20 @@
 
 use serde_json::json;
 
-use super::Told;
+use super::SnippetInputs;
 
 /// Where a token lies until the agent has taken it over: a file system in memory.
 const TOKEN_PATH: &str = "/run/muster-token";
 const AGENT: &str = "muster-agent-";
 
 /// `(architecture, SHA-256)` of each agent.
-fn agents<'a>(told: &'a Told<'_>) -> impl Iterator<Item = (&'a str, &'a str)> {
+fn agents<'a>(told: &'a SnippetInputs<'_>) -> impl Iterator<Item = (&'a str, &'a str)> {
     let files = told.endpoint.boot().digests.iter();
     files.filter_map(|(name, digest)| Some((name.strip_prefix(AGENT)?, digest.as_str())))
 }
 
 /// The words of `muster-agent install`.
-fn install(told: &Told<'_>) -> Vec<String> {
+fn install(told: &SnippetInputs<'_>) -> Vec<String> {
     let mut words = vec!["install".to_owned(), "--server".to_owned(), told.endpoint.authorities().join(",")];
     words.extend(["--ca-hash".to_owned(), told.endpoint.pin().to_string()]);
     words.extend(told.role.into_iter().flat_map(|role| ["--role".to_owned(), role.to_owned()]));
@@ -25,7 +25,7 @@ fn install(told: &Told<'_>) -> Vec<String> {
 
 /// For a POSIX shell: fetches a file of this release into the present folder and checks it. Its name has the architecture between `before` and
 /// `after`. The digests were printed here, and do not come the way of the file.
-pub(super) fn fetch(told: &Told<'_>, before: &str, after: &str) -> String {
+pub(super) fn fetch(told: &SnippetInputs<'_>, before: &str, after: &str) -> String {
     let boot = told.endpoint.boot();
     let from = |url| format!("curl -fsSgO {url}/boot/{}/{before}$(uname -m){after}", boot.release);
     let files = boot.digests.iter().filter(|(name, _)| name.starts_with(before) && name.ends_with(after));
@@ -35,7 +35,7 @@ pub(super) fn fetch(told: &Told<'_>, before: &str, after: &str) -> String {
 }
 
 /// One line for a POSIX shell without single quotes in it.
-fn shell(told: &Told<'_>) -> String {
+fn shell(told: &SnippetInputs<'_>) -> String {
     format!(
         "set -e; cd /usr/local/bin; {}; mv {AGENT}$(uname -m) muster-agent; chmod 755 muster-agent; ./muster-agent {}",
         fetch(told, AGENT, ""),
@@ -43,7 +43,7 @@ fn shell(told: &Told<'_>) -> String {
     )
 }
 
-pub(super) fn cloud_init(told: &Told<'_>) -> String {
+pub(super) fn cloud_init(told: &SnippetInputs<'_>) -> String {
     let mut text = "#cloud-config\n".to_owned();
     if let Some(token) = told.token {
         text += &format!("write_files: [{{path: {TOKEN_PATH}, permissions: \"0600\", content: {}}}]\n", token.expose());
@@ -61,7 +61,7 @@ fn data_url(text: &str) -> String {
 }
 
 /// Ignition takes one architecture and one server.
-pub(super) fn ignition(told: &Told<'_>) -> String {
+pub(super) fn ignition(told: &SnippetInputs<'_>) -> String {
     let file = |path: &str, mode: u32, source: String, hash: Option<&str>| {
         let mut contents = json!({"source": source});
         if let Some(hash) = hash {
@@ -93,12 +93,12 @@ pub(super) fn ignition(told: &Told<'_>) -> String {
 }
 
 /// A comma in a value is written twice: qemu(1), `-smbios`.
-pub(super) fn credentials(told: &Told<'_>) -> String {
+pub(super) fn credentials(told: &SnippetInputs<'_>) -> String {
     let option = |arg: String| format!("-smbios type=11,value=io.systemd.credential:{}", arg.replace(',', ",,"));
     told.kernel_args().into_iter().map(option).collect::<Vec<_>>().join(" \\\n")
 }
 
-pub(super) fn ansible(told: &Told<'_>) -> String {
+pub(super) fn ansible(told: &SnippetInputs<'_>) -> String {
     let digests: Vec<String> =
         agents(told).map(|(architecture, digest)| format!("'{architecture}': '{digest}'")).collect();
     let boot = told.endpoint.boot();
@@ -122,13 +122,13 @@ pub(super) fn ansible(told: &Told<'_>) -> String {
 }
 
 /// Its metadata service hands this to cloud-init.
-pub(super) fn tinkerbell(told: &Told<'_>) -> String {
+pub(super) fn tinkerbell(told: &SnippetInputs<'_>) -> String {
     let lines: Vec<String> = cloud_init(told).lines().map(|line| format!("    {line}")).collect();
     format!("spec:\n  userData: |\n{}", lines.join("\n"))
 }
 
 /// In a template: `<%= snippet 'muster' %>`, where it runs a shell in the new system.
-pub(super) fn foreman(told: &Told<'_>) -> String {
+pub(super) fn foreman(told: &SnippetInputs<'_>) -> String {
     let token = told.token.map(|token| format!("(umask 077; echo {} >{TOKEN_PATH})\n", token.expose()));
     format!("<%#\nkind: snippet\nname: muster\n-%>\n{}({})", token.unwrap_or_default(), shell(told))
 }

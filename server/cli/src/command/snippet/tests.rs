@@ -12,7 +12,7 @@ fn mk_token() -> MusterToken {
 
 fn text(kind: SnippetKind, token: Option<&MusterToken>) -> String {
     let endpoint = mk_endpoint_with_agents();
-    Told { endpoint: &endpoint, token, role: Some("worker") }.text(kind).unwrap()
+    SnippetInputs { endpoint: &endpoint, token, role: Some("worker") }.text(kind).unwrap()
 }
 
 fn json(text: &str) -> Value {
@@ -159,7 +159,7 @@ fn what_goes_into_an_initramfs_on_a_disk_is_checked() {
 #[test]
 fn without_files_on_the_servers_only_the_arguments_are_of_use() {
     let endpoint = mk_endpoint(&["https://192.0.2.1:9443"]);
-    let told = Told { endpoint: &endpoint, token: None, role: None };
+    let told = SnippetInputs { endpoint: &endpoint, token: None, role: None };
     assert!(told.text(SnippetKind::KernelArgs).is_ok() && told.text(SnippetKind::Credentials).is_ok());
     let failure = told.text(SnippetKind::Ipxe).unwrap_err();
     assert!(failure.next.unwrap().contains("[boot]"));

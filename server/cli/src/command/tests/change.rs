@@ -338,18 +338,18 @@ async fn at_a_terminal_the_whole_fingerprint_is_shown_and_asked_for() {
 
 #[tokio::test]
 async fn what_cannot_be_taken_back_is_asked_for_and_the_rest_is_not() {
-    for (verb, done) in [("retry", "retried"), ("lock", "locked"), ("unlock", "unlocked")] {
-        let ran = run(&format!("node {verb} n1 --reason why"), mk_world()).await;
+    for (action, done) in [("retry", "retried"), ("lock", "locked"), ("unlock", "unlocked")] {
+        let ran = run(&format!("node {action} n1 --reason why"), mk_world()).await;
         assert_eq!(ran.out, format!("node/7f3c {done}\n"));
-        assert_eq!(ran.fake.world().changes, [format!("{verb} 7f3c why")]);
+        assert_eq!(ran.fake.world().changes, [format!("{action} 7f3c why")]);
     }
-    for (verb, done) in [("deny", "denied"), ("remove", "removed")] {
-        let refused = run(&format!("node {verb} n1"), mk_world()).await;
+    for (action, done) in [("deny", "denied"), ("remove", "removed")] {
+        let refused = run(&format!("node {action} n1"), mk_world()).await;
         assert_eq!(refused.failure().exit, Exit::Usage);
         assert!(refused.fake.world().changes.is_empty());
-        let ran = run(&format!("node {verb} n1 --yes"), mk_world()).await;
+        let ran = run(&format!("node {action} n1 --yes"), mk_world()).await;
         assert_eq!(ran.out, format!("node/7f3c {done}\n"));
-        assert_eq!(ran.fake.world().changes, [format!("{verb} 7f3c")]);
+        assert_eq!(ran.fake.world().changes, [format!("{action} 7f3c")]);
     }
 }
 

@@ -66,7 +66,7 @@ fn tokens(view: &View<'_>) -> Markup {
                     td { @if token.kind == "enrolment" && token.state == "Live" && view.may(Role::Administer) {
                         form method="post" action="/action" {
                             input type="hidden" name="node" value=(token.id);
-                            button name="verb" value="revoke" aria-label={ "Revoke " (token.id) } { "Revoke" }
+                            button name="operation" value="revoke" aria-label={ "Revoke " (token.id) } { "Revoke" }
                         }
                     } }
                 } } }

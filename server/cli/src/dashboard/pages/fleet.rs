@@ -18,21 +18,21 @@ const NAMED: usize = 6;
 /// What is to be seen of the table.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(default)]
-pub(super) struct Asked {
+pub(super) struct TableQuery {
     #[serde(flatten)]
     search: Search,
     /// Rows to show; more than [`ROWS`] also shows equal machines one by one.
     rows: usize,
 }
 
-impl Asked {
+impl TableQuery {
     fn link(&self) -> String {
         // Texts and a number always have a form.
         format!("?{}", serde_urlencoded::to_string(self).unwrap_or_default())
     }
 }
 
-pub(super) fn page(view: &View<'_>, asked: &Asked) -> Markup {
+pub(super) fn page(view: &View<'_>, asked: &TableQuery) -> Markup {
     let content = html! {
         h1 { "Fleet" }
         div #clusters data-live { (clusters(view)) }
@@ -123,10 +123,10 @@ fn search(records: &Records, asked: &Search) -> Markup {
     }
 }
 
-fn table(records: &Records, asked: &Asked) -> Markup {
+fn table(records: &Records, asked: &TableQuery) -> Markup {
     let (rows, limit) = (machines::table(records, &asked.search, asked.rows > ROWS), asked.rows.max(ROWS));
     let count: usize = rows.iter().map(|(_, row)| row.len()).sum();
-    let more = Asked { rows: limit * 5, ..asked.clone() }.link();
+    let more = TableQuery { rows: limit * 5, ..asked.clone() }.link();
     html! {
         p.quiet { (count) " of " (records.nodes.len()) " machines" }
         div.scroll tabindex="0" role="region" aria-label="Machines" {
@@ -143,7 +143,7 @@ fn line(row: &Row<'_>) -> Markup {
     let Some(node) = row.first() else { return html! {} };
     let address = node.facts.as_ref().and_then(|facts| facts.addresses.first()).filter(|_| row.len() == 1);
     let longest = row.iter().map(|node| since(node)).min().unwrap_or_default();
-    let equal = Asked { search: Search::equal_to(node), rows: 0 }.link();
+    let equal = TableQuery { search: Search::equal_to(node), rows: 0 }.link();
     html! {
         // A row stays the same one while machines come to it and leave it.
         tr #{ @if row.len() == 1 { "m-" (node.id) } @else { "g-" (equal) } } {

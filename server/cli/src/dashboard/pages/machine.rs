@@ -4,11 +4,11 @@ use maud::{Markup, html};
 use muster_proto::admin::v1::{Event, Node};
 
 use super::{View, approve, parts, time};
-use crate::command::Verb;
+use crate::command::NodeAction;
 use crate::console::plain;
-use crate::dashboard::actions::Done;
+use crate::dashboard::actions::ActionOutcome;
 use crate::dashboard::board::Records;
-use crate::dashboard::choices::{may_approve, role_to_admit, verbs};
+use crate::dashboard::choices::{may_approve, operations, role_to_admit};
 use crate::dashboard::gate::Role;
 use crate::dashboard::machines::{self, age, called, for_ms, now_ms, since};
 use crate::exit::Failure;
@@ -16,7 +16,7 @@ use crate::exit::Failure;
 /// So many events are shown, the latest.
 const EVENTS: usize = 20;
 
-pub(super) fn page(view: &View<'_>, node: &Node, log: &Result<Done, Failure>) -> Markup {
+pub(super) fn page(view: &View<'_>, node: &Node, log: &Result<ActionOutcome, Failure>) -> Markup {
     let name = called(node);
     let content = html! {
         p { a href="/" { "All machines" } }
@@ -40,24 +40,24 @@ pub(super) fn page(view: &View<'_>, node: &Node, log: &Result<Done, Failure>) ->
 
 /// What this operator can do with it.
 fn actions(view: &View<'_>, node: &Node) -> Markup {
-    let form = |verb: Verb, content: &Markup| {
+    let form = |operation: NodeAction, content: &Markup| {
         html! {
             form method="post" action="/action" {
                 input type="hidden" name="node" value=(node.id);
-                input type="hidden" name="verb" value=(<&str>::from(verb));
+                input type="hidden" name="operation" value=(<&str>::from(operation));
                 (content)
             }
         }
     };
-    let button = |verb: Verb| {
-        let words = match verb {
-            Verb::Deny => "Deny",
-            Verb::Retry => "Try again now",
-            Verb::Lock => "Lock",
-            Verb::Unlock => "Unlock",
-            Verb::Remove => "Remove",
+    let button = |operation: NodeAction| {
+        let words = match operation {
+            NodeAction::Deny => "Deny",
+            NodeAction::Retry => "Try again now",
+            NodeAction::Lock => "Lock",
+            NodeAction::Unlock => "Unlock",
+            NodeAction::Remove => "Remove",
         };
-        form(verb, &html! { button { (words) } })
+        form(operation, &html! { button { (words) } })
     };
     if !view.may(Role::Approve) {
         return html! {};
@@ -65,11 +65,11 @@ fn actions(view: &View<'_>, node: &Node) -> Markup {
     html! {
         @if may_approve(node, view.role()) { (approve::form(view, node)) }
         div.actions {
-            @for verb in verbs(node, view.role()) { (button(verb)) }
+            @for operation in operations(node, view.role()) { (button(operation)) }
             @if view.may(Role::Administer) && !node.only_control_plane {
                 details {
                     summary { "Remove …" }
-                    (form(Verb::Remove, &html! {
+                    (form(NodeAction::Remove, &html! {
                         label { "Why " input name="reason"; }
                         button { "Remove " (called(node)) " from the fleet" }
                     }))
@@ -112,12 +112,12 @@ fn events(records: &Records, node: &Node) -> Markup {
     }
 }
 
-fn lines(log: &Result<Done, Failure>) -> Markup {
+fn lines(log: &Result<ActionOutcome, Failure>) -> Markup {
     match log {
-        Ok(Done { words, .. }) if words.is_empty() => {
+        Ok(ActionOutcome { words, .. }) if words.is_empty() => {
             html! { p.quiet { "The server that it is attached to has no lines of it." } }
         }
-        Ok(Done { words, .. }) => html! { pre.log tabindex="0" { @for line in words { (plain(line)) "\n" } } },
+        Ok(ActionOutcome { words, .. }) => html! { pre.log tabindex="0" { @for line in words { (plain(line)) "\n" } } },
         Err(failure) => html! { p.quiet { (plain(&failure.message)) } },
     }
 }

@@ -5,7 +5,7 @@ use muster_proto::admin::v1::Node;
 
 use super::View;
 use crate::console::plain;
-use crate::dashboard::choices::Answer;
+use crate::dashboard::choices::Choice;
 use crate::dashboard::machines::Kind;
 use crate::show;
 
@@ -86,7 +86,7 @@ pub(super) fn phase(node: &Node) -> Markup {
 }
 
 /// A field to choose from. Where the first answer means nothing, a browser sends no form before somebody has chosen.
-pub(super) fn select(name: &str, answers: &[Answer]) -> Markup {
+pub(super) fn select(name: &str, answers: &[Choice]) -> Markup {
     html! {
         select name=(name) required { @for (shown, meant) in answers { option value=(meant) { (plain(shown)) } } }
     }

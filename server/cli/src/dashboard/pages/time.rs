@@ -24,13 +24,13 @@ const LEGEND: usize = 5;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Asked {
+pub(super) struct TimelineQuery {
     cluster: String,
     /// `clock` or `start`; empty: whichever shows more.
     from: String,
 }
 
-pub(super) fn page(view: &View<'_>, asked: &Asked) -> Markup {
+pub(super) fn page(view: &View<'_>, asked: &TimelineQuery) -> Markup {
     let content = html! {
         h1 { "Time" }
         form.row #search {
@@ -61,7 +61,7 @@ pub(super) fn frame(picture: &Markup) -> Markup {
 }
 
 /// The picture alone, as SVG that needs nothing else.
-pub(super) fn picture(records: &Records, asked: &Asked) -> Markup {
+pub(super) fn picture(records: &Records, asked: &TimelineQuery) -> Markup {
     let begin = match asked.from.as_str() {
         "clock" => Begin::Clock,
         "start" => Begin::OwnStart,

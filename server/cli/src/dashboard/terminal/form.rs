@@ -9,7 +9,7 @@ use ratatui::widgets::{Block, Clear};
 
 use super::text::{CHOSEN, Paint, QUIET, STRONG, column, cut, field, wrap};
 use crate::client::request_id;
-use crate::command::Verb;
+use crate::command::NodeAction;
 use crate::console::plain;
 use crate::dashboard::actions::{Action, approval};
 use crate::dashboard::board::Records;
@@ -29,7 +29,7 @@ pub(super) struct Form {
     fields: Vec<Field>,
     at: usize,
     /// What Enter does, in a word.
-    verb: &'static str,
+    operation: &'static str,
     what: What,
     fault: &'static str,
     /// All of it was on the screen, so that somebody can answer.
@@ -38,24 +38,24 @@ pub(super) struct Form {
 
 struct Field {
     name: &'static str,
-    answer: Answer,
+    answer: FieldValue,
 }
 
-enum Answer {
+enum FieldValue {
     /// What was typed, and the hint that stands there while it is empty.
     Typed(String, String),
     /// What can be chosen, and the place of what is chosen.
-    Chosen(Vec<choices::Answer>, usize),
+    Chosen(Vec<choices::Choice>, usize),
 }
 
 enum What {
     Approve(ApproveNodeRequest),
     ApproveAll(Vec<ApproveNodeRequest>),
-    Decide(Verb, String),
+    Decide(NodeAction, String),
 }
 
 /// What came of a key.
-pub(super) enum Answered {
+pub(super) enum FormOutcome {
     NotYet,
     No,
     Yes(Action),
@@ -66,11 +66,11 @@ impl Form {
     pub(super) fn approve(records: &Records, node: &Node) -> Self {
         let hint = if node.suggested_name.is_empty() { "made from pool and id" } else { &node.suggested_name };
         let mut fields = vec![
-            Field { name: "Where to", answer: Answer::Chosen(places(records, node, records.role()), 0) },
-            Field { name: "Name", answer: Answer::Typed(node.returns_as.clone(), plain(hint)) },
+            Field { name: "Where to", answer: FieldValue::Chosen(places(records, node, records.role()), 0) },
+            Field { name: "Name", answer: FieldValue::Typed(node.returns_as.clone(), plain(hint)) },
         ];
         if node.has_twin || !node.undo_as.is_empty() {
-            let answer = Answer::Chosen(twins(node), 0);
+            let answer = FieldValue::Chosen(twins(node), 0);
             fields.push(Field { name: "The node of the same hardware", answer });
         }
         let mut about = vec![("", "Compare its key with the one on the machine's own screen:".to_owned())];
@@ -92,18 +92,20 @@ impl Form {
         Self::new(title, about, Vec::new(), "let them in", What::ApproveAll(all))
     }
 
-    pub(super) fn decide(verb: Verb, node: &Node) -> Self {
-        let (title, words, about) = match verb {
-            Verb::Deny => ("Deny", "deny it", "It is not let in. After a mistake, remove it: its machine asks again."),
-            Verb::Retry => ("Try again with", "try again", "Its join goes on now."),
-            Verb::Lock => ("Lock", "lock it", "It waits until it is unlocked. What runs on it goes on."),
-            Verb::Unlock => ("Unlock", "unlock it", "It goes on from where it was."),
-            Verb::Remove if node.only_control_plane => (
+    pub(super) fn decide(operation: NodeAction, node: &Node) -> Self {
+        let (title, words, about) = match operation {
+            NodeAction::Deny => {
+                ("Deny", "deny it", "It is not let in. After a mistake, remove it: its machine asks again.")
+            }
+            NodeAction::Retry => ("Try again with", "try again", "Its join goes on now."),
+            NodeAction::Lock => ("Lock", "lock it", "It waits until it is unlocked. What runs on it goes on."),
+            NodeAction::Unlock => ("Unlock", "unlock it", "It goes on from where it was."),
+            NodeAction::Remove if node.only_control_plane => (
                 "Remove",
                 "try it",
                 "It is the only control plane of its cluster, and holds its data: the fleet refuses this.",
             ),
-            Verb::Remove => (
+            NodeAction::Remove => (
                 "Remove",
                 "remove it",
                 "The fleet forgets it, and its machine asks to be let in again. If it is to leave its cluster, run `kubeadm reset -f` on it, and `kubectl delete node`.",
@@ -114,45 +116,51 @@ impl Form {
         let about = vec![("", about.to_owned()), ("Is in", place), ("Id", plain(&node.id))];
         let why = Field {
             name: "Why",
-            answer: Answer::Typed(String::new(), "others read it in the events; may be empty".into()),
+            answer: FieldValue::Typed(String::new(), "others read it in the events; may be empty".into()),
         };
-        Self::new(format!("{title} {}", called(node)), about, vec![why], words, What::Decide(verb, node.id.clone()))
+        Self::new(
+            format!("{title} {}", called(node)),
+            about,
+            vec![why],
+            words,
+            What::Decide(operation, node.id.clone()),
+        )
     }
 
     fn new(
         title: String,
         about: Vec<(&'static str, String)>,
         fields: Vec<Field>,
-        verb: &'static str,
+        operation: &'static str,
         what: What,
     ) -> Self {
-        Self { title, about, fields, at: 0, verb, what, fault: "", fits: false }
+        Self { title, about, fields, at: 0, operation, what, fault: "", fits: false }
     }
 
-    pub(super) fn press(&mut self, key: KeyCode) -> Answered {
+    pub(super) fn press(&mut self, key: KeyCode) -> FormOutcome {
         self.fault = "";
         let last = self.fields.len().saturating_sub(1);
         match (key, self.fields.get_mut(self.at).map(|field| &mut field.answer)) {
-            (KeyCode::Esc, _) => return Answered::No,
+            (KeyCode::Esc, _) => return FormOutcome::No,
             (KeyCode::Enter, _) => return self.answer(),
             (KeyCode::Down | KeyCode::Tab, _) => self.at = if self.at == last { 0 } else { self.at + 1 },
             (KeyCode::Up | KeyCode::BackTab, _) => self.at = self.at.checked_sub(1).unwrap_or(last),
-            (KeyCode::Left, Some(Answer::Chosen(all, at))) => {
+            (KeyCode::Left, Some(FieldValue::Chosen(all, at))) => {
                 *at = at.checked_sub(1).unwrap_or(all.len().saturating_sub(1));
             }
-            (KeyCode::Right | KeyCode::Char(' '), Some(Answer::Chosen(all, at))) => {
+            (KeyCode::Right | KeyCode::Char(' '), Some(FieldValue::Chosen(all, at))) => {
                 *at = if *at + 1 < all.len() { *at + 1 } else { 0 };
             }
-            (KeyCode::Backspace, Some(Answer::Typed(text, _))) => drop(text.pop()),
-            (KeyCode::Char(letter), Some(Answer::Typed(text, _))) if text.len() < TYPED_MAX => text.push(letter),
+            (KeyCode::Backspace, Some(FieldValue::Typed(text, _))) => drop(text.pop()),
+            (KeyCode::Char(letter), Some(FieldValue::Typed(text, _))) if text.len() < TYPED_MAX => text.push(letter),
             _ => {}
         }
-        Answered::NotYet
+        FormOutcome::NotYet
     }
 
     /// Puts a pasted text into the field where somebody is, or else into the first one that takes a text.
     pub(super) fn paste(&mut self, letters: impl Iterator<Item = char>) {
-        let takes_text = |field: &Field| matches!(field.answer, Answer::Typed(..));
+        let takes_text = |field: &Field| matches!(field.answer, FieldValue::Typed(..));
         if !self.fields.get(self.at).is_some_and(takes_text) {
             let Some(at) = self.fields.iter().position(takes_text) else { return };
             self.at = at;
@@ -166,19 +174,19 @@ impl Form {
     fn value(&self, name: &str) -> String {
         let field = self.fields.iter().find(|field| field.name.starts_with(name));
         match field.map(|field| &field.answer) {
-            Some(Answer::Typed(text, _)) => text.trim().to_owned(),
-            Some(Answer::Chosen(all, at)) => all.get(*at).map(|(_, value)| value.clone()).unwrap_or_default(),
+            Some(FieldValue::Typed(text, _)) => text.trim().to_owned(),
+            Some(FieldValue::Chosen(all, at)) => all.get(*at).map(|(_, value)| value.clone()).unwrap_or_default(),
             None => String::new(),
         }
     }
 
-    fn answer(&mut self) -> Answered {
+    fn answer(&mut self) -> FormOutcome {
         if !self.fits {
-            return Answered::NotYet;
+            return FormOutcome::NotYet;
         }
         if let Some(at) = self.fields.iter().position(Field::is_open) {
             (self.at, self.fault) = (at, "This has no answer yet: ← and → choose one.");
-            return Answered::NotYet;
+            return FormOutcome::NotYet;
         }
         match &self.what {
             What::Approve(seen) => {
@@ -188,17 +196,17 @@ impl Form {
                     (request.cluster, request.pool) = (cluster.to_owned(), pool.to_owned());
                 }
                 (request.replace, request.beside, request.undo) = (twin == "replace", twin == "beside", twin == "undo");
-                Answered::Yes(Action::Approve(vec![request]))
+                FormOutcome::Yes(Action::Approve(vec![request]))
             }
-            What::ApproveAll(all) => Answered::Yes(Action::Approve(all.clone())),
-            What::Decide(verb, node) => {
+            What::ApproveAll(all) => FormOutcome::Yes(Action::Approve(all.clone())),
+            What::Decide(operation, node) => {
                 let request = NodeRequest {
                     request_id: request_id(),
                     node: node.clone(),
                     reason: self.value("Why"),
                     force: false,
                 };
-                Answered::Yes(Action::Decide(*verb, request))
+                FormOutcome::Yes(Action::Decide(*operation, request))
             }
         }
     }
@@ -219,7 +227,7 @@ impl Form {
         }
         let keys = if self.fields.len() > 1 { "   ↑↓ next   ←→ choose" } else { "" };
         lines.extend(wrap(self.fault, room).into_iter().map(|line| Line::styled(line, paint.kind(Kind::Bad))));
-        lines.push(Line::styled(cut(&format!("Enter {}   Esc leave it{keys}", self.verb), room), QUIET));
+        lines.push(Line::styled(cut(&format!("Enter {}   Esc leave it{keys}", self.operation), room), QUIET));
         self.fits = has_room(screen, &lines);
         if !self.fits {
             let words = "Make the window larger: it does not show all that this is about. Esc leaves it.";
@@ -232,15 +240,15 @@ impl Form {
 impl Field {
     /// Whether it has to be chosen still.
     fn is_open(&self) -> bool {
-        matches!(&self.answer, Answer::Chosen(all, at) if all.get(*at).is_some_and(|(_, meant)| meant.is_empty()))
+        matches!(&self.answer, FieldValue::Chosen(all, at) if all.get(*at).is_some_and(|(_, meant)| meant.is_empty()))
     }
 
     fn line(&self, room: usize, is_chosen: bool) -> String {
         let value = match &self.answer {
-            Answer::Typed(text, hint) if text.is_empty() && !is_chosen => format!("({hint})"),
-            Answer::Typed(text, hint) if text.is_empty() => format!("▏ ({hint})"),
-            Answer::Typed(text, _) => format!("{text}{}", if is_chosen { "▏" } else { "" }),
-            Answer::Chosen(all, at) => match all.get(*at) {
+            FieldValue::Typed(text, hint) if text.is_empty() && !is_chosen => format!("({hint})"),
+            FieldValue::Typed(text, hint) if text.is_empty() => format!("▏ ({hint})"),
+            FieldValue::Typed(text, _) => format!("{text}{}", if is_chosen { "▏" } else { "" }),
+            FieldValue::Chosen(all, at) => match all.get(*at) {
                 Some((shown, _)) if all.len() > 1 => format!("‹ {shown} ›"),
                 Some((shown, _)) => shown.clone(),
                 None => "there is no cluster yet".to_owned(),

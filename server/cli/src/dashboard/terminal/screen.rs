@@ -7,16 +7,16 @@ use std::collections::VecDeque;
 use muster_proto::admin::v1::Node;
 use ratatui::crossterm::event::{Event, KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 
-use super::form::{Answered, Form};
+use super::form::{Form, FormOutcome};
 use super::known::Known;
 use super::list::List;
 use super::text::{Paint, Scroll};
 use super::{fleet, machine};
-use crate::command::Verb;
+use crate::command::NodeAction;
 use crate::console::plain;
-use crate::dashboard::actions::{Action, Done};
+use crate::dashboard::actions::{Action, ActionOutcome};
 use crate::dashboard::board::Records;
-use crate::dashboard::choices::{may_approve, verbs};
+use crate::dashboard::choices::{may_approve, operations};
 use crate::dashboard::machines::{Search, called};
 use crate::dashboard::timeline::{Begin, Picture};
 use crate::exit::Failure;
@@ -26,7 +26,7 @@ const ROWS_MAX: usize = 40;
 
 /// A page of the terminal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Place {
+enum PageKind {
     Fleet,
     Time,
     Access,
@@ -35,16 +35,17 @@ enum Place {
     Known,
 }
 
-const PLACES: [(Place, &str); 3] = [(Place::Fleet, "Fleet"), (Place::Time, "Time"), (Place::Access, "Access")];
+const PLACES: [(PageKind, &str); 3] =
+    [(PageKind::Fleet, "Fleet"), (PageKind::Time, "Time"), (PageKind::Access, "Access")];
 
-/// The key for a verb, and its word in the last line.
-fn key(verb: Verb) -> (&'static str, &'static str) {
-    match verb {
-        Verb::Deny => ("d", "deny"),
-        Verb::Retry => ("r", "try again"),
-        Verb::Lock => ("L", "lock"),
-        Verb::Unlock => ("L", "unlock"),
-        Verb::Remove => ("x", "remove"),
+/// The key for a action, and its word in the last line.
+fn key(operation: NodeAction) -> (&'static str, &'static str) {
+    match operation {
+        NodeAction::Deny => ("d", "deny"),
+        NodeAction::Retry => ("r", "try again"),
+        NodeAction::Lock => ("L", "lock"),
+        NodeAction::Unlock => ("L", "unlock"),
+        NodeAction::Remove => ("x", "remove"),
     }
 }
 
@@ -59,7 +60,7 @@ pub(super) enum Wish {
 /// All that the terminal shows, and where somebody is in it.
 pub(super) struct Screen {
     paint: Paint,
-    place: Place,
+    place: PageKind,
     pub(super) list: List,
     outlooks: Vec<String>,
     /// Id of the machine that is looked at.
@@ -82,7 +83,7 @@ impl Screen {
     pub(super) fn new(colour: bool) -> Self {
         Self {
             paint: Paint { colour },
-            place: Place::Fleet,
+            place: PageKind::Fleet,
             list: List::default(),
             outlooks: Vec::new(),
             machine: String::new(),
@@ -103,25 +104,25 @@ impl Screen {
     pub(super) fn refresh(&mut self, records: &Records) {
         self.list.refresh(records);
         self.outlooks = fleet::outlooks(records);
-        if self.place == Place::Time {
+        if self.place == PageKind::Time {
             self.picture = Picture::of(records, &self.list.search.cluster, self.begin, ROWS_MAX);
         }
     }
 
     /// The machine whose log is on the screen.
     pub(super) fn wants_log(&self) -> Option<&str> {
-        matches!(self.place, Place::Machine | Place::Log).then_some(&self.machine)
+        matches!(self.place, PageKind::Machine | PageKind::Log).then_some(&self.machine)
     }
 
-    pub(super) fn take_log(&mut self, machine: &str, log: Result<Done, Failure>) {
+    pub(super) fn take_log(&mut self, machine: &str, log: Result<ActionOutcome, Failure>) {
         if machine == self.machine {
             self.log = Some(log.map(|done| done.words).map_err(|failure| failure.message));
         }
     }
 
     /// Shows what came of an action.
-    pub(super) fn take(&mut self, done: Result<Done, Failure>) {
-        let title = Done::title(&done);
+    pub(super) fn take(&mut self, done: Result<ActionOutcome, Failure>) {
+        let title = ActionOutcome::title(&done);
         let words = match done {
             Ok(done) if done.refused.is_empty() => return self.said = done.words.concat(),
             Ok(done) => [done.words, done.refused].concat(),
@@ -164,10 +165,10 @@ impl Screen {
         }
         if let Some(form) = &mut self.form {
             let answered = form.press(key.code);
-            if !matches!(answered, Answered::NotYet) {
+            if !matches!(answered, FormOutcome::NotYet) {
                 self.form = None;
             }
-            let Answered::Yes(action) = answered else { return None };
+            let FormOutcome::Yes(action) = answered else { return None };
             "Asking the fleet …".clone_into(&mut self.said);
             return Some(Wish::Do(action));
         }
@@ -214,25 +215,25 @@ impl Screen {
             KeyCode::BackTab => self.turn(PLACES.len() - 1, records),
             KeyCode::Char(number @ '1'..='3') => self.go(PLACES[number as usize - '1' as usize].0, records),
             KeyCode::Char('/') => {
-                self.go(Place::Fleet, records);
+                self.go(PageKind::Fleet, records);
                 self.is_typing = true;
             }
             KeyCode::Char('c') => {
                 self.list.next_cluster(records);
                 self.refresh(records);
             }
-            KeyCode::Char('p') if self.place == Place::Fleet => self.list.next_phase(records),
-            KeyCode::Char('b') if self.place == Place::Time => {
+            KeyCode::Char('p') if self.place == PageKind::Fleet => self.list.next_phase(records),
+            KeyCode::Char('b') if self.place == PageKind::Time => {
                 self.begin = if self.begin == Begin::OwnStart { Begin::Clock } else { Begin::OwnStart };
                 self.refresh(records);
             }
             KeyCode::Char('A') => {
                 self.known = Some(Known::of(records));
-                self.go(Place::Known, records);
+                self.go(PageKind::Known, records);
             }
             KeyCode::Enter => self.enter(records),
-            KeyCode::Char('l') if self.place == Place::Machine => {
-                (self.place, self.scroll) = (Place::Log, Scroll::END);
+            KeyCode::Char('l') if self.place == PageKind::Machine => {
+                (self.place, self.scroll) = (PageKind::Log, Scroll::END);
             }
             key if self.scroll_by(key) => {}
             KeyCode::Char(letter) => self.ask(letter, records),
@@ -252,15 +253,15 @@ impl Screen {
             _ => return false,
         };
         match self.place {
-            Place::Fleet if pages != 0 => self.list.turn(pages),
-            Place::Fleet => self.list.step(lines),
+            PageKind::Fleet if pages != 0 => self.list.turn(pages),
+            PageKind::Fleet => self.list.step(lines),
             _ if pages != 0 => self.scroll.turn(pages),
             _ => self.scroll.by(lines),
         }
         true
     }
 
-    fn go(&mut self, place: Place, records: &Records) {
+    fn go(&mut self, place: PageKind, records: &Records) {
         (self.place, self.scroll, self.is_typing) = (place, Scroll::default(), false);
         self.refresh(records);
     }
@@ -272,21 +273,21 @@ impl Screen {
 
     fn back(&mut self, records: &Records) {
         match self.place {
-            Place::Fleet => self.list.search = Search::default(),
-            Place::Log => return self.go(Place::Machine, records),
+            PageKind::Fleet => self.list.search = Search::default(),
+            PageKind::Log => return self.go(PageKind::Machine, records),
             _ => {}
         }
-        self.go(Place::Fleet, records);
+        self.go(PageKind::Fleet, records);
     }
 
     fn enter(&mut self, records: &Records) {
         match (self.place, self.list.machine(records)) {
-            (Place::Fleet, Some(node)) => {
+            (PageKind::Fleet, Some(node)) => {
                 (self.machine, self.log) = (node.id.clone(), None);
-                self.go(Place::Machine, records);
+                self.go(PageKind::Machine, records);
             }
-            (Place::Fleet, None) => self.list.open_group(records),
-            (Place::Known, _) => {
+            (PageKind::Fleet, None) => self.list.open_group(records),
+            (PageKind::Known, _) => {
                 let all = self.known.as_ref().map(|known| known.approvals.clone()).filter(|all| !all.is_empty());
                 self.form = all.map(Form::approve_all);
             }
@@ -297,24 +298,24 @@ impl Screen {
     /// The machine that keys such as `d` and `x` are about.
     fn chosen<'a>(&self, records: &'a Records) -> Option<&'a Node> {
         match self.place {
-            Place::Fleet => self.list.machine(records),
-            Place::Machine | Place::Log => records.nodes.get(&self.machine),
+            PageKind::Fleet => self.list.machine(records),
+            PageKind::Machine | PageKind::Log => records.nodes.get(&self.machine),
             _ => None,
         }
     }
 
     fn ask(&mut self, letter: char, records: &Records) {
         let Some(node) = self.chosen(records) else { return };
-        let verb = match letter {
+        let operation = match letter {
             'a' if may_approve(node, records.role()) => return self.form = Some(Form::approve(records, node)),
-            'x' => Some(Verb::Remove),
+            'x' => Some(NodeAction::Remove),
             'a' | 'd' | 'r' | 'L' => {
-                verbs(node, records.role()).into_iter().find(|verb| key(*verb).0.starts_with(letter))
+                operations(node, records.role()).into_iter().find(|operation| key(*operation).0.starts_with(letter))
             }
             _ => return,
         };
-        match verb {
-            Some(verb) => self.form = Some(Form::decide(verb, node)),
+        match operation {
+            Some(operation) => self.form = Some(Form::decide(operation, node)),
             None => {
                 self.said = format!(
                     "{} is {}: that can't be done with it now, or not in your role.",

@@ -12,7 +12,7 @@ use ratatui::style::Color;
 use super::refuse_early;
 use super::screen::{Screen, Wish};
 use crate::console::plain;
-use crate::dashboard::actions::{Action, Done};
+use crate::dashboard::actions::{Action, ActionOutcome};
 use crate::dashboard::board::Board;
 use crate::dashboard::tests::{add, add_with, mk_node};
 use crate::exit::{Exit, Failure};
@@ -131,7 +131,7 @@ fn what_machines_and_servers_say_cannot_steer_the_terminal() {
         records.take(happened);
         records.silent = Some((jiff::Timestamp::UNIX_EPOCH, WORDS.into()));
     });
-    let log = || Ok(Done { words: vec![WORDS.into()], ..Done::default() });
+    let log = || Ok(ActionOutcome { words: vec![WORDS.into()], ..ActionOutcome::default() });
     let check = |seat: &mut Seat| {
         let text = seat.text().replace('\n', "");
         assert!(text.contains("\\u{1b}") && plain(&text) == text, "{text}");
@@ -227,7 +227,9 @@ fn a_question_names_the_machine_and_only_what_helps_can_be_asked() {
     seat.press(KeyCode::Esc);
     seat.keys("r");
     assert!(seat.text().contains("Try again with w-000001"), "{}", seat.text());
-    assert!(matches!(seat.does(), Action::Decide(crate::command::Verb::Retry, request) if request.node == "000001"));
+    assert!(
+        matches!(seat.does(), Action::Decide(crate::command::NodeAction::Retry, request) if request.node == "000001")
+    );
     seat.press(KeyCode::Down);
     seat.keys("r");
     assert!(seat.text().contains("w-000002 is Ready"), "{}", seat.text());

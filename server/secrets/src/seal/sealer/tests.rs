@@ -145,7 +145,7 @@ fn no_key_prints() {
 
 /// The fields that are bound, owned.
 #[derive(Debug, Clone, PartialEq)]
-struct Place {
+struct BindingParts {
     fleet: String,
     cluster: String,
     kind: String,
@@ -154,11 +154,11 @@ struct Place {
     epoch: u32,
 }
 
-fn any_place() -> impl Strategy<Value = Place> {
+fn any_place() -> impl Strategy<Value = BindingParts> {
     // Few letters and short texts, so that cuts and moves between fields collide often.
     let text = || "[ab]{0,3}";
     (text(), text(), text(), text(), 0..3_u64, 0..3_u32).prop_map(|(fleet, cluster, kind, object, revision, epoch)| {
-        Place { fleet, cluster, kind, object, revision, epoch }
+        BindingParts { fleet, cluster, kind, object, revision, epoch }
     })
 }
 
@@ -166,12 +166,12 @@ proptest! {
     #[test]
     fn no_bound_field_may_change(sealed_at in any_place(), opened_at in any_place(), secret: Vec<u8>) {
         // One key for all, so that nothing but the associated data tells places apart.
-        let sealer = |place: &Place| {
+        let sealer = |place: &BindingParts| {
             let key = DataKey::from_bytes(place.epoch, &[7; 32]).unwrap();
             Sealer::new(&place.fleet, [key]).unwrap()
         };
-        fn context(place: &Place) -> SecretContext<'_> {
-            let Place { cluster, kind, object, revision, .. } = place;
+        fn context(place: &BindingParts) -> SecretContext<'_> {
+            let BindingParts { cluster, kind, object, revision, .. } = place;
             SecretContext { cluster, kind, object, revision: *revision }
         }
         let mut sealed = sealer(&sealed_at).seal(&context(&sealed_at), &secret).unwrap();

@@ -30,8 +30,8 @@ impl Served {
 
     async fn sees(&self, cluster: &str, members: Vec<WatchedMember>) {
         let seen = EtcdSeen::Members(members);
-        let verb = ObserveEtcd { cluster: ClusterId::from(cluster), after: 0, seen };
-        self.server().ledger.propose(verb).await.unwrap();
+        let command = ObserveEtcd { cluster: ClusterId::from(cluster), after: 0, seen };
+        self.server().ledger.propose(command).await.unwrap();
     }
 }
 

@@ -27,9 +27,9 @@ use crate::{
     clock::now_ms,
     ledger::Ledger,
     operations::{
-        Unsealed,
+        Server,
         founded::Founded,
-        urls::{Places, Urls},
+        urls::{UrlSettings, Urls},
     },
 };
 
@@ -45,9 +45,9 @@ pub(super) struct Served {
 
 impl Served {
     pub(super) async fn start() -> Self {
-        let founded = Founded::start(Places {
+        let founded = Founded::start(UrlSettings {
             own: Urls { enrolment: vec!["https://192.0.2.5:9443".into()], ..Urls::default() },
-            ..Places::default()
+            ..UrlSettings::default()
         });
         let founded = founded.await;
         let server = founded.server.clone();
@@ -61,7 +61,7 @@ impl Served {
     /// Another server of the fleet, one that does not vote: it belongs to no group yet.
     pub(super) async fn relay(&self, home: &std::path::Path) -> (Admin, Consensus<muster_state::State>) {
         let consensus = fleet::open(muster_consensus::Options::new(home, 2), Arc::new(NoPeers)).await.unwrap();
-        let server = Unsealed { ledger: Ledger::new(consensus.clone()), ..self.server().clone() };
+        let server = Server { ledger: Ledger::new(consensus.clone()), ..self.server().clone() };
         (Admin { server }, consensus)
     }
 
@@ -74,7 +74,7 @@ impl Served {
         self.admin.server.history = self.founded.forget_events(home, count);
     }
 
-    pub(super) fn server(&self) -> &Unsealed {
+    pub(super) fn server(&self) -> &Server {
         &self.admin.server
     }
 

@@ -23,7 +23,7 @@ use crate::{
     operations::{
         create_cluster::{self, Pki},
         founded::Founded,
-        urls::Places,
+        urls::UrlSettings,
     },
     peers::backend::Renewal,
 };
@@ -48,7 +48,7 @@ impl Machine {
         params.serialize_request(&self.key).unwrap().der().to_vec()
     }
 
-    fn statement(&self, server: &Unsealed) -> Vec<u8> {
+    fn statement(&self, server: &Server) -> Vec<u8> {
         Statement {
             certificate: Vec::new(),
             nonce: vec![7; 32],
@@ -64,14 +64,14 @@ impl Machine {
         Bytes(sign_for(purpose, self.key.serialized_der(), statement).unwrap())
     }
 
-    fn proof(&self, server: &Unsealed, token: impl FnOnce(&[u8]) -> TokenProof) -> ProofAsk {
+    fn proof(&self, server: &Server, token: impl FnOnce(&[u8]) -> TokenProof) -> ProofAsk {
         let statement = self.statement(server);
         let (signature, token) = (self.sign(Purpose::Machine, &statement), Some(token(&statement)));
         ProofAsk { statement: Bytes(statement), signature, token, from: "192.0.2.7".into() }
     }
 
     /// What its agent says first on its so-and-so-many-th stream, to that server.
-    fn hello(&self, server: &Unsealed, node: &NodeId, (to, streams): (u64, u64)) -> AttachmentAsk {
+    fn hello(&self, server: &Server, node: &NodeId, (to, streams): (u64, u64)) -> AttachmentAsk {
         let key = server.ledger.read(|state| state.nodes[node].identity.key);
         let at = Attachment { server: to, start: 1, stream: streams };
         let hello = mk_hello(node, Facts::default(), Some(at));
@@ -82,7 +82,7 @@ impl Machine {
 }
 
 async fn fleet_with_a_token() -> Founded {
-    let founded = Founded::start(Places::default()).await;
+    let founded = Founded::start(UrlSettings::default()).await;
     let server = &founded.server;
     let request = Request { caller: "a test".into(), id: "1".into(), digest: Digest([0; 32]) };
     let cluster = create_cluster::run(server, request, mk_spec(), Default::default(), Pki::Made).await.unwrap();

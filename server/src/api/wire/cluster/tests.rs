@@ -78,8 +78,8 @@ fn a_cluster_warns_of_what_an_operator_should_read() {
     assert!(warnings.iter().any(|line| line.contains("without verifying the CA")), "{warnings:?}");
 }
 
-fn done(verb: muster_state::record::StepKind) -> muster_state::record::Step {
-    let waiting = muster_state::record::Step::waiting(verb);
+fn done(command: muster_state::record::StepKind) -> muster_state::record::Step {
+    let waiting = muster_state::record::Step::waiting(command);
     muster_state::record::Step { state: muster_state::record::StepState::Done, ..waiting }
 }
 

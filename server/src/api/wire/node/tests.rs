@@ -77,7 +77,7 @@ fn each_way_to_be_stuck_has_its_command_and_the_others_none() {
     assert_eq!(shown.next, format!("muster node retry {ID}"));
     let last = shown.failure.unwrap();
     assert_eq!((last.rule.as_str(), last.failures, last.retry_at), ("StopAndAsk", 2, None));
-    state.apply_verb(NOW_MS, LockNode { node: ID.into(), reason: String::new() }).unwrap();
+    state.apply_command(NOW_MS, LockNode { node: ID.into(), reason: String::new() }).unwrap();
     let shown = view(&state, ID);
     assert_eq!((shown.locked, shown.next), (true, format!("muster node unlock {ID}")));
 }
@@ -86,7 +86,7 @@ fn each_way_to_be_stuck_has_its_command_and_the_others_none() {
 fn a_denied_machine_belongs_nowhere() {
     let mut state = mk_state();
     pending(&mut state, ID);
-    state.apply_verb(NOW_MS, DenyNode { node: ID.into(), reason: "not ours".into() }).unwrap();
+    state.apply_command(NOW_MS, DenyNode { node: ID.into(), reason: "not ours".into() }).unwrap();
     let shown = view(&state, ID);
     let message = format!("not ours; if that was a mistake, `muster node remove {ID}` lets it ask again");
     assert_eq!((shown.phase.as_str(), shown.message, shown.pool.as_str()), ("Denied", message, ""));

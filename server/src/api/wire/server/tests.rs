@@ -31,10 +31,11 @@ fn record(server: u8) -> RecordServer {
 fn mk_state() -> State {
     let mut state = State::default();
     let key = SealKey::from_bytes(&[7; 32]).unwrap();
-    let mut verbs: Vec<muster_state::Verb> = vec![found_fleet::make(&key, 1, NOW_MS).unwrap().into(), record(1).into()];
+    let mut commands: Vec<muster_state::Command> =
+        vec![found_fleet::make(&key, 1, NOW_MS).unwrap().into(), record(1).into()];
     for server in 2..=6_u8 {
         let (id, key_sha256) = (format!("token-{server}"), Digest([server; 32]));
-        verbs.push(CreateServerToken { id: id.as_str().into(), key_sha256, ttl_ms: 1_000 }.into());
+        commands.push(CreateServerToken { id: id.as_str().into(), key_sha256, ttl_ms: 1_000 }.into());
         let request = RequestServer {
             token: Some((id.as_str().into(), key_sha256)),
             key: Digest([server; 32]),
@@ -46,15 +47,15 @@ fn mk_state() -> State {
             knows: version::newest(),
             from: "192.0.2.7".into(),
         };
-        verbs.push(request.into());
+        commands.push(request.into());
     }
     for server in [2, 3, 4] {
-        verbs.push(ApproveServer { server, fingerprint: Digest([u8::try_from(server).unwrap(); 32]) }.into());
+        commands.push(ApproveServer { server, fingerprint: Digest([u8::try_from(server).unwrap(); 32]) }.into());
     }
-    verbs.extend([record(2).into(), record(3).into(), PromoteServer { server: 2 }.into()]);
-    verbs.push(RemoveServer { server: 6, force: false, reason: String::new() }.into());
-    for verb in verbs {
-        let command = muster_state::Command { request: None, verb };
+    commands.extend([record(2).into(), record(3).into(), PromoteServer { server: 2 }.into()]);
+    commands.push(RemoveServer { server: 6, force: false, reason: String::new() }.into());
+    for command in commands {
+        let command = muster_state::CommandEnvelope { request: None, command };
         state.apply(muster_state::Stamp { now_ms: NOW_MS }, command).reply.unwrap();
     }
     state

@@ -13,8 +13,8 @@ fn refusal(request: CreateTokenRequest) -> String {
 
 #[test]
 fn what_is_not_said_has_its_default() {
-    let verb = parse_create(mk_request(), "c".into()).unwrap();
-    assert_eq!((verb.ttl_ms, verb.uses, verb.node_name), (24 * 3600 * 1000, 1, None));
+    let command = parse_create(mk_request(), "c".into()).unwrap();
+    assert_eq!((command.ttl_ms, command.uses, command.node_name), (24 * 3600 * 1000, 1, None));
 }
 
 #[test]

@@ -38,7 +38,7 @@ impl World {
                 assert_eq!(permit.holder, Some(NodeId::from("id-cp1")));
                 let cluster = world.state.clusters.get_mut(&world.cluster).expect("a cluster");
                 cluster.permits.get_mut(&PermitKind::EtcdJoin).expect("a permit").addresses = vec!["192.0.2.2".into()];
-                world.state.apply_verb(world.now_ms, report).expect("a report");
+                world.state.apply_command(world.now_ms, report).expect("a report");
                 return world;
             }
             world.machines_act();
@@ -51,8 +51,8 @@ impl World {
     }
 
     fn sees(&mut self, seen: EtcdSeen) {
-        let verb = ObserveEtcd { cluster: self.cluster.clone(), after: self.state.last_event, seen };
-        self.state.apply_verb(self.now_ms, verb).expect("a look");
+        let command = ObserveEtcd { cluster: self.cluster.clone(), after: self.state.last_event, seen };
+        self.state.apply_command(self.now_ms, command).expect("a look");
     }
 
     /// What is planned about etcd.

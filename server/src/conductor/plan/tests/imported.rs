@@ -25,8 +25,8 @@ fn a_cluster_that_was_brought_in_by_a_kubeconfig_is_joined_without_a_custodian()
         assert_eq!(world.minted, if linked { 2 } else { 0 });
         let ids: Vec<TokenId> = world.state.bootstrap_tokens.keys().cloned().collect();
         for to in [TokenStep::Offered, TokenStep::Present].into_iter().filter(|_| linked) {
-            let verb = MoveTokens { cluster: world.cluster.clone(), tokens: ids.clone(), to };
-            world.state.apply_verb(world.now_ms, verb).unwrap();
+            let command = MoveTokens { cluster: world.cluster.clone(), tokens: ids.clone(), to };
+            world.state.apply_command(world.now_ms, command).unwrap();
         }
         world.run(30);
         assert_eq!(world.all_ready(), linked, "{:?} {:?}", world.node("w0").phase, world.node("cp0").phase);

@@ -129,7 +129,7 @@ fn until_joining(world: &mut World, name: &str) {
         if world.node(name).current_step().is_some_and(|step| step.kind == StepKind::JoinWorker) {
             let step = StepKind::JoinWorker.step_id().to_owned();
             let outcome = StepOutcome::Running { phase: "kubelet-start".into(), observation: None };
-            world.state.apply_verb(world.now_ms, Report { node, attempt, step, outcome, elapsed_ms: 5 }).unwrap();
+            world.state.apply_command(world.now_ms, Report { node, attempt, step, outcome, elapsed_ms: 5 }).unwrap();
             return;
         }
         world.machines_act();
@@ -190,7 +190,7 @@ fn what_a_strict_cluster_holds_is_approved_when_its_token_is_forgotten_and_not_b
     let (node, attempt) = (world.node("w0").id.clone(), world.node("w0").attempt);
     let outcome = StepOutcome::Running { phase: "kubelet-start".into(), observation: None };
     let report = Report { node, attempt, step: "join".into(), outcome, elapsed_ms: 1 };
-    world.state.apply_verb(world.now_ms, report).unwrap();
+    world.state.apply_command(world.now_ms, report).unwrap();
     ask(&mut world, "w0");
     pass(&mut world, 15);
     assert_eq!(concluded(&world), []);
@@ -205,7 +205,7 @@ fn a_held_request_of_a_printed_line_is_looked_at_as_often_although_its_token_is_
     let purpose = Purpose::NamedJoinCommand(Role::Worker, "w9".to_owned().try_into().unwrap());
     let (id, cluster) = (TokenId::from("line00"), world.cluster.clone());
     let mint = MintBootstrapToken { id: id.clone(), cluster, purpose, secret: sealed(), ttl_ms: 3_600_000 };
-    world.state.apply_verb(world.now_ms, mint).unwrap();
+    world.state.apply_command(world.now_ms, mint).unwrap();
     world.run(5);
     ask_with(&mut world, "w9", &id);
     let before = world.requests.looks;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use muster_secrets::seal::SealKey;
 use muster_state::{
-    Bytes, Digest, Sealed, State, VerbOf,
+    Bytes, Digest, Sealed, State, TypedCommand,
     command::{
         ApproveServer, CreateServerToken, EndEpoch, HandDataKeys, PromoteServer, RecordServer, RemoveServer,
         RequestServer, ResealSecrets, Resealed, StartEpoch,
@@ -47,7 +47,7 @@ impl World {
     pub(super) fn unregistered() -> Self {
         let mut state = State::default();
         let key = SealKey::from_bytes(&[7; 32]).unwrap();
-        state.apply_verb(NOW_MS, found_fleet::make(&key, 1, NOW_MS).unwrap()).unwrap();
+        state.apply_command(NOW_MS, found_fleet::make(&key, 1, NOW_MS).unwrap()).unwrap();
         let status = mk_status(1, [mk_member(1, true, None, Some(0))]);
         let (kept_up, certified, silent) = Default::default();
         Self { state, status, kept_up, certified, has_keys: true, silent }
@@ -98,8 +98,8 @@ impl World {
     }
 
     #[track_caller]
-    pub(super) fn done<V: VerbOf>(&mut self, verb: V) -> V::Reply {
-        self.state.apply_verb(NOW_MS, verb).unwrap()
+    pub(super) fn done<V: TypedCommand>(&mut self, command: V) -> V::Reply {
+        self.state.apply_command(NOW_MS, command).unwrap()
     }
 
     pub(super) fn register(&mut self, server: u64) {
@@ -215,7 +215,7 @@ impl World {
             Step::HandDataKeys(server) => {
                 let epochs = self.state.fleet.iter().flat_map(|fleet| fleet.epochs.keys());
                 let keys: BTreeMap<u32, Bytes> = epochs.map(|epoch| (*epoch, Bytes(vec![2]))).collect();
-                let _ = self.state.apply_verb(NOW_MS, HandDataKeys { server: *server, keys });
+                let _ = self.state.apply_command(NOW_MS, HandDataKeys { server: *server, keys });
                 // With them it certifies itself.
                 self.certified.insert(*server);
             }
@@ -228,9 +228,9 @@ impl World {
                     secret: SealedSecret { sealed: Sealed { epoch, ..secret.sealed.clone() }, ..secret.clone() },
                 });
                 let secrets = resealed.collect();
-                let _ = self.state.apply_verb(NOW_MS, ResealSecrets { secrets });
+                let _ = self.state.apply_command(NOW_MS, ResealSecrets { secrets });
             }
-            Step::EndEpoch(epoch) => drop(self.state.apply_verb(NOW_MS, EndEpoch { epoch: *epoch })),
+            Step::EndEpoch(epoch) => drop(self.state.apply_command(NOW_MS, EndEpoch { epoch: *epoch })),
             Step::StartEpoch => {
                 let epoch = self.state.fleet.as_ref().unwrap().epoch + 1;
                 let holders = self.state.epoch_holders();
@@ -239,7 +239,7 @@ impl World {
                     return;
                 }
                 let keys = holders.into_iter().map(|id| (id, Bytes(vec![2]))).collect();
-                let _ = self.state.apply_verb(NOW_MS, StartEpoch { epoch, keys });
+                let _ = self.state.apply_command(NOW_MS, StartEpoch { epoch, keys });
             }
         }
         self.see();
@@ -320,8 +320,8 @@ impl World {
         let before = (self.voters(), self.answering(&self.voters()));
         match what {
             0 if self.state.servers.len() < 9 => self.approved(self.state.last_server + 1),
-            1 | 2 => drop(self.state.apply_verb(NOW_MS, PromoteServer { server })),
-            3 => drop(self.state.apply_verb(NOW_MS, RemoveServer { server, force: false, reason: String::new() })),
+            1 | 2 => drop(self.state.apply_command(NOW_MS, PromoteServer { server })),
+            3 => drop(self.state.apply_command(NOW_MS, RemoveServer { server, force: false, reason: String::new() })),
             4 | 5 => self.kept_up.extend(self.status.members.keys()),
             // A minority at most: with more, nothing could be planned anyway.
             6 if 2 * (before.0.len() - before.1 + 1) < before.0.len() => self.fall_silent(server),

@@ -12,7 +12,9 @@ pub(super) fn former(state: &State, machine: &Node, replaced: &[NodeId], to: &Pl
     let is_former = |node: &&Node| {
         let was = node.placement();
         let is_remembered = machine.facts.was_node == node.id.as_str();
-        is_remembered && !node.is_proven() && was.is_some_and(|was| was.cluster == to.cluster && was.pool == to.pool && was.name == to.name)
+        is_remembered
+            && !node.is_proven()
+            && was.is_some_and(|was| was.cluster == to.cluster && was.pool == to.pool && was.name == to.name)
     };
     let mut found = replaced.iter().filter_map(|id| state.nodes.get(id)).filter(is_former).map(|node| node.id.clone());
     found.next()
@@ -51,7 +53,12 @@ fn go_on(state: &mut State, new: &NodeId, former: Node, whence: &str) {
     state.put_node(node);
     // Its conversation ends, and it comes again by itself: its key is known as the former node's.
     state.changes.push(Change::Node(new.clone()));
-    state.node_event(false, "NodeCameBack", format!("its machine enrolled as {new} and goes on with its record {whence}"), &old);
+    state.node_event(
+        false,
+        "NodeCameBack",
+        format!("its machine enrolled as {new} and goes on with its record {whence}"),
+        &old,
+    );
 }
 
 /// Keys that it must not show again. Its present one may be the very key that the backup knew.

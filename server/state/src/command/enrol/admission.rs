@@ -71,7 +71,9 @@ impl Enrol {
             (Admission::Bound, Some(name), _) | (Admission::Token, Some(name), Role::Worker) => {
                 (name.clone(), Assurance::Bound)
             }
-            (Admission::Token, None, Role::Worker) => (free_name(state, token, pool, &self.facts, id), Assurance::Token),
+            (Admission::Token, None, Role::Worker) => {
+                (free_name(state, token, pool, &self.facts, id), Assurance::Token)
+            }
             (Admission::Approve | Admission::Bound | Admission::Token, _, _) => {
                 return Ok(self.pending(state, Some(suggestion)));
             }
@@ -89,7 +91,10 @@ impl Enrol {
         let twin = state.twins(&self.facts).into_iter().next();
         let conflict = twin.map(|(what, other)| {
             if other.is_proven() {
-                return format!("it shows the same {what} as {}: an operator decides whether it is that machine", other.label());
+                return format!(
+                    "it shows the same {what} as {}: an operator decides whether it is that machine",
+                    other.label()
+                );
             }
             self.words_on_return(other, &format!("same {what}"))
         });
@@ -107,7 +112,9 @@ impl Enrol {
             ("does not remember to have been that node", "it joins anew in its place")
         };
         let label = record.label();
-        format!("the backup has {label} ({what}) with {key}, and this machine {says}: approve it with --replace and {goes_on}")
+        format!(
+            "the backup has {label} ({what}) with {key}, and this machine {says}: approve it with --replace and {goes_on}"
+        )
     }
 }
 
@@ -123,9 +130,8 @@ pub(super) fn returns(
 ) -> Result<Option<(NodeId, Placement)>, Refusal> {
     let has_answered = |former: &Node| state.nodes.get(id).is_some_and(|it| it.other_than.contains(&former.id));
     let was_never_there = |former: &Node| former.boot_id.is_empty();
-    let is_away = |former: &&Node| {
-        was_never_there(former) || now_ms.saturating_sub(former.last_seen_ms) >= limits::NODE_AWAY_MS
-    };
+    let is_away =
+        |former: &&Node| was_never_there(former) || now_ms.saturating_sub(former.last_seen_ms) >= limits::NODE_AWAY_MS;
     let former = own_node(state, token, facts).filter(|it| it.may_return() && !has_answered(it)).filter(is_away);
     let Some((former, place)) = former.and_then(|former| Some((former, former.placement()?))) else { return Ok(None) };
     check_fit(facts, &state.cluster(&token.cluster)?.spec, token)?;
@@ -150,12 +156,14 @@ impl State {
         let Some(token) = self.enrolment_tokens.get(&id.as_str().into()) else {
             return Some(format!("enrolment token {id} is not known: it is mistyped, or of another fleet"));
         };
-        let fits = check_token(token, self.now_ms)
-            .and_then(|()| check_fit(facts, &self.cluster(&token.cluster)?.spec, token));
+        let fits =
+            check_token(token, self.now_ms).and_then(|()| check_fit(facts, &self.cluster(&token.cluster)?.spec, token));
         let holder = token.node_name.as_ref().and_then(|name| self.node_named(&token.cluster, name));
         Some(match (fits, holder) {
             (Err(refusal), _) => refusal.to_string(),
-            (Ok(_), Some(holder)) => format!("enrolment token {id} is for {}, which is another machine", holder.label()),
+            (Ok(_), Some(holder)) => {
+                format!("enrolment token {id} is for {}, which is another machine", holder.label())
+            }
             (Ok(_), None) => format!(
                 "enrolment token {id} was refused and would fit now: if its secret part is not mistyped, start the agent again"
             ),
@@ -221,7 +229,8 @@ pub(super) fn destination(state: &State, facts: &Facts) -> Option<Suggestion> {
     let (home, listed) = (home(state, facts), suggest(state, facts));
     let comes_back = state.twins(facts).iter().any(|(_, other)| !other.is_proven());
     let is_elsewhere = |listed: &Suggestion, home: &Suggestion| {
-        (&listed.cluster, &listed.pool) != (&home.cluster, &home.pool) || (listed.name.is_some() && listed.name != home.name)
+        (&listed.cluster, &listed.pool) != (&home.cluster, &home.pool)
+            || (listed.name.is_some() && listed.name != home.name)
     };
     match (home, listed) {
         (Some(home), Some(listed)) if !comes_back && is_elsewhere(&listed, &home) => Some(listed),

@@ -15,10 +15,12 @@ pub(in crate::command) fn is_due(state: &State, now_ms: u64) -> bool {
 
 /// Lets them in, in the place of the nodes that they were.
 pub(in crate::command) fn let_back(state: &mut State, now_ms: u64) {
-    let waiting: Vec<NodeId> = state.nodes.values().filter(|machine| waits(machine)).map(|machine| machine.id.clone()).collect();
+    let waiting: Vec<NodeId> =
+        state.nodes.values().filter(|machine| waits(machine)).map(|machine| machine.id.clone()).collect();
     for id in waiting {
         // Looked at one by one: whoever was let in before may have taken the place.
-        let Some((former, placement)) = state.nodes.get(&id).and_then(|machine| is_again(state, machine, now_ms)) else {
+        let Some((former, placement)) = state.nodes.get(&id).and_then(|machine| is_again(state, machine, now_ms))
+        else {
             continue;
         };
         take_place(state, Some(&former));

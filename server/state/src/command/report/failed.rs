@@ -8,7 +8,7 @@ use crate::{
     command::lock_node::recall_approvals,
     failure::{Rule, backoff_ms, rule_for},
     limits,
-    record::{Hold, JudgedRequest, LastFailure, Node, PermitKind, Placement, Role, StepState, StepKind},
+    record::{Hold, JudgedRequest, LastFailure, Node, PermitKind, Placement, Role, StepKind, StepState},
 };
 
 /// What the agent says of a failure.
@@ -56,7 +56,8 @@ pub(super) fn apply(state: &mut State, at: &At<'_>, failure: Failure<'_>) {
 /// What the cluster file is to blame for fails every machine of a pool alike: it is told once, and stands in each one's record.
 fn is_said_of_pool(state: &State, id: &NodeId) -> bool {
     let told = |node: &Node| {
-        let failure = node.failure.as_ref().filter(|failure| failure.cause == Cause::InvalidConfiguration.to_string())?;
+        let failure =
+            node.failure.as_ref().filter(|failure| failure.cause == Cause::InvalidConfiguration.to_string())?;
         let place = node.placement()?;
         Some((place.cluster.clone(), place.pool.clone(), failure.step.clone(), failure.message.clone()))
     };
@@ -68,7 +69,8 @@ fn is_said_of_pool(state: &State, id: &NodeId) -> bool {
 /// came too late.
 fn doubtful(node: &Node) -> Option<String> {
     let token = node.bootstrap_token.as_ref()?;
-    let is_it = |seen: &&JudgedRequest| seen.token.as_ref() == Some(token) && seen.approved && seen.hold == Hold::Approved;
+    let is_it =
+        |seen: &&JudgedRequest| seen.token.as_ref() == Some(token) && seen.approved && seen.hold == Hold::Approved;
     let seen = node.requests.iter().find(is_it)?;
     Some(format!(
         "certificate request {} (uid {}, {}) was approved, and the join that it was for has failed: look whether the machine has that \

@@ -1,7 +1,7 @@
 use super::{At, observe};
 use crate::{
     ClusterId, NodeId, State,
-    record::{BootstrapTokenState, EtcdMember, Observation, PermitKind, Placement, StepState, StepKind},
+    record::{BootstrapTokenState, EtcdMember, Observation, PermitKind, Placement, StepKind, StepState},
 };
 
 /// A step is done: notes it, and lets go on who waited for it.
@@ -34,7 +34,13 @@ fn others_go_on(state: &mut State, at: &At<'_>, place: &Placement, members: Opti
         StepKind::Init => initialised(state, &place.cluster, at.now_ms),
         StepKind::JoinEtcd | StepKind::JoinWhole => {
             let is_voter = |member: &EtcdMember| member.name == place.name.as_str() && !member.learner;
-            settle_etcd_permit(state, &place.cluster, at.node, members.is_some_and(|all| all.iter().any(is_voter)), false);
+            settle_etcd_permit(
+                state,
+                &place.cluster,
+                at.node,
+                members.is_some_and(|all| all.iter().any(is_voter)),
+                false,
+            );
         }
         // It may be custodian from now on.
         StepKind::Custodian | StepKind::JoinFinish => {}

@@ -1,7 +1,7 @@
 //! What brings a cluster in that exists already.
 
 use muster_state::{
-    Command, Reply, SecretName,
+    CommandEnvelope, Reply, SecretName,
     command::{CreateCluster, ResealSecrets, SetCredentials},
     record::Credentials,
 };
@@ -9,8 +9,8 @@ use muster_state::{
 use super::{plain, rotating};
 use crate::world;
 
-/// Every verb with credentials in it.
-pub(super) fn commands() -> Vec<(&'static str, Command)> {
+/// Every command with credentials in it.
+pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let brought = CreateCluster { workers_only: "no keys".into(), ..world::brought("c3") };
     let bearer = Credentials { user: String::new(), not_after_ms: None, ..world::credentials(2) };
     let resealed = rotating::resealed(SecretName::Credentials("c3".into()));

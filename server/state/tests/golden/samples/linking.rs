@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use muster_state::{
-    Command, Reply,
+    CommandEnvelope, Reply,
     command::{
         CertificatesStep, CompareTokens, CompleteTask, DecideCsr, DropEtcdLearner, EndEtcdRemoval, EtcdSeen,
         MintBootstrapToken, MoveCertificates, MoveTokens, ObserveEtcd, ObserveNodes, OpenTask, RecordLink,
@@ -78,8 +78,8 @@ pub(in crate::golden) fn held() -> JudgedRequest {
     }
 }
 
-/// Every verb on etcd's members.
-fn etcd_commands() -> Vec<(&'static str, Command)> {
+/// Every command on etcd's members.
+fn etcd_commands() -> Vec<(&'static str, CommandEnvelope)> {
     let cluster = || "c1".into();
     let observe = |seen| plain(ObserveEtcd { cluster: cluster(), after: 12, seen });
     let (member, peer_url) = ("8e9e".to_owned(), "https://192.0.2.12:2380".into());
@@ -94,8 +94,8 @@ fn etcd_commands() -> Vec<(&'static str, Command)> {
     ]
 }
 
-/// Every verb of the link.
-pub(super) fn commands() -> Vec<(&'static str, Command)> {
+/// Every command of the link.
+pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let seen = ApiNode { uid: "uid-1".into(), ready: true, message: String::new(), kubelet_version: "v1.36.2".into() };
     let nodes = BTreeMap::from([(name("w1"), Some(seen)), (name("w2"), None)]);
     let linked = world::linked(world::spec("c1"), CsrApproval::Muster);
@@ -139,7 +139,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command)> {
 }
 
 /// What a custodian does about requests.
-fn detached_requests() -> Vec<(&'static str, Command)> {
+fn detached_requests() -> Vec<(&'static str, CommandEnvelope)> {
     let open = |kind| plain(OpenTask { cluster: "c1".into(), kind, custodian: "n1".into() });
     let (uid, version, why) = ("u-1".to_owned(), "9".to_owned(), "it is the second".to_owned());
     let verdict = Verdict { uid: uid.clone(), name: "csr-x".into(), version: version.clone(), approve: false, why };
@@ -185,7 +185,7 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
 }
 
 /// What becomes of bootstrap tokens.
-fn tokens() -> Vec<(&'static str, Command)> {
+fn tokens() -> Vec<(&'static str, CommandEnvelope)> {
     let tokens = |to| plain(MoveTokens { cluster: "c1".into(), tokens: vec!["b1".into()], to });
     vec![
         (

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use muster_state::{
-    Bytes, Command, Sealed, SecretName,
+    Bytes, CommandEnvelope, Sealed, SecretName,
     command::{
         AddOperator, EndEpoch, FinishRotation, FinishUpgrade, RenewOperator, ReplaceDataKeyCopies, ResealSecrets,
         Resealed, RevokeOperator, RotateAuthorities,
@@ -29,8 +29,8 @@ pub(crate) fn rotate(revision: u64) -> RotateAuthorities {
     }
 }
 
-/// Every verb that rotates.
-pub(super) fn commands() -> Vec<(&'static str, Command)> {
+/// Every command that rotates.
+pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let names = [
         SecretName::FleetKey("root".into()),
         SecretName::ClusterKey("c1".into(), "etcd/ca.key".into()),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use muster_state::{
-    Bytes, Command,
+    Bytes, CommandEnvelope,
     command::{
         ApproveServer, HandDataKeys, IssueServerCertificate, PromoteServer, RecordCopy, RemoveServer, RequestServer,
         StartEpoch,
@@ -13,8 +13,8 @@ use muster_state::{
 use super::{certificate, plain};
 use crate::world::{self, World, digest};
 
-/// Every verb about servers.
-pub(super) fn commands() -> Vec<(&'static str, Command)> {
+/// Every command about servers.
+pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let remove = RemoveServer { server: 2, force: true, reason: "it burned".into() };
     let unasked = RequestServer { token: None, ..world::request_server(2, None) };
     vec![

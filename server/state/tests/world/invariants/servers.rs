@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use muster_state::{
-    Change, Command, State, limits,
+    Change, CommandEnvelope, State, limits,
     record::{ServerRecord, ServerStanding},
 };
 
@@ -54,13 +54,13 @@ fn holds_any(state: &State, server: u64) -> bool {
 
 /// All that must hold between the state before a command and the state after.
 #[track_caller]
-pub(super) fn check_step(before: &State, after: &State, changes: &[Change], command: &Command) {
+pub(super) fn check_step(before: &State, after: &State, changes: &[Change], envelope: &CommandEnvelope) {
     assert!(after.last_server >= before.last_server);
     let voters = |state: &State| state.servers_that_are(ServerStanding::Voter).count();
-    assert!(voters(before) == 0 || voters(after) > 0, "{command:?} took the last voter away");
+    assert!(voters(before) == 0 || voters(after) > 0, "{envelope:?} took the last voter away");
     for (id, is) in &after.servers {
         match before.servers.get(id) {
-            Some(was) => check_server(was, is, command),
+            Some(was) => check_server(was, is, envelope),
             // The founder may register after others have asked.
             None if is.token.is_none() => assert!(holds_any(before, *id), "{id} is no founder"),
             None => assert!(*id > before.last_server && !holds_any(before, *id), "number {id} was used before"),
@@ -75,16 +75,16 @@ pub(super) fn check_step(before: &State, after: &State, changes: &[Change], comm
         // A gravestone that is forgotten concerns nobody.
         let gone = before.servers.get(id).is_some_and(|was| was.standing.is_removed()) && shown(after).is_none();
         let differs = shown(before) != shown(after) || copies(before) != copies(after);
-        assert!(gone || !differs || changes.contains(&Change::Server(*id)), "{command:?} changed {id}; nobody wakes");
+        assert!(gone || !differs || changes.contains(&Change::Server(*id)), "{envelope:?} changed {id}; nobody wakes");
     }
 }
 
 #[track_caller]
-fn check_server(was: &ServerRecord, is: &ServerRecord, command: &Command) {
+fn check_server(was: &ServerRecord, is: &ServerRecord, envelope: &CommandEnvelope) {
     let id = was.id;
-    assert!(!was.standing.is_removed() || is.standing.is_removed(), "server {id} came back by {command:?}");
+    assert!(!was.standing.is_removed() || is.standing.is_removed(), "server {id} came back by {envelope:?}");
     assert!(!was.standing.is_member() || is.standing != ServerStanding::Pending);
-    assert!(was.key == is.key || was.token.is_none(), "the approved key of {id} changed by {command:?}");
+    assert!(was.key == is.key || was.token.is_none(), "the approved key of {id} changed by {envelope:?}");
     assert!(was.sealing_key == is.sealing_key || was.sealing_key.0.is_empty(), "{id} has another sealing key");
     assert!(is.generation >= was.generation, "the generation of {id} went back");
     assert!(is.knew_epoch >= was.knew_epoch);

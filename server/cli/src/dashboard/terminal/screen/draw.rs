@@ -6,11 +6,11 @@ use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::text::{Line, Span, Text};
 use ratatui::widgets::Widget as _;
 
-use super::{PLACES, Place, Screen, key};
-use crate::command::Verb;
+use super::{PLACES, PageKind, Screen, key};
+use crate::command::NodeAction;
 use crate::console::plain;
 use crate::dashboard::board::Records;
-use crate::dashboard::choices::{may_approve, verbs};
+use crate::dashboard::choices::{may_approve, operations};
 use crate::dashboard::machines::Kind;
 use crate::dashboard::terminal::form::dialog;
 use crate::dashboard::terminal::text::{CHOSEN, QUIET, STRONG, wrap};
@@ -53,11 +53,11 @@ impl Screen {
         let (paint, room) = (self.paint, usize::from(area.width).saturating_sub(2));
         let buffer = frame.buffer_mut();
         let lines = match self.place {
-            Place::Fleet => {
+            PageKind::Fleet => {
                 let own = (&mut self.list, self.outlooks.as_slice(), self.is_typing);
                 return fleet::draw(own, records, paint, area, buffer);
             }
-            Place::Time => {
+            PageKind::Time => {
                 let head = time::head(self.picture.as_ref(), paint, room);
                 let height = u16::try_from(head.len()).unwrap_or(u16::MAX).min(area.height);
                 let [top, rest] = Layout::vertical([Constraint::Length(height), Constraint::Min(0)]).areas(area);
@@ -65,13 +65,13 @@ impl Screen {
                 area = rest;
                 self.picture.iter().flat_map(|picture| time::rows(picture, paint, room)).collect()
             }
-            Place::Access => access::lines(records, room),
-            Place::Known => self.known.as_ref().map(|known| known.lines(paint, room)).unwrap_or_default(),
-            Place::Machine | Place::Log => {
+            PageKind::Access => access::lines(records, room),
+            PageKind::Known => self.known.as_ref().map(|known| known.lines(paint, room)).unwrap_or_default(),
+            PageKind::Machine | PageKind::Log => {
                 let Some(node) = records.nodes.get(&self.machine) else {
                     return frame.render_widget(Line::raw("This machine was removed."), area);
                 };
-                if self.place == Place::Log {
+                if self.place == PageKind::Log {
                     machine::log(&self.log, usize::MAX, room)
                 } else {
                     return self.draw_machine(frame, records, node, area);
@@ -113,7 +113,7 @@ impl Screen {
         let mut spans = vec![Span::styled("Muster ", STRONG)];
         for (number, (place, name)) in PLACES.iter().enumerate() {
             let is_here =
-                *place == self.place || (*place == Place::Fleet && !PLACES.iter().any(|(it, _)| *it == self.place));
+                *place == self.place || (*place == PageKind::Fleet && !PLACES.iter().any(|(it, _)| *it == self.place));
             spans.push(Span::raw(" "));
             spans.push(Span::styled(format!(" {} {name} ", number + 1), if is_here { CHOSEN } else { QUIET }));
         }
@@ -130,20 +130,23 @@ impl Screen {
         }
         let mut keys: Vec<(&str, &str)> = match self.place {
             _ if self.is_typing => vec![("Enter", "keep"), ("Esc", "all machines")],
-            Place::Fleet => vec![("Enter", "open"), ("/", "search"), ("p", "phase")],
-            Place::Time => vec![("b", "where rows begin"), ("c", "cluster")],
-            Place::Machine => vec![("Esc", "back"), ("l", "log")],
-            Place::Known if self.known.as_ref().is_some_and(|known| !known.approvals.is_empty()) => {
+            PageKind::Fleet => vec![("Enter", "open"), ("/", "search"), ("p", "phase")],
+            PageKind::Time => vec![("b", "where rows begin"), ("c", "cluster")],
+            PageKind::Machine => vec![("Esc", "back"), ("l", "log")],
+            PageKind::Known if self.known.as_ref().is_some_and(|known| !known.approvals.is_empty()) => {
                 vec![("Enter", "let them all in"), ("Esc", "back")]
             }
-            Place::Known | Place::Access | Place::Log => vec![("Esc", "back")],
+            PageKind::Known | PageKind::Access | PageKind::Log => vec![("Esc", "back")],
         };
         let chosen = self.chosen(records).filter(|_| !self.is_typing);
         if chosen.is_some_and(|node| may_approve(node, records.role())) {
             keys.push(("a", "let in"));
         }
         keys.extend(
-            chosen.into_iter().flat_map(|node| verbs(node, records.role()).into_iter().chain([Verb::Remove])).map(key),
+            chosen
+                .into_iter()
+                .flat_map(|node| operations(node, records.role()).into_iter().chain([NodeAction::Remove]))
+                .map(key),
         );
         keys.extend([("?", "help"), ("q", "quit")]);
         Line::from_iter(
