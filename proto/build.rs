@@ -10,7 +10,8 @@ const FILES: [&str; 5] = [
     "etcd/members.proto",
 ];
 
-/// Messages that carry a secret, or what may be one: their `Debug` is written by hand in `src/redacted.rs`.
+/// Messages that carry a secret, or what may be one: their `Debug` is written by hand in
+/// `src/redacted.rs`.
 const SECRET: [&str; 12] = [
     ".muster.enrolment.v1.Proof",
     ".muster.join.v1.StepPayload",

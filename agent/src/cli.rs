@@ -58,7 +58,8 @@ enum OutputFormat {
 enum Command {
     /// Join, and stay attached for later duties.
     Run(Box<RunArgs>),
-    /// Print what this machine claims to be, and which values of its firmware were dropped as placeholders.
+    /// Print what this machine claims to be, and which values of its firmware were dropped as
+    /// placeholders.
     Identify {
         #[command(flatten)]
         place: Folders,
@@ -72,17 +73,19 @@ enum Command {
         #[arg(short, value_enum, default_value = "text")]
         output: OutputFormat,
     },
-    /// Show the current instruction and the kubeadm configuration with its secrets masked; change nothing. A running agent of
-    /// this machine loses its stream for a moment.
+    /// Show the current instruction and the kubeadm configuration with its secrets masked; change
+    /// nothing. A running agent of this machine loses its stream for a moment.
     Plan(Box<RunArgs>),
-    /// Make this agent a service of this machine, or of a system that an installer has written to its disk.
+    /// Make this agent a service of this machine, or of a system that an installer has written to
+    /// its disk.
     Install(InstallArgs),
     /// Show on this terminal what this machine is, its key, and what it waits for.
     Console {
         #[command(flatten)]
         place: Folders,
     },
-    /// Exit with 0 if this machine was told where its fleet is: by kernel command line, credential, firmware or file. For units.
+    /// Exit with 0 if this machine was told where its fleet is: by kernel command line, credential,
+    /// firmware or file. For units.
     #[command(hide = true)]
     Configured {
         #[command(flatten)]
@@ -120,7 +123,8 @@ struct Folders {
 }
 
 /// Where the fleet is, and what to ask it for.
-// Environment, kernel command line, credentials and file are asked in `sources`, in that order, after these flags.
+// Environment, kernel command line, credentials and file are asked in `sources`, in that order,
+// after these flags.
 #[derive(Debug, Clone, Default, Args)]
 struct ToldArgs {
     /// Address of a server's enrolment listener; may be given several times, or with commas.
@@ -238,7 +242,8 @@ fn set_up_log(verbose: u8, format: LogFormat) {
     });
 }
 
-/// Writes to standard output. Whoever reads it may have seen enough and gone, which is no failure of ours.
+/// Writes to standard output. Whoever reads it may have seen enough and gone, which is no failure
+/// of ours.
 fn print(text: &str) {
     let _gone = std::io::stdout().write_all(text.as_bytes());
 }

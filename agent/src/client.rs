@@ -1,5 +1,6 @@
-//! gRPC channels over rustls. TLS is made here and handed to tonic as a ready stream, so that verification is the one of
-//! `muster-trust` (the pin as the only anchor) and nothing of tonic's own.
+//! gRPC channels over rustls. TLS is made here and handed to tonic as a ready stream, so that
+//! verification is the one of `muster-trust` (the pin as the only anchor) and nothing of tonic's
+//! own.
 
 use std::io;
 use std::sync::Arc;
@@ -18,11 +19,12 @@ use tower::service_fn;
 
 use crate::url::ServerUrl;
 
-/// TCP and TLS together: a server that is up answers within milliseconds, one behind a bad link within seconds.
+/// TCP and TLS together: a server that is up answers within milliseconds, one behind a bad link
+/// within seconds.
 const CONNECT_LIMIT: Duration = Duration::from_secs(10);
 
-/// An idle stream is asked for a sign of life this often; a dead server or a lost route is noticed within this and
-/// [`KEEP_ALIVE_LIMIT`].
+/// An idle stream is asked for a sign of life this often; a dead server or a lost route is noticed
+/// within this and [`KEEP_ALIVE_LIMIT`].
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
 
 /// How long the sign of life may take.
@@ -50,7 +52,8 @@ pub enum ConnectError {
 }
 
 impl ConnectError {
-    /// The day that this machine's clock shows, if the server is of the fleet and its certificate is not valid then.
+    /// The day that this machine's clock shows, if the server is of the fleet and its certificate
+    /// is not valid then.
     pub(crate) fn day_of_clock(&self) -> Option<String> {
         match self {
             Self::Io { source, .. } => VerifyError::find(source)?.day_of_clock(),
@@ -76,7 +79,8 @@ pub(crate) async fn connect_and_identify(
     url: &ServerUrl,
     config: Arc<ClientConfig>,
 ) -> Result<(Channel, Vec<CertificateDer<'static>>), ConnectError> {
-    // The name that was dialled proves nothing and is checked by nobody: a server is who its SPIFFE id says.
+    // The name that was dialled proves nothing and is checked by nobody: a server is who its SPIFFE
+    // id says.
     let name = ServerName::try_from(url.host().to_owned())
         .unwrap_or_else(|_| ServerName::from(std::net::IpAddr::from([0, 0, 0, 0])));
     let address = url.authority();
@@ -86,7 +90,8 @@ pub(crate) async fn connect_and_identify(
     Ok((channel(&address, stream).await?, shown))
 }
 
-/// A channel to `address` (`host:port`), whose certificate is checked for `name` by `config`'s verifier.
+/// A channel to `address` (`host:port`), whose certificate is checked for `name` by `config`'s
+/// verifier.
 ///
 /// # Errors
 /// [`ConnectError`].

@@ -1,4 +1,5 @@
-//! The one clock of the agent. It decides nothing about a cluster: servers stamp, machines only say what they read.
+//! The one clock of the agent. It decides nothing about a cluster: servers stamp, machines only say
+//! what they read.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

@@ -128,9 +128,9 @@ impl LinkError {
     }
 }
 
-/// Whether TLS failed by a certificate. In TLS 1.3 a client has finished its handshake before the server looks at its
-/// certificate, so the refusal may come with any later read and lies somewhere down the chain of causes, of which HTTP/2
-/// keeps only the text.
+/// Whether TLS failed by a certificate. In TLS 1.3 a client has finished its handshake before the
+/// server looks at its certificate, so the refusal may come with any later read and lies somewhere
+/// down the chain of causes, of which HTTP/2 keeps only the text.
 fn is_refused_tls(error: &(dyn std::error::Error + 'static)) -> bool {
     let mut next = Some(error);
     while let Some(error) = next {

@@ -85,7 +85,8 @@ impl Feed {
     /// Tells the end.
     pub async fn ended(self, ended: Ended) {
         let elapsed_ms = self.elapsed_ms();
-        // Nobody listens when the agent itself has ended; the journal then says that the call is unfinished.
+        // Nobody listens when the agent itself has ended; the journal then says that the call is
+        // unfinished.
         drop(self.news.send(News::Ended(self.key, ended, elapsed_ms)).await);
     }
 
@@ -122,7 +123,8 @@ impl Executor {
         }
     }
 
-    /// The machine is another node from now on. What lies on a real one an operator has to clean, and its preflight report says so.
+    /// The machine is another node from now on. What lies on a real one an operator has to clean,
+    /// and its preflight report says so.
     pub fn be_another_node(&self, state_dir: &std::path::Path) {
         if let Self::Rehearsal(rehearsal) = self {
             rehearsal.be_clean(state_dir);

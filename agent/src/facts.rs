@@ -1,4 +1,5 @@
-//! What this machine claims about itself. Claims select a record on the server; they never grant anything.
+//! What this machine claims about itself. Claims select a record on the server; they never grant
+//! anything.
 
 mod cmdline;
 mod network;
@@ -102,13 +103,15 @@ impl Facts {
         }
     }
 
-    /// Facts of a machine that does not exist, the same for the same name: for rehearsals of many nodes on one machine.
+    /// Facts of a machine that does not exist, the same for the same name: for rehearsals of many
+    /// nodes on one machine.
     pub fn invented(name: &str) -> Self {
         let digest = Sha256::digest(name.as_bytes());
         let hex = hex::encode(digest);
         // Locally administered and unicast, so that it can be no real machine's.
         let mac = format!("02:{}:{}:{}:{}:{}", &hex[0..2], &hex[2..4], &hex[4..6], &hex[6..8], &hex[8..10]);
-        // RFC 2544's range for tests; 17 bits are enough to keep a rehearsed fleet apart by eye, not a promise.
+        // RFC 2544's range for tests; 17 bits are enough to keep a rehearsed fleet apart by eye,
+        // not a promise.
         let address = format!("198.{}.{}.{}", 18 + (digest[10] & 1), digest[11], 1 + digest[12] % 254);
         Self {
             uuid: format!("{}-{}-4{}-8{}-{}", &hex[0..8], &hex[8..12], &hex[13..16], &hex[17..20], &hex[20..32]),

@@ -1,4 +1,5 @@
-//! The machine, as far as the agent touches it: files, programs, sockets, clock, and the etcd on it.
+//! The machine, as far as the agent touches it: files, programs, sockets, clock, and the etcd on
+//! it.
 
 mod machine;
 mod process;
@@ -68,7 +69,8 @@ impl Output {
 /// Takes each line of a program while it runs. Lines are raw: whoever gets them scrubs them first.
 pub type OnLine<'a> = &'a mut (dyn FnMut(&str) + Send);
 
-/// The machine. Paths are the machine's own, absolute; where its root lies is the implementation's affair.
+/// The machine. Paths are the machine's own, absolute; where its root lies is the implementation's
+/// affair.
 #[async_trait]
 pub trait Host: Send + Sync + 'static {
     /// The content of a file.
@@ -86,10 +88,12 @@ pub trait Host: Send + Sync + 'static {
     /// Whether somebody listens on the Unix socket `path`.
     fn answers(&self, path: &str) -> bool;
 
-    /// Replaces a file by `content`; it is whole or absent after a power cut. Parents are made with mode 0755.
+    /// Replaces a file by `content`; it is whole or absent after a power cut. Parents are made with
+    /// mode 0755.
     fn lay(&self, path: &str, mode: u32, content: &[u8]) -> io::Result<()>;
 
-    /// Makes everything last that was written to the file systems of these directories, by whomever. Absent ones are fine.
+    /// Makes everything last that was written to the file systems of these directories, by
+    /// whomever. Absent ones are fine.
     fn synchronise(&self, dirs: &[&str]) -> io::Result<()>;
 
     /// Removes a file; an absent one is fine.
@@ -107,7 +111,8 @@ pub trait Host: Send + Sync + 'static {
     /// Runs a program to its end. One that is cut short takes its whole process group with it.
     async fn run(&self, call: Call, on_line: OnLine<'_>) -> io::Result<Output>;
 
-    /// Ends the kubeadm and kubectl that an earlier life of this agent left running, and waits until they are gone.
+    /// Ends the kubeadm and kubectl that an earlier life of this agent left running, and waits
+    /// until they are gone.
     async fn end_orphans(&self);
 
     /// The members as the own etcd lists them; `linearizable` makes it ask a quorum.

@@ -1,6 +1,8 @@
-//! Who this machine is: its keys, made on it and never leaving it, and the certificate that a fleet gave it.
+//! Who this machine is: its keys, made on it and never leaving it, and the certificate that a fleet
+//! gave it.
 //!
-//! Every key is on the disk before anybody hears of it, so that a crash never loses a key that a server has bound.
+//! Every key is on the disk before anybody hears of it, so that a crash never loses a key that a
+//! server has bound.
 
 mod fleet;
 
@@ -102,8 +104,8 @@ fn decode(text: &str) -> Result<CertificateDer<'static>, KeyError> {
     hex::decode(text).map(CertificateDer::from).map_err(|error| KeyError::Certificate(error.to_string()))
 }
 
-/// When a certificate is to be renewed: at two thirds of its life, at most a twentieth earlier by `share` (0 to 255), so that
-/// machines that enrolled together do not renew together.
+/// When a certificate is to be renewed: at two thirds of its life, at most a twentieth earlier by
+/// `share` (0 to 255), so that machines that enrolled together do not renew together.
 pub fn renew_at_ms((not_before, not_after): (u64, u64), share: u8) -> u64 {
     let life = not_after.saturating_sub(not_before);
     let early = life / 20 / 255 * u64::from(share);
@@ -294,7 +296,8 @@ pub fn is_ephemeral(dir: &Path) -> bool {
     let kind = |path: &Path| rustix::fs::statfs(path).ok().map(|found| i128::from(found.f_type) & 0xffff_ffff);
     match kind(dir) {
         Some(TMPFS | RAMFS) => true,
-        // What is written lies in the upper directory; one that cannot be seen from here may be anything.
+        // What is written lies in the upper directory; one that cannot be seen from here may be
+        // anything.
         Some(OVERLAY) => upper_dir().and_then(|upper| kind(&upper)).is_some_and(|kind| kind == TMPFS || kind == RAMFS),
         _ => false,
     }

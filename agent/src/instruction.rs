@@ -1,4 +1,5 @@
-//! What a server asks of this machine, in the agent's own words. Made from the wire in [`crate::wire`] alone.
+//! What a server asks of this machine, in the agent's own words. Made from the wire in
+//! [`crate::wire`] alone.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -47,8 +48,8 @@ impl StepKind {
     /// Every kind, for tables.
     pub const ALL: &[StepKind] = <StepKind as strum::VariantArray>::VARIANTS;
 
-    /// Whether the call makes this machine a member of its cluster, so that doing it twice would do harm and half of it
-    /// must be reset.
+    /// Whether the call makes this machine a member of its cluster, so that doing it twice would do
+    /// harm and half of it must be reset.
     pub const fn makes_member(self) -> bool {
         matches!(
             self,
@@ -71,8 +72,8 @@ impl StepKind {
         matches!(self, StepKind::Init | StepKind::JoinFinish | StepKind::JoinWhole | StepKind::JoinWorker)
     }
 
-    /// Whether it only looks. It may last for ever (a cluster without a network plugin) and must not keep a custodian
-    /// from its tasks, so it does not take the place of the one running call.
+    /// Whether it only looks. It may last for ever (a cluster without a network plugin) and must
+    /// not keep a custodian from its tasks, so it does not take the place of the one running call.
     pub const fn only_looks(self) -> bool {
         matches!(self, StepKind::WaitReady)
     }
@@ -212,7 +213,8 @@ pub struct ObjectName {
     pub name: String,
 }
 
-/// What a call needs, in the clear. It is held for the length of the call and never written as such.
+/// What a call needs, in the clear. It is held for the length of the call and never written as
+/// such.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Payload {
     /// To lay down.

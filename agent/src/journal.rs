@@ -130,9 +130,10 @@ impl Journal {
         serde_json::to_vec_pretty(&stored).unwrap_or_default()
     }
 
-    /// The journal of the node `id`: this one, or a new one if this is another node's, because attempts and steps are counted for
-    /// each node. What lies on the machine outlives that: files to remove, and a join that was begun and has to be reset. Not
-    /// one that had succeeded: whoever let the machine in as another node decides what becomes of the old one.
+    /// The journal of the node `id`: this one, or a new one if this is another node's, because
+    /// attempts and steps are counted for each node. What lies on the machine outlives that: files
+    /// to remove, and a join that was begun and has to be reset. Not one that had succeeded:
+    /// whoever let the machine in as another node decides what becomes of the old one.
     #[must_use]
     pub fn of_node(self, id: &str) -> Self {
         if self.node == id {
@@ -169,7 +170,8 @@ impl Journal {
     }
 }
 
-/// Why a journal cannot be used. An unreadable journal is never taken for an empty one: that would run calls twice.
+/// Why a journal cannot be used. An unreadable journal is never taken for an empty one: that would
+/// run calls twice.
 #[derive(Debug, thiserror::Error)]
 pub enum JournalError {
     /// The disk refused.

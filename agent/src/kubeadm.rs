@@ -1,6 +1,7 @@
 //! Stock kubeadm: how it is called, what its output means, and why it failed.
 //!
-//! Secrets reach kubeadm in files only, never as arguments; every line it prints is scrubbed before anything else sees it.
+//! Secrets reach kubeadm in files only, never as arguments; every line it prints is scrubbed before
+//! anything else sees it.
 
 mod argv;
 mod call;

@@ -1,4 +1,5 @@
-//! The machine's own kubectl: a custodian's calls with `admin.conf`, and looks at the own Node with `kubelet.conf`.
+//! The machine's own kubectl: a custodian's calls with `admin.conf`, and looks at the own Node with
+//! `kubelet.conf`.
 
 mod endpoint;
 mod requests;
@@ -20,8 +21,8 @@ use crate::report::{Ended, Failure, NodeObservation, Progress, Seen};
 const ADMIN: &str = "/etc/kubernetes/admin.conf";
 const KUBELET: &str = "/etc/kubernetes/kubelet.conf";
 
-/// Server-side: a client-side apply would copy each Secret, token included, into an annotation. Conflicts are forced: the
-/// objects are Muster's own.
+/// Server-side: a client-side apply would copy each Secret, token included, into an annotation.
+/// Conflicts are forced: the objects are Muster's own.
 const APPLY: [&str; 5] = ["apply", "--server-side", "--force-conflicts", "-f", "-"];
 
 /// A look takes milliseconds, or the API server is not there.
@@ -222,11 +223,13 @@ fn parse_node(json: &str) -> Option<NodeObservation> {
     Some(observation)
 }
 
-/// Told while kubectl is missing. The machine may well have joined, so it is never taken for a failure that a reset mends.
+/// Told while kubectl is missing. The machine may well have joined, so it is never taken for a
+/// failure that a reset mends.
 const NO_KUBECTL: &str =
     "kubectl is not on this machine, and its agent needs it to see its Node: install it, or boot an image that has it";
 
-/// Watches the own Node until it is Ready. A missing network plugin is told as it is, and is no failure.
+/// Watches the own Node until it is Ready. A missing network plugin is told as it is, and is no
+/// failure.
 pub async fn wait_ready(host: &dyn Host, job: &Job, feed: &Feed) -> Ended {
     let deadline = job.limit.map(|limit| Instant::now() + limit);
     let mut pause = PAUSES.0;

@@ -1,11 +1,12 @@
-//! The agent: it proves who its machine is, holds one stream to a server of its fleet, does what it is told with stock
-//! kubeadm, and reports.
+//! The agent: it proves who its machine is, holds one stream to a server of its fleet, does what it
+//! is told with stock kubeadm, and reports.
 //!
-//! In reading order: [`phase`] decides (pure), [`session`] carries out, [`journal`] remembers, [`executor`] does the steps,
-//! with [`kubeadm`] or as a [`rehearsal`]. [`run`] is the whole agent; several may run in one process.
+//! In reading order: [`phase`] decides (pure), [`session`] carries out, [`journal`] remembers,
+//! [`executor`] does the steps, with [`kubeadm`] or as a [`rehearsal`]. [`run`] is the whole agent;
+//! several may run in one process.
 //!
-//! Deliberately absent: clients of Kubernetes, Raft and storage. The agent is small and static, and knows the machine's own
-//! programs and its servers.
+//! Deliberately absent: clients of Kubernetes, Raft and storage. The agent is small and static, and
+//! knows the machine's own programs and its servers.
 
 pub mod cli;
 pub mod client;

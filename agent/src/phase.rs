@@ -1,7 +1,9 @@
-//! Every decision of the agent: what is run, probed, reported and forgotten, and when. Pure: no clock, disk or network.
+//! Every decision of the agent: what is run, probed, reported and forgotten, and when. Pure: no
+//! clock, disk or network.
 //!
-//! [`Decider::on`] takes the phase and one thing that happened and gives the next phase and what to do, in order. A
-//! [`Action::Save`] comes before every action that could not be repeated; the session executes actions strictly in order.
+//! [`Decider::on`] takes the phase and one thing that happened and gives the next phase and what to
+//! do, in order. A [`Action::Save`] comes before every action that could not be repeated; the
+//! session executes actions strictly in order.
 
 mod event;
 mod probe;
@@ -16,8 +18,9 @@ use crate::report::{Ended, Failure, Outcome, Progress, Seen};
 pub use event::{Action, Input, Mode};
 pub use probe::{Evidence, Membership, Tristate, Verdict, judge};
 
-/// How often an interrupted call is asked about before lacking answers count as no. With the session's five seconds between
-/// them that is four minutes, the time that kubeadm itself gives a control plane to come up.
+/// How often an interrupted call is asked about before lacking answers count as no. With the
+/// session's five seconds between them that is four minutes, the time that kubeadm itself gives a
+/// control plane to come up.
 pub const PROBES_MAX: u32 = 48;
 
 /// The one call that changes the machine.
@@ -107,7 +110,8 @@ impl Decider {
     }
 
     fn instructed(&mut self, instruction: Instruction, actions: &mut Vec<Action>) {
-        // A server that lags behind the log shows an attempt that is over; its work must not be done again.
+        // A server that lags behind the log shows an attempt that is over; its work must not be
+        // done again.
         if instruction.attempt < self.journal.attempt {
             return;
         }
@@ -138,7 +142,8 @@ impl Decider {
         }
     }
 
-    /// Tasks would fill the journal for ever: one that is recorded and no longer asked for is forgotten.
+    /// Tasks would fill the journal for ever: one that is recorded and no longer asked for is
+    /// forgotten.
     fn forget_recorded(&mut self, actions: &mut Vec<Action>) {
         let Some(instruction) = &self.instruction else {
             return;
@@ -166,7 +171,8 @@ impl Decider {
             return;
         }
         actions.push(Action::Sweep(std::mem::take(&mut self.journal.litter)));
-        // After the files: a crash in between sweeps twice, which is harmless; the other order would leave them for ever.
+        // After the files: a crash in between sweeps twice, which is harmless; the other order
+        // would leave them for ever.
         actions.push(Action::Save);
     }
 
@@ -193,7 +199,8 @@ impl Decider {
         }
     }
 
-    /// The first step of the join that is not recorded as done, if it may run and has not ended here.
+    /// The first step of the join that is not recorded as done, if it may run and has not ended
+    /// here.
     fn frontier<'a>(&self, instruction: &'a Instruction) -> Option<&'a Step> {
         let step = instruction.steps.iter().filter(|step| !step.task).find(|step| !step.done)?;
         (step.open && !self.has_ended(&instruction.key(step))).then_some(step)
@@ -220,8 +227,8 @@ impl Decider {
             actions.push(Action::Probe { key, kind, again: false });
             return;
         }
-        // What another attempt left half done would stand in the way. A machine that is a member is left alone: kubeadm
-        // refuses, and whoever wants it reset says so.
+        // What another attempt left half done would stand in the way. A machine that is a member is
+        // left alone: kubeadm refuses, and whoever wants it reset says so.
         let half_done = self.journal.changed_by.is_some_and(|attempt| attempt < key.attempt) && !self.journal.joined;
         let mode = if kind.begins_join() && half_done { Mode::ResetFirst } else { Mode::Fresh };
         self.open(key, kind, mode, actions);
@@ -265,7 +272,8 @@ impl Decider {
         known.unwrap_or_else(asked)
     }
 
-    /// Whether the server still wants this step to run now; it may have changed its mind while the machine was looked into.
+    /// Whether the server still wants this step to run now; it may have changed its mind while the
+    /// machine was looked into.
     fn is_wanted(&self, key: &Key) -> bool {
         let Some(instruction) = &self.instruction else {
             return false;
@@ -355,7 +363,8 @@ impl Decider {
         self.report_end(key, actions);
     }
 
-    /// Whether no step of this attempt's join can still need its files: it failed, or there is none under way.
+    /// Whether no step of this attempt's join can still need its files: it failed, or there is none
+    /// under way.
     fn nothing_joins(&self) -> bool {
         let attempt = self.journal.attempt;
         let mut join =

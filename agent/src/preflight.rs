@@ -1,4 +1,5 @@
-//! What the machine looks like before anything is done to it. No secret leaves a server before this has passed.
+//! What the machine looks like before anything is done to it. No secret leaves a server before this
+//! has passed.
 
 use serde::Serialize;
 

@@ -1,8 +1,10 @@
-//! A rehearsal of kubeadm: the same steps, phases, reports and failures, and nothing done to the machine.
+//! A rehearsal of kubeadm: the same steps, phases, reports and failures, and nothing done to the
+//! machine.
 //!
-//! What is "done" is a line in `<state>/rehearsal.log`, on the disk before the step ends: `<attempt> <step>` for a step and
-//! `<attempt> <step> reset` for a reset before it. So a test can see that nothing was done twice. `reset` alone is the machine made
-//! clean, as an operator has to make a real one before it can be another node.
+//! What is "done" is a line in `<state>/rehearsal.log`, on the disk before the step ends:
+//! `<attempt> <step>` for a step and `<attempt> <step> reset` for a reset before it. So a test can
+//! see that nothing was done twice. `reset` alone is the machine made clean, as an operator has to
+//! make a real one before it can be another node.
 
 use std::fs::OpenOptions;
 use std::io::{self, Write};
@@ -159,7 +161,8 @@ impl Rehearsal {
     /// Writes down that it is done, then says so.
     fn finish(&self, job: &Job) -> Ended {
         let line = line_of(&job.key);
-        // What may be repeated is written once; what must not be repeated is written whenever it is done.
+        // What may be repeated is written once; what must not be repeated is written whenever it is
+        // done.
         let repeatable = job.mode == Mode::Remainder || !job.kind.makes_member();
         // A look leaves nothing behind.
         let is_look = matches!(job.kind, StepKind::ObserveRequests | StepKind::ConfirmEndpoint);

@@ -1,4 +1,5 @@
-//! Carries decisions out: connect, step, act, report; and back off and try the next server when that fails.
+//! Carries decisions out: connect, step, act, report; and back off and try the next server when
+//! that fails.
 
 mod act;
 mod backoff;
@@ -37,7 +38,8 @@ use link::{Dialled, Incoming, Link};
 pub use life::run;
 pub(crate) use link::first_instruction;
 
-/// When a machine connects anew that was told of another root: once its server shows it, and not all machines at once.
+/// When a machine connects anew that was told of another root: once its server shows it, and not
+/// all machines at once.
 const LOOK_AFTER: Duration = Duration::from_secs(2);
 const LOOK_WITHIN: Duration = Duration::from_secs(20);
 
@@ -185,7 +187,8 @@ impl Session {
                 Err(Error::Refused { reason, message })
             }
             Err(error) => {
-                // The pauses grow to half a minute, so this is no flood; and a machine that hangs must say why.
+                // The pauses grow to half a minute, so this is no flood; and a machine that hangs
+                // must say why.
                 tracing::warn!(%error, "no server takes this machine's stream yet; trying on");
                 self.agent
                     .status

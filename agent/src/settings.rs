@@ -19,7 +19,8 @@ use muster_common::files;
 pub struct Token(Zeroizing<String>);
 
 impl Token {
-    /// The token in `text`, which may be all that `muster token create` printed; `None` if nothing is there.
+    /// The token in `text`, which may be all that `muster token create` printed; `None` if nothing
+    /// is there.
     pub fn new(text: &str) -> Option<Self> {
         let found = find_token(text);
         (!found.is_empty()).then(|| Self(Zeroizing::new(found.to_owned())))
@@ -58,8 +59,8 @@ pub struct Wanted {
     pub labels: BTreeMap<String, String>,
 }
 
-/// What an agent is told by a file: `/etc/muster/agent.toml`, or the file of that name in its state directory, where it keeps what it was
-/// told last.
+/// What an agent is told by a file: `/etc/muster/agent.toml`, or the file of that name in its state
+/// directory, where it keeps what it was told last.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FileSettings {
@@ -111,8 +112,8 @@ pub struct Settings {
     pub wanted: Wanted,
     /// When the agent is to stop: how long a running call may still take.
     pub grace: Duration,
-    /// Keep other agents off the state directory, which takes an open file. Without it the caller sees to that: a rehearsal of ten thousand
-    /// machines in one process.
+    /// Keep other agents off the state directory, which takes an open file. Without it the caller
+    /// sees to that: a rehearsal of ten thousand machines in one process.
     pub exclusive: bool,
 }
 
@@ -134,8 +135,9 @@ impl Settings {
         }
     }
 
-    /// Keeps where the fleet is and what to ask for in the state directory, so that the machine's service goes on after a reboot
-    /// with what somebody typed. The token is not kept: it is secret, and used up by then.
+    /// Keeps where the fleet is and what to ask for in the state directory, so that the machine's
+    /// service goes on after a reboot with what somebody typed. The token is not kept: it is
+    /// secret, and used up by then.
     ///
     /// # Errors
     /// If the disk refuses.

@@ -10,7 +10,8 @@ use muster_common::files;
 /// Holds two short words.
 const FILE: &str = "agent.lock";
 
-/// The right to use a state directory. The kernel takes it back when the process ends, however it ends.
+/// The right to use a state directory. The kernel takes it back when the process ends, however it
+/// ends.
 #[derive(Debug)]
 pub struct StateLock {
     _file: File,
@@ -42,7 +43,8 @@ pub enum StateLockError {
 }
 
 impl StateLock {
-    /// Takes the directory, which is made with mode 0700 where it is absent, for the agent `instance` of this process.
+    /// Takes the directory, which is made with mode 0700 where it is absent, for the agent
+    /// `instance` of this process.
     ///
     /// # Errors
     /// [`StateLockError`].

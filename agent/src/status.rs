@@ -1,4 +1,5 @@
-//! What the running agent says of itself, for the machine's screen: a small file in its state directory that is replaced when something changes.
+//! What the running agent says of itself, for the machine's screen: a small file in its state
+//! directory that is replaced when something changes.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -6,8 +6,8 @@ use std::str::FromStr;
 /// Port of the enrolment listener, taken where none is given.
 pub const ENROLMENT_PORT: u16 = 9443;
 
-/// A server's address. Written `https://host:port`, `host:port` or `host`; `host` may be a name, an IPv4 address or an IPv6
-/// address in brackets.
+/// A server's address. Written `https://host:port`, `host:port` or `host`; `host` may be a name, an
+/// IPv4 address or an IPv6 address in brackets.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct ServerUrl {
     host: String,

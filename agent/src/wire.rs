@@ -1,4 +1,5 @@
-//! Between the messages of the wire and the agent's own words. Conversions live here and nowhere else.
+//! Between the messages of the wire and the agent's own words. Conversions live here and nowhere
+//! else.
 
 use muster_proto::enrolment::v1 as enrolment;
 use muster_proto::join::v1 as join;
@@ -15,7 +16,8 @@ use crate::instruction::{
 use crate::preflight::Preflight;
 use crate::report::{EtcdMembers, Failure, NodeObservation, Outcome, Progress, Report, RequestsSeen};
 
-/// Why a message of a server cannot be used. All of these mean that the server is newer than the agent, or broken.
+/// Why a message of a server cannot be used. All of these mean that the server is newer than the
+/// agent, or broken.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
     /// A kind that this agent does not know.
@@ -37,7 +39,8 @@ pub enum WireError {
 /// An instruction.
 ///
 /// # Errors
-/// [`WireError::StepKind`]. The whole instruction is refused: leaving a step out would change the order of the others.
+/// [`WireError::StepKind`]. The whole instruction is refused: leaving a step out would change the
+/// order of the others.
 pub fn instruction(message: join::Instruction) -> Result<Instruction, WireError> {
     Ok(Instruction {
         revision: message.revision,

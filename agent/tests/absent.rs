@@ -5,7 +5,8 @@ use std::path::Path;
 
 use toml::Value;
 
-// Cryptography is not among them: Cargo.lock names what features could bring in, and cargo-deny looks at what they do.
+// Cryptography is not among them: Cargo.lock names what features could bring in, and cargo-deny
+// looks at what they do.
 /// Each would make the agent large, or give it powers that belong to servers.
 const ABSENT: &[&str] = &["kube", "k8s-openapi", "openraft", "sled", "muster-server", "muster-state"];
 

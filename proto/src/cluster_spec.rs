@@ -1,4 +1,5 @@
-//! The message that holds a cluster's spec as JSON. Its own JSON is that object itself, not a text with one in it.
+//! The message that holds a cluster's spec as JSON. Its own JSON is that object itself, not a text
+//! with one in it.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, ser::Error as _};
 use serde_json::Value;

@@ -1,5 +1,5 @@
-//! Wire contracts of Muster and the code generated from them. There is no logic here: conversions to and from
-//! the domain live in the server's `api/wire` and in the agent's `wire`.
+//! Wire contracts of Muster and the code generated from them. There is no logic here: conversions
+//! to and from the domain live in the server's `api/wire` and in the agent's `wire`.
 //!
 //! JSON of these messages (`-o json`) is protobuf's canonical mapping.
 
@@ -46,12 +46,14 @@ pub mod internal {
     }
 }
 
-/// What Muster uses of etcd's own API (`etcdserverpb`): members listed and taken out, and the health of each.
+/// What Muster uses of etcd's own API (`etcdserverpb`): members listed and taken out, and the
+/// health of each.
 pub mod etcd {
     tonic::include_proto!("etcdserverpb");
 }
 
-/// Serialized `FileDescriptorSet` of all of the above, for reflection and for the access table's tests.
+/// Serialized `FileDescriptorSet` of all of the above, for reflection and for the access table's
+/// tests.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/muster.bin"));
 
 /// Protobuf timestamps with their canonical JSON form.

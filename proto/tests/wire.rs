@@ -1,6 +1,8 @@
-//! Programs of two revisions speak to each other. So a field keeps its number and its type for ever, and a call what it takes and gives.
+//! Programs of two revisions speak to each other. So a field keeps its number and its type for
+//! ever, and a call what it takes and gives.
 //!
-//! `wire.txt` has all of them. `MUSTER_BLESS=1` adds what is new; what is gone or means something else now stays red.
+//! `wire.txt` has all of them. `MUSTER_BLESS=1` adds what is new; what is gone or means something
+//! else now stays red.
 
 use std::{collections::BTreeSet, fs, path::PathBuf};
 

@@ -1,13 +1,16 @@
-//! Replicas must agree: each voter says at the end of every window of the log what its state went through in it, the log itself
-//! counts the votes, and who differs from the majority stops at once. It is the leader as well as anybody else.
+//! Replicas must agree: each voter says at the end of every window of the log what its state went
+//! through in it, the log itself counts the votes, and who differs from the majority stops at once.
+//! It is the leader as well as anybody else.
 //!
-//! A server that stops so may hold what no other has, in memory or in a snapshot. It is ended like one with a broken disk: no
-//! answer, no last snapshot. Started again it rebuilds its state from its disk; if that is wrong too, the next window ends it again.
+//! A server that stops so may hold what no other has, in memory or in a snapshot. It is ended like
+//! one with a broken disk: no answer, no last snapshot. Started again it rebuilds its state from
+//! its disk; if that is wrong too, the next window ends it again.
 //!
-//! Where no majority agrees nobody is known to be right, and all voters stop once, so that nothing is decided on a state that may
-//! be wrong. Started again they compare anew.
+//! Where no majority agrees nobody is known to be right, and all voters stop once, so that nothing
+//! is decided on a state that may be wrong. Started again they compare anew.
 //!
-//! Absent on purpose: repairs. A replica that went another way has a cause, and its words are what a person finds it by.
+//! Absent on purpose: repairs. A replica that went another way has a cause, and its words are what
+//! a person finds it by.
 
 use std::collections::BTreeSet;
 
@@ -25,7 +28,8 @@ pub async fn run(ledger: Ledger, server: u64) {
     }
 }
 
-/// Tells each window that closes, if this server votes. One that could not be told is not missed: the next one is due soon.
+/// Tells each window that closes, if this server votes. One that could not be told is not missed:
+/// the next one is due soon.
 async fn speak(ledger: &Ledger, server: u64) {
     let mut checkpoints = ledger.checkpoints();
     loop {
@@ -58,7 +62,8 @@ fn disputes(state: &State) -> BTreeSet<u64> {
     state.comparisons.iter().filter(|(_, comparison)| comparison.disputed).map(|(index, _)| *index).collect()
 }
 
-/// Why this server has to stop, if it does. `own` is what it has itself, by now: not what it said before it was started anew.
+/// Why this server has to stop, if it does. `own` is what it has itself, by now: not what it said
+/// before it was started anew.
 fn verdict(state: &State, server: u64, own: &[Checkpoint], old: &BTreeSet<u64>) -> Option<String> {
     let wrong = own.iter().find(|own| {
         let comparison = state.comparisons.get(&own.index);

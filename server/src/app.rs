@@ -52,10 +52,11 @@ use unlock::Unlocked;
 pub use first_context::FirstContext;
 pub use sockets::Sockets;
 
-/// A fresh log elects its one voter within a second; replaying a long one takes longer. Among several servers, how often
-/// waiting for the others is said aloud.
+/// A fresh log elects its one voter within a second; replaying a long one takes longer. Among
+/// several servers, how often waiting for the others is said aloud.
 const READY_WITHIN: Duration = Duration::from_secs(60);
-/// How often a server looks whether this host's operator can still reach the fleet: a few small files are read.
+/// How often a server looks whether this host's operator can still reach the fleet: a few small
+/// files are read.
 const OPERATOR_EVERY: Duration = Duration::from_secs(10);
 /// How long streams may take to end before the process does.
 const GRACE: Duration = Duration::from_secs(5);
@@ -68,15 +69,17 @@ pub trait Progress: Send + Sync {
     fn sealed(&self, why: &str);
     /// The server serves.
     fn serving(&self, server: &Server);
-    /// A voter keeps this host's operator able to reach the fleet: called when it serves, and again and again after that.
+    /// A voter keeps this host's operator able to reach the fleet: called when it serves, and again
+    /// and again after that.
     fn operator(&self, context: &FirstContext<'_>);
 }
 
-/// Runs a server until shutdown, stage by stage: own identity, log, fleet, peers, listeners, and what only runs while it serves.
+/// Runs a server until shutdown, stage by stage: own identity, log, fleet, peers, listeners, and
+/// what only runs while it serves.
 ///
 /// # Errors
-/// A data directory that can't be used, a port that is taken, a log that can't be trusted, a fleet that does not take this
-/// server (any more).
+/// A data directory that can't be used, a port that is taken, a log that can't be trusted, a fleet
+/// that does not take this server (any more).
 pub async fn serve(
     config: Config,
     sockets: Sockets,
@@ -126,8 +129,8 @@ pub async fn serve(
     outcome
 }
 
-/// Which server of which fleet this is. The first start of all founds the fleet; a member remembers, whether or not anybody
-/// else is there.
+/// Which server of which fleet this is. The first start of all founds the fleet; a member
+/// remembers, whether or not anybody else is there.
 async fn own_place(
     config: &Config,
     group: &Group,
@@ -204,7 +207,8 @@ fn places(config: &Config) -> UrlSettings {
     }
 }
 
-/// The operator's own certificate for what that section serves. One that can't be used ends the start: it would be noticed too late.
+/// The operator's own certificate for what that section serves. One that can't be used ends the
+/// start: it would be noticed too late.
 fn web_certificate(section: &'static str, https: &Https) -> anyhow::Result<Option<Arc<WebCertificate>>> {
     Ok(https.files().map(|files| WebCertificate::read(section, files)).transpose()?.map(Arc::new))
 }
@@ -231,19 +235,22 @@ struct Running {
 }
 
 impl Running {
-    /// Meets the other servers, waits until the state is up to date, and serves until it is dropped.
+    /// Meets the other servers, waits until the state is up to date, and serves until it is
+    /// dropped.
     async fn run(
         &self,
         peers: TcpListener,
         sockets: listeners::Sockets,
         progress: &dyn Progress,
     ) -> anyhow::Result<()> {
-        // What its own disk knows: a voter's certificate may have run out while it was down, and it needs nobody to mend that.
+        // What its own disk knows: a voter's certificate may have run out while it was down, and it
+        // needs nobody to mend that.
         follow::take_keys(&self.server, &self.own);
         let listeners::Sockets { machines, operators, discovery, dashboard } = sockets;
         let listen = listeners::Listen { server: &self.server, identity: self.own.cell(), shutdown: &self.shutdown };
         self.spawn(self.own.clone().renew(self.server.clone()));
-        // First, so that operators can ask whom this server waits for; the rest of what they want waits until it serves.
+        // First, so that operators can ask whom this server waits for; the rest of what they want
+        // waits until it serves.
         let serves = CancellationToken::new();
         self.listen(|| listen.to_operators(operators, &serves))?;
         let ready = async {
@@ -299,8 +306,8 @@ impl Running {
         Ok(())
     }
 
-    /// Until there is a leader, and the state here holds all that it held when this server stopped. Without a majority that
-    /// takes as long as it takes; health says so.
+    /// Until there is a leader, and the state here holds all that it held when this server stopped.
+    /// Without a majority that takes as long as it takes; health says so.
     async fn until_ready(&self) -> anyhow::Result<()> {
         loop {
             match self.group.consensus.wait_ready(READY_WITHIN).await {

@@ -1,8 +1,10 @@
-//! What a machine that boots over the network asks for, over plain HTTP: agents, and the iPXE script that starts it. Nothing here is secret, and
-//! nothing that it says depends on which machines there are.
+//! What a machine that boots over the network asks for, over plain HTTP: agents, and the iPXE
+//! script that starts it. Nothing here is secret, and nothing that it says depends on which
+//! machines there are.
 //!
-//! The script carries the fleet's pin, which chooses the server; the agent's bytes are as trustworthy as the kernel, which came the same way.
-//! Whatever fetches an agent after boot checks it: `SHA256SUMS` and `muster snippet` name its digest.
+//! The script carries the fleet's pin, which chooses the server; the agent's bytes are as
+//! trustworthy as the kernel, which came the same way. Whatever fetches an agent after boot checks
+//! it: `SHA256SUMS` and `muster snippet` name its digest.
 
 mod script;
 
@@ -23,7 +25,8 @@ use crate::web::connection::Download;
 
 use script::{Script, ScriptQuery};
 
-/// Bytes that are read of a file at once: a machine takes them in a few packets, and a thousand machines at once need 128 MiB at most.
+/// Bytes that are read of a file at once: a machine takes them in a few packets, and a thousand
+/// machines at once need 128 MiB at most.
 pub(crate) const CHUNK_BYTES: usize = 128 * 1024;
 
 /// The pages. They are there before the server knows its fleet, and say so.
@@ -31,7 +34,8 @@ pub(crate) const CHUNK_BYTES: usize = 128 * 1024;
 pub struct BootPages(Arc<OnceLock<Server>>);
 
 impl BootPages {
-    /// From now on there are scripts and, once they have been looked at, files: those of this release in `brought`, earlier ones in `kept`.
+    /// From now on there are scripts and, once they have been looked at, files: those of this
+    /// release in `brought`, earlier ones in `kept`.
     pub fn open(&self, server: &Server, brought: &std::path::Path, kept: &std::path::Path) {
         // Told once.
         let _ = self.0.set(server.clone());
@@ -64,7 +68,8 @@ fn refused(status: StatusCode, why: &str) -> Response {
     (status, [(header::CACHE_CONTROL, "no-store")], format!("{why}\n")).into_response()
 }
 
-/// A relay hands out nothing, so that no DHCP server or balancer comes to depend on one: whoever took it over would be root on those machines.
+/// A relay hands out nothing, so that no DHCP server or balancer comes to depend on one: whoever
+/// took it over would be root on those machines.
 async fn voters_only(State(pages): State<BootPages>, request: Request, next: Next) -> Response {
     if pages.0.get().is_some_and(|server| !server.identity.peer().votes) {
         return refused(StatusCode::SERVICE_UNAVAILABLE, "this server is a relay: machines boot from voters only");
@@ -135,8 +140,8 @@ async fn file(
     }
 }
 
-/// What boot loaders call an architecture, by Linux's name. iPXE and GRUB say `i386` on every machine that starts by BIOS, and none that runs
-/// Kubernetes has 32 bits.
+/// What boot loaders call an architecture, by Linux's name. iPXE and GRUB say `i386` on every
+/// machine that starts by BIOS, and none that runs Kubernetes has 32 bits.
 fn own_name(file: &str) -> String {
     file.replace("i386", "x86_64").replace("amd64", "x86_64").replace("arm64", "aarch64")
 }

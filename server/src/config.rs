@@ -1,7 +1,9 @@
-//! The server's settings: `/etc/muster/server.toml`, then the few `MUSTER_*` variables that override it.
+//! The server's settings: `/etc/muster/server.toml`, then the few `MUSTER_*` variables that
+//! override it.
 //!
-//! Every setting has a default, so the file may be missing or empty. A key that nothing knows is an error: a misspelt
-//! setting must not be ignored in silence. No secret is kept here; [`Seal`] only says where the seal key comes from.
+//! Every setting has a default, so the file may be missing or empty. A key that nothing knows is an
+//! error: a misspelt setting must not be ignored in silence. No secret is kept here; [`Seal`] only
+//! says where the seal key comes from.
 //!
 //! Absent on purpose: reload while running, and layers of files. One file, read once, at the start.
 
@@ -35,9 +37,11 @@ pub const DEFAULT_FILE: &str = "/etc/muster/server.toml";
 pub struct Config {
     /// Who this server is and where it listens.
     pub server: Server,
-    /// Discovery files over HTTPS, for machines without an agent. Without a certificate, the fleet's own is shown.
+    /// Discovery files over HTTPS, for machines without an agent. Without a certificate, the
+    /// fleet's own is shown.
     pub discovery: Https,
-    /// The fleet's pages, for browsers on other devices than the operator's. They take a certificate of their own.
+    /// The fleet's pages, for browsers on other devices than the operator's. They take a
+    /// certificate of their own.
     pub dashboard: Https,
     /// What machines fetch that boot over the network.
     pub boot: Boot,
@@ -54,26 +58,31 @@ pub struct Config {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Server {
-    /// Its number among the servers of the fleet, which the fleet gives it and its data directory remembers; if it is written
-    /// out, a start with another one is refused.
+    /// Its number among the servers of the fleet, which the fleet gives it and its data directory
+    /// remembers; if it is written out, a start with another one is refused.
     pub id: Option<NonZeroU64>,
     /// Its log and snapshots.
     pub data_dir: PathBuf,
     /// The address that every listener binds.
     pub listen: IpAddr,
-    /// A DNS name or address under which others reach it; without one, see [`Server::advertised_host`].
+    /// A DNS name or address under which others reach it; without one, see
+    /// [`Server::advertised_host`].
     pub advertise: Option<String>,
     /// A port per listener.
     pub ports: Ports,
-    /// `HOST:PORT` of every server's enrolment listener, as printed for machines; empty: only this one.
+    /// `HOST:PORT` of every server's enrolment listener, as printed for machines; empty: only this
+    /// one.
     pub enrolment_urls: Vec<String>,
     /// `HOST:PORT` of every server's node listener, as told to agents; empty: only this one.
     pub node_urls: Vec<String>,
-    /// `HOST:PORT` of every server's operator listener, as written into contexts; empty: only this one.
+    /// `HOST:PORT` of every server's operator listener, as written into contexts; empty: only this
+    /// one.
     pub operator_urls: Vec<String>,
-    /// `HOST:PORT` of other servers' peer listeners, for the day on which all moved at once: see [`crate::peers::whereabouts`].
+    /// `HOST:PORT` of other servers' peer listeners, for the day on which all moved at once: see
+    /// [`crate::peers::whereabouts`].
     pub peer_addresses: Vec<String>,
-    /// How long a server must have kept up with the leader before it gets the data keys and its vote.
+    /// How long a server must have kept up with the leader before it gets the data keys and its
+    /// vote.
     pub promote_after: Span,
 }
 
@@ -99,8 +108,8 @@ pub struct Ports {
 pub struct Boot {
     /// The folder of this release's files, as its package brings them. It may be missing.
     pub files: PathBuf,
-    /// `HOST:PORT` of every voter's HTTP listener, as written into boot scripts; empty: the hosts where machines enrol, with this
-    /// server's port; in a fleet with relays the voters' own hosts.
+    /// `HOST:PORT` of every voter's HTTP listener, as written into boot scripts; empty: the hosts
+    /// where machines enrol, with this server's port; in a fleet with relays the voters' own hosts.
     pub urls: Vec<String>,
 }
 
@@ -110,11 +119,12 @@ pub struct Boot {
 pub struct Seal {
     /// The kind of source.
     pub kind: SealKind,
-    /// The file that holds it. Without one: beside the data directory for `file` ([`Config::seal_path`]); the credential
-    /// named `seal-key` for `credential`; the credential `seal-passphrase` or a question on the terminal for `passphrase`.
+    /// The file that holds it. Without one: beside the data directory for `file`
+    /// ([`Config::seal_path`]); the credential named `seal-key` for `credential`; the credential
+    /// `seal-passphrase` or a question on the terminal for `passphrase`.
     pub path: Option<PathBuf>,
-    /// While the seal key is changed: the file with the one before, of the same kind. A start puts what is under it under the
-    /// present one and says when it may go.
+    /// While the seal key is changed: the file with the one before, of the same kind. A start puts
+    /// what is under it under the present one and says when it may go.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub previous: Option<PathBuf>,
 }
@@ -138,10 +148,12 @@ pub enum SealKind {
 pub struct Log {
     /// For people or for machines.
     pub format: LogFormat,
-    /// Levels per target, as in `info,muster_server::kubernetes=debug`; `MUSTER_LOG` overrides it. openraft, the library below the log,
-    /// says nothing unless it is named, as in `info,openraft=warn`.
+    /// Levels per target, as in `info,muster_server::kubernetes=debug`; `MUSTER_LOG` overrides it.
+    /// openraft, the library below the log, says nothing unless it is named, as in
+    /// `info,openraft=warn`.
     pub level: String,
-    /// The OpenTelemetry collector that gets a trace of each call, as in `http://127.0.0.1:4317` (OTLP by gRPC, in the clear); empty: none.
+    /// The OpenTelemetry collector that gets a trace of each call, as in `http://127.0.0.1:4317`
+    /// (OTLP by gRPC, in the clear); empty: none.
     pub traces: String,
 }
 
@@ -193,7 +205,8 @@ impl Default for Log {
 }
 
 impl Config {
-    /// The settings in force: those of `file`, or of [`DEFAULT_FILE`] if that exists, under those of this process' environment.
+    /// The settings in force: those of `file`, or of [`DEFAULT_FILE`] if that exists, under those
+    /// of this process' environment.
     ///
     /// # Errors
     /// [`ConfigError`], which names the file, the line and the key or the variable.
@@ -207,7 +220,8 @@ impl Config {
         config.overridden_by(process_variable)
     }
 
-    /// What starts a server with these settings: by hand, or as a unit where systemd runs this process, too.
+    /// What starts a server with these settings: by hand, or as a unit where systemd runs this
+    /// process, too.
     #[must_use]
     pub fn start_command(&self) -> String {
         match &self.file {
@@ -304,8 +318,8 @@ impl Config {
         Ok(())
     }
 
-    /// The key file of `kind = "file"`: the one written out, or `<data_dir>-seal/key`, beside the data directory and never
-    /// in it, so that a copy of the data does not carry its own key.
+    /// The key file of `kind = "file"`: the one written out, or `<data_dir>-seal/key`, beside the
+    /// data directory and never in it, so that a copy of the data does not carry its own key.
     pub fn seal_path(&self) -> PathBuf {
         self.seal.path.clone().unwrap_or_else(|| match self.server.data_dir.file_name() {
             Some(name) => {
@@ -318,15 +332,17 @@ impl Config {
         })
     }
 
-    /// All settings as a file that [`Config::parse`] reads back as these, each with a word on what it is.
+    /// All settings as a file that [`Config::parse`] reads back as these, each with a word on what
+    /// it is.
     pub fn print(&self) -> String {
         print::print(self)
     }
 }
 
 impl Server {
-    /// The host that others are told: `advertise`, or the address it listens on, or, when it listens on all, the address
-    /// that the machine would speak from to the outside; loopback on a machine without a route.
+    /// The host that others are told: `advertise`, or the address it listens on, or, when it
+    /// listens on all, the address that the machine would speak from to the outside; loopback on a
+    /// machine without a route.
     pub fn advertised_host(&self) -> String {
         if let Some(host) = &self.advertise {
             return host.clone();

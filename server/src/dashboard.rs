@@ -1,7 +1,10 @@
-//! The fleet's pages from this server, for operators' other devices. `muster_cli::dashboard` renders them; here is who has signed in.
+//! The fleet's pages from this server, for operators' other devices. `muster_cli::dashboard`
+//! renders them; here is who has signed in.
 //!
-//! Whoever has is that operator and nothing more: each call comes from [`Inside`] as theirs, and passes all that a call from outside passes. One copy of
-//! the records serves everybody. It is read with the rights of somebody who is signed in, from the first who comes until the last who leaves.
+//! Whoever has is that operator and nothing more: each call comes from [`Inside`] as theirs, and
+//! passes all that a call from outside passes. One copy of the records serves everybody. It is read
+//! with the rights of somebody who is signed in, from the first who comes until the last who
+//! leaves.
 
 use std::{
     net::{IpAddr, Ipv4Addr},
@@ -96,7 +99,8 @@ impl Drop for OpenBoard {
     }
 }
 
-/// Answers on connections whose handshake is done, which `incoming` bounds, until it ends or `shutdown`.
+/// Answers on connections whose handshake is done, which `incoming` bounds, until it ends or
+/// `shutdown`.
 pub async fn serve<S>(incoming: impl Stream<Item = (S, IpAddr)> + Unpin, desk: Desk, shutdown: CancellationToken)
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
@@ -127,7 +131,8 @@ impl Desk {
             site: Site {
                 scheme: "https://",
                 hosts: Vec::new(),
-                // Browsers take this prefix as an order: from here alone, over TLS, for all of this host.
+                // Browsers take this prefix as an order: from here alone, over TLS, for all of this
+                // host.
                 cookie: "__Host-muster".to_owned(),
                 attributes: "; Secure; HttpOnly; SameSite=Strict; Path=/".to_owned(),
                 command: "muster dashboard --link",
@@ -160,7 +165,8 @@ impl Desk {
         Ok(cookie)
     }
 
-    /// Signs the browser out when its time is over or its operator is revoked, if nobody has done so before.
+    /// Signs the browser out when its time is over or its operator is revoked, if nobody has done
+    /// so before.
     async fn end(self, operator: Peer, lives: Duration, over: CancellationToken) {
         let key = Digest(*operator.spki_fingerprint.as_bytes());
         let reason = timeout(lives, until_revoked(&self.0.server, operator.spiffe.id(), &key));
@@ -171,7 +177,8 @@ impl Desk {
         signed_in.browsers.retain(|browser| !browser.over.is_cancelled());
     }
 
-    /// The records, kept up to date with the rights of one of those who are signed in, then of another one.
+    /// The records, kept up to date with the rights of one of those who are signed in, then of
+    /// another one.
     fn open_board(&self) -> OpenBoard {
         let (board, desk) = (Board::default(), Arc::downgrade(&self.0));
         let followed = board.clone();

@@ -1,10 +1,12 @@
-//! Discovery files over HTTPS, for `kubeadm join --discovery-file https://…` on machines without an agent.
+//! Discovery files over HTTPS, for `kubeadm join --discovery-file https://…` on machines without an
+//! agent.
 //!
-//! Who asks shows nothing, and gets what `cluster-info` says; or shows a token of a join line as user and password, and gets the file
-//! with this token. Whoever serves it is verified by the asking machine with its own trust store: kubeadm knows no other way.
+//! Who asks shows nothing, and gets what `cluster-info` says; or shows a token of a join line as
+//! user and password, and gets the file with this token. Whoever serves it is verified by the
+//! asking machine with its own trust store: kubeadm knows no other way.
 //!
-//! Absent on purpose: anything that changes something, lists something, or tells a wrong cluster from a wrong token; a log of who asks
-//! for what (a token that was used is in the events).
+//! Absent on purpose: anything that changes something, lists something, or tells a wrong cluster
+//! from a wrong token; a log of who asks for what (a token that was used is in the events).
 
 #[cfg(test)]
 mod tests;
@@ -36,7 +38,8 @@ use crate::{
 };
 use muster_kubeadm::token::BootstrapToken;
 
-/// Answers on connections whose handshake is done, which `incoming` bounds, until it ends or `shutdown`.
+/// Answers on connections whose handshake is done, which `incoming` bounds, until it ends or
+/// `shutdown`.
 pub async fn serve<S>(
     incoming: impl Stream<Item = (S, IpAddr)> + Unpin,
     files: DiscoveryFiles,
@@ -109,8 +112,8 @@ fn refused(why: &NoFile) -> Response {
     said(status, &sentence)
 }
 
-/// A sentence for people, in a form that kubeadm repeats: it takes whatever comes, with whatever status, for a kubeconfig, and says
-/// no more than that it knows no object of this kind.
+/// A sentence for people, in a form that kubeadm repeats: it takes whatever comes, with whatever
+/// status, for a kubeconfig, and says no more than that it knows no object of this kind.
 fn said(status: StatusCode, sentence: &str) -> Response {
     let kind = serde_json::Value::from(format!("muster: {sentence}"));
     closing(status, format!("apiVersion: v1\nkind: {kind}\n"))

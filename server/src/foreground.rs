@@ -33,7 +33,8 @@ pub async fn run(args: ServeArgs) -> anyhow::Result<()> {
 
 #[expect(clippy::disallowed_methods, reason = "a second signal means now, without the grace that the first one gives")]
 fn stop_on_signal(shutdown: CancellationToken) -> anyhow::Result<impl Future<Output = ()>> {
-    // Once somebody listens for it, SIGHUP ends nobody: a server outlives the terminal that it was started in.
+    // Once somebody listens for it, SIGHUP ends nobody: a server outlives the terminal that it was
+    // started in.
     drop(signal(SignalKind::hangup())?);
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     Ok(async move {

@@ -1,8 +1,10 @@
-//! Events and the audit log from before the state's own: the state keeps the latest ten thousand events, on every server alike, and this
-//! server's disk the latest million, so that `muster events --since 90d` has an answer. Of the audit log it keeps all: `history/audit.rs`.
+//! Events and the audit log from before the state's own: the state keeps the latest ten thousand
+//! events, on every server alike, and this server's disk the latest million, so that
+//! `muster events --since 90d` has an answer. Of the audit log it keeps all: `history/audit.rs`.
 //!
-//! Events are copies of what was committed, and nothing but that list rests on them. So they need no fsync of their own while the state still
-//! has them, a server that was off has a gap, and files that can't be read are put aside. sled keeps them; no other file names it.
+//! Events are copies of what was committed, and nothing but that list rests on them. So they need
+//! no fsync of their own while the state still has them, a server that was off has a gap, and files
+//! that can't be read are put aside. sled keeps them; no other file names it.
 
 mod audit;
 
@@ -21,7 +23,8 @@ use crate::ledger::Ledger;
 
 /// Events that are kept: at a few hundred bytes each some hundred MiB at most.
 const KEPT_MAX: u64 = 1_000_000;
-/// Between two looks at what is new. The state keeps ten thousand, which is more than a second of the greatest load.
+/// Between two looks at what is new. The state keeps ten thousand, which is more than a second of
+/// the greatest load.
 const LOOK: Duration = Duration::from_secs(1);
 /// So many new ones are written at once, or those of a minute.
 const ENOUGH: u64 = 2_048;
@@ -74,8 +77,8 @@ pub fn directory(data_directory: &Path, fleet: &str) -> PathBuf {
 }
 
 impl History {
-    /// Opens what lies in `directory`. What can't be read is put aside, and the log says so: no server stays down for it. Where the disk refuses,
-    /// it is tried again with each later call.
+    /// Opens what lies in `directory`. What can't be read is put aside, and the log says so: no
+    /// server stays down for it. Where the disk refuses, it is tried again with each later call.
     #[must_use]
     pub fn open(directory: &Path) -> Self {
         let opened = match Files::open(directory) {
@@ -93,8 +96,8 @@ impl History {
         Self(Some(Arc::new(HistoryStore { directory: directory.to_owned(), files: Mutex::new(opened.ok()) })))
     }
 
-    /// Works with the files. After one error of the disk sled 0.34.7 refuses everything, also when the disk is well again; so they are opened anew by
-    /// the next call.
+    /// Works with the files. After one error of the disk sled 0.34.7 refuses everything, also when
+    /// the disk is well again; so they are opened anew by the next call.
     fn with<T: Default>(&self, work: impl FnOnce(&Files) -> Result<T, ::sled::Error>) -> Result<T, ::sled::Error> {
         let Some(HistoryStore { directory, files }) = self.0.as_deref() else { return Ok(T::default()) };
         let lock = || files.lock().unwrap_or_else(PoisonError::into_inner);
@@ -148,7 +151,8 @@ impl History {
     }
 }
 
-/// The records after that sequence number, oldest first, at most `limit`. Values that were written again after an error may overlap.
+/// The records after that sequence number, oldest first, at most `limit`. Values that were written
+/// again after an error may overlap.
 fn records<T: DeserializeOwned>(
     tree: &::sled::Tree,
     sequence: fn(&T) -> u64,

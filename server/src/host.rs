@@ -1,5 +1,5 @@
-//! Measures this host for `muster doctor`: thin probes, each of which leaves nothing behind. What follows from them is said in
-//! `muster_cli::doctor::host`.
+//! Measures this host for `muster doctor`: thin probes, each of which leaves nothing behind. What
+//! follows from them is said in `muster_cli::doctor::host`.
 
 use std::{
     error::Error,
@@ -36,8 +36,9 @@ const UNITS: [&str; 3] = [
     "/lib/systemd/system/muster.service",
 ];
 
-/// Looks at this host as a server's, unless it is an operator's own machine: who has a context, and no data of a server, is not about to
-/// start one. Installed packages, their settings and units say nothing: they are on both.
+/// Looks at this host as a server's, unless it is an operator's own machine: who has a context, and
+/// no data of a server, is not about to start one. Installed packages, their settings and units say
+/// nothing: they are on both.
 pub fn look(args: &DoctorArgs, has_context: bool) -> HostLook {
     look_with(Config::load(args.settings.as_deref()), args, has_context)
 }

@@ -7,8 +7,8 @@
 //!   member            which server of which fleet this host is: what is left when the data directory was wiped
 //! ```
 //!
-//! Reading order: this file (what is remembered), [`keys`] (the private halves), [`seal_key`] (where the seal key comes from),
-//! [`marker`] (the word outside of the data directory).
+//! Reading order: this file (what is remembered), [`keys`] (the private halves), [`seal_key`]
+//! (where the seal key comes from), [`marker`] (the word outside of the data directory).
 //!
 //! Absent on purpose: what the fleet knows of this server; that is in the replicated state.
 
@@ -132,7 +132,8 @@ impl Identity {
         Ok(Some(Self { path, stored }))
     }
 
-    /// Makes both keys, keeps them under `seal_key`, and writes the file. The caller owns the data directory.
+    /// Makes both keys, keeps them under `seal_key`, and writes the file. The caller owns the data
+    /// directory.
     ///
     /// # Errors
     /// If the system has no randomness or the disk refuses.

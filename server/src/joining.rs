@@ -1,7 +1,9 @@
-//! `muster server join`: this host asks to become one of a fleet's servers, and waits for an operator. What it made and was given
-//! is on disk before anybody hears of it, so the same command goes on after an interruption, with the same keys.
+//! `muster server join`: this host asks to become one of a fleet's servers, and waits for an
+//! operator. What it made and was given is on disk before anybody hears of it, so the same command
+//! goes on after an interruption, with the same keys.
 //!
-//! Reading order: this file (the host's side), `room` (what lies in the data directory before), [`conversation`] (the wire's; a member renews its certificate by it, too).
+//! Reading order: this file (the host's side), `room` (what lies in the data directory before),
+//! [`conversation`] (the wire's; a member renews its certificate by it, too).
 
 pub mod conversation;
 mod room;
@@ -157,7 +159,8 @@ fn failure(error: JoinError) -> Failure {
     }
 }
 
-/// What others will be told of this server; they can't be told of a port that changes with each start.
+/// What others will be told of this server; they can't be told of a port that changes with each
+/// start.
 fn places(config: &Config) -> anyhow::Result<ServerAddresses> {
     let ports = config.server.ports;
     if [ports.enrolment, ports.nodes, ports.operators, ports.peers].contains(&0) {

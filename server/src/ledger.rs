@@ -1,4 +1,5 @@
-//! The replicated truth as the rest of the server uses it: typed commands in, typed replies and refusals out.
+//! The replicated truth as the rest of the server uses it: typed commands in, typed replies and
+//! refusals out.
 
 mod confirmed;
 mod node_watch;
@@ -24,8 +25,9 @@ use muster_storage::process;
 
 pub use muster_consensus::{Checkpoint, Margin, Member, MembershipError, Peer, ReadError, Role, Status};
 
-/// How long a command may wait for its reply. Longer than a fail-over, and shorter than a client waits before it goes to another
-/// server, so that it hears that there is no leader and not nothing.
+/// How long a command may wait for its reply. Longer than a fail-over, and shorter than a client
+/// waits before it goes to another server, so that it hears that there is no leader and not
+/// nothing.
 const PROPOSE_WITHIN: Duration = Duration::from_secs(5);
 
 /// How long a read waits for a majority, for the same reasons.
@@ -79,21 +81,24 @@ impl ProposeError {
 }
 
 impl Ledger {
-    /// A ledger over this server's consensus. Call it within a runtime: a task of it wakes those who watch a node.
+    /// A ledger over this server's consensus. Call it within a runtime: a task of it wakes those
+    /// who watch a node.
     pub fn new(consensus: Consensus<State>) -> Self {
         let watches = NodeWatches::default();
         process::spawn(watches.clone().run(consensus.watch(NodeWatches::concerns)));
         Self { consensus, watches, confirmed: Confirmed::default(), fence: None }
     }
 
-    /// The same for work that only the leader of the term does: what it proposes is carried out in that term or not at all.
+    /// The same for work that only the leader of the term does: what it proposes is carried out in
+    /// that term or not at all.
     #[must_use]
     pub fn as_leader(&self, term: u64) -> Self {
         Self { fence: Some(term), ..self.clone() }
     }
 
-    /// Whether this server leads, in which term, and may act on it; its state then holds everything committed before the term.
-    /// It can be late by a moment: use [`Ledger::as_leader`] for what must not be done late.
+    /// Whether this server leads, in which term, and may act on it; its state then holds everything
+    /// committed before the term. It can be late by a moment: use [`Ledger::as_leader`] for what
+    /// must not be done late.
     #[must_use]
     pub fn leadership(&self) -> watch::Receiver<Option<u64>> {
         self.consensus.leadership()
@@ -109,8 +114,9 @@ impl Ledger {
         self.carry_out(Some(request), command).await
     }
 
-    /// Runs `work` in each term in which this server leads, with a ledger whose commands are carried out in that term only, and ends
-    /// it when the term does. Returns when the server stops.
+    /// Runs `work` in each term in which this server leads, with a ledger whose commands are
+    /// carried out in that term only, and ends it when the term does. Returns when the server
+    /// stops.
     pub async fn while_leading<W: Future<Output = ()>>(&self, mut work: impl FnMut(Self) -> W) {
         let mut leadership = self.leadership();
         loop {
@@ -147,12 +153,14 @@ impl Ledger {
         Ok(outcome??)
     }
 
-    /// Looks at this server's state, which may lie behind the leader's. Keep `look` short: applying waits for it.
+    /// Looks at this server's state, which may lie behind the leader's. Keep `look` short: applying
+    /// waits for it.
     pub fn read<T>(&self, look: impl FnOnce(&State) -> T) -> T {
         self.consensus.read(look)
     }
 
-    /// Looks at state that holds everything acknowledged by anyone before this call (a quorum round), on any server.
+    /// Looks at state that holds everything acknowledged by anyone before this call (a quorum
+    /// round), on any server.
     pub async fn linearizable_read<T>(&self, look: impl FnOnce(&State) -> T) -> Result<T, ReadError> {
         self.read_within(READ_WITHIN, look).await
     }
@@ -164,19 +172,20 @@ impl Ledger {
         Ok(read)
     }
 
-    /// Watches changes for which `concerns` holds, from now on: nobody is woken for others. To miss nothing, watch first and read after.
+    /// Watches changes for which `concerns` holds, from now on: nobody is woken for others. To miss
+    /// nothing, watch first and read after.
     pub fn watch(&self, concerns: impl Fn(&Change) -> bool + Send + 'static) -> Watch {
         Watch { changes: self.consensus.watch(concerns) }
     }
 
-    /// Watches one node from now on, at the cost of its own changes and those of the servers. To miss nothing, watch first and
-    /// read after.
+    /// Watches one node from now on, at the cost of its own changes and those of the servers. To
+    /// miss nothing, watch first and read after.
     pub fn watch_node(&self, id: &NodeId) -> NodeWatch {
         self.watches.watch(id.clone())
     }
 
-    /// Watches the fleet's own records, its operators among them, from now on, at the cost of their changes alone. After the server has
-    /// stopped nothing changes any more, and nobody is woken.
+    /// Watches the fleet's own records, its operators among them, from now on, at the cost of their
+    /// changes alone. After the server has stopped nothing changes any more, and nobody is woken.
     pub fn watch_fleet(&self) -> watch::Receiver<()> {
         self.watches.watch_fleet()
     }
@@ -202,13 +211,14 @@ impl Ledger {
         &self.consensus
     }
 
-    /// The fleet's time, milliseconds since 1970: compare times in the state with this and nothing else. Not within [`Ledger::read`].
+    /// The fleet's time, milliseconds since 1970: compare times in the state with this and nothing
+    /// else. Not within [`Ledger::read`].
     pub fn now_ms(&self) -> u64 {
         self.consensus.now_ms()
     }
 
-    /// What this machine's clock should show, milliseconds since 1970: for certificates, and what else is compared with clocks outside of
-    /// the fleet. Not within [`Ledger::read`].
+    /// What this machine's clock should show, milliseconds since 1970: for certificates, and what
+    /// else is compared with clocks outside of the fleet. Not within [`Ledger::read`].
     pub fn clock_ms(&self) -> u64 {
         self.consensus.clock_ms()
     }

@@ -1,7 +1,7 @@
 //! Logs: to standard error only, as readable lines or as one flat JSON object per line.
 //!
-//! Absent on purpose: files and rotation (the service manager's work), and any scrubbing. Secrets are types that cannot be
-//! printed; a filter here would only hide that one was handed over.
+//! Absent on purpose: files and rotation (the service manager's work), and any scrubbing. Secrets
+//! are types that cannot be printed; a filter here would only hide that one was handed over.
 
 mod json;
 
@@ -61,7 +61,8 @@ pub fn traces(log: &Log) -> Result<Option<Traces>, LoggingError> {
     (!log.traces.is_empty()).then(|| Traces::to(&log.traces).map_err(wrong)).transpose()
 }
 
-/// Starts logging for the whole process. `log.level` already has `MUSTER_LOG` in it ([`crate::config::Config::load`]).
+/// Starts logging for the whole process. `log.level` already has `MUSTER_LOG` in it
+/// ([`crate::config::Config::load`]).
 ///
 /// # Errors
 /// [`LoggingError`].
@@ -69,7 +70,8 @@ pub fn start(log: &Log, traces: Option<&Traces>) -> Result<(), LoggingError> {
     let subscriber = subscriber(log, io::stderr)?;
     let started = match traces {
         Some(traces) => subscriber.with(traces.layer()).try_init(),
-        // Not `with(None)`: beside a filtered layer it has tracing-subscriber 0.3.23 make every span, for nobody.
+        // Not `with(None)`: beside a filtered layer it has tracing-subscriber 0.3.23 make every
+        // span, for nobody.
         None => subscriber.try_init(),
     };
     started.map_err(LoggingError::from)

@@ -1,5 +1,5 @@
-//! Work on the disk of a server that does not run: `muster storage`, `muster restore`. The data directory's lock says whether
-//! it does.
+//! Work on the disk of a server that does not run: `muster storage`, `muster restore`. The data
+//! directory's lock says whether it does.
 
 mod lead_alone;
 mod restore;
@@ -30,8 +30,8 @@ pub async fn storage(command: StorageCommand) -> anyhow::Result<()> {
     }
 }
 
-/// Seals everything that the server has to that key. No log decides on it: whoever has this disk and its seal key has all of that
-/// already.
+/// Seals everything that the server has to that key. No log decides on it: whoever has this disk
+/// and its seal key has all of that already.
 ///
 /// # Errors
 /// Those of [`Survivor::open`].

@@ -62,7 +62,8 @@ pub mod token_object;
 pub mod transfer_leader;
 pub mod urls;
 
-/// What a server holds once its seal key was found: the ledger, and if it is a voter the data keys and the fleet's CAs.
+/// What a server holds once its seal key was found: the ledger, and if it is a voter the data keys
+/// and the fleet's CAs.
 #[derive(Clone)]
 pub struct Server {
     /// The fleet.
@@ -103,7 +104,8 @@ impl Server {
         self.ledger.read(|state| self.places.urls(state, self.id))
     }
 
-    /// Where machines that boot over the network find their files, `http://HOST:PORT` of each voter.
+    /// Where machines that boot over the network find their files, `http://HOST:PORT` of each
+    /// voter.
     pub fn boot_urls(&self) -> Vec<String> {
         self.ledger.read(|state| self.places.boot_urls(state, self.id))
     }
@@ -124,7 +126,8 @@ impl Server {
         pin.map(|pin| pin.to_string()).unwrap_or_default()
     }
 
-    /// Whether machines take its word: it holds the fleet's keys, and its certificate says that it votes.
+    /// Whether machines take its word: it holds the fleet's keys, and its certificate says that it
+    /// votes.
     pub fn speaks_to_machines(&self) -> bool {
         self.keys().is_ok() && self.identity.peer().votes
     }

@@ -1,18 +1,21 @@
-//! Servers among themselves, on 9446: the wire of [`muster_consensus`], and what a relay asks of a voter.
+//! Servers among themselves, on 9446: the wire of [`muster_consensus`], and what a relay asks of a
+//! voter.
 //!
 //! ```text
 //! consensus ──> client ──> connection ──> dial ══ TLS ══> listener ──> service ──> consensus
 //!                                                                         └──────> backend
 //! ```
 //!
-//! Reading order: [`ask`] (what can be asked, and its form on the wire), [`client`] (calls other servers; a `connection` is made by `dial`,
-//! an `exchange` is a stream over it), [`service`] (answers them), [`start_check`] (peers judge whether a server that starts still has what it
-//! acknowledged), [`raft_access`] (no Raft message passes before), [`addresses`] (servers that moved), [`relay_rights`] (commands a relay may
-//! propose), [`backend`] (what the service has this server do), [`leader`] (how the group is doing, as its leader knows), [`logs`] (log lines
-//! that another server keeps).
+//! Reading order: [`ask`] (what can be asked, and its form on the wire), [`client`] (calls other
+//! servers; a `connection` is made by `dial`, an `exchange` is a stream over it), [`service`]
+//! (answers them), [`start_check`] (peers judge whether a server that starts still has what it
+//! acknowledged), [`raft_access`] (no Raft message passes before), [`addresses`] (servers that
+//! moved), [`relay_rights`] (commands a relay may propose), [`backend`] (what the service has this
+//! server do), [`leader`] (how the group is doing, as its leader knows), [`logs`] (log lines that
+//! another server keeps).
 //!
-//! Absent on purpose: decisions of Raft (`consensus`), keys and payloads (`operations`), sockets and TLS of the listener
-//! (`api::listener`, put together in `app`).
+//! Absent on purpose: decisions of Raft (`consensus`), keys and payloads (`operations`), sockets
+//! and TLS of the listener (`api::listener`, put together in `app`).
 
 pub mod addresses;
 pub mod ask;
@@ -36,10 +39,11 @@ pub use muster_consensus::{Peer, ServerId, TransportError};
 
 /// Bytes of one message, either way. What is larger travels in pieces.
 pub const MESSAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// Bytes of entries in one message beyond which they go in several: at 1 MiB one message delays the next heartbeat by a tenth of
-/// a second on a line of 100 Mbit/s.
+/// Bytes of entries in one message beyond which they go in several: at 1 MiB one message delays the
+/// next heartbeat by a tenth of a second on a line of 100 Mbit/s.
 pub const APPEND_BYTES_MAX: usize = 1024 * 1024;
-/// The status by which a server tells another process that this one's start is over. Nothing else is answered with it.
+/// The status by which a server tells another process that this one's start is over. Nothing else
+/// is answered with it.
 const START_IS_OVER: tonic::Code = tonic::Code::Aborted;
 /// Bytes of one piece of a snapshot.
 pub const CHUNK_BYTES_MAX: usize = 512 * 1024;

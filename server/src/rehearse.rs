@@ -1,6 +1,7 @@
-//! `muster rehearse`: machines by the thousand come from power on to Ready, and something goes wrong half-way. They run in this process;
-//! their servers are processes of their own, or those of a fleet that exists.
-//! Everything is real (sockets, TLS, Raft, disks, the agents' own loop, journal and enrolment) except the kubeadm call itself.
+//! `muster rehearse`: machines by the thousand come from power on to Ready, and something goes
+//! wrong half-way. They run in this process; their servers are processes of their own, or those of
+//! a fleet that exists. Everything is real (sockets, TLS, Raft, disks, the agents' own loop,
+//! journal and enrolment) except the kubeadm call itself.
 
 mod fault;
 mod machines;
@@ -38,10 +39,12 @@ const ENDPOINT: &str = "198.18.0.1:6443";
 /// Open files that have nothing to do with the number of machines.
 const FILES_BESIDE: u64 = 256;
 
-/// How long a list of all machines may take: servers and ten thousand machines may share a few cores.
+/// How long a list of all machines may take: servers and ten thousand machines may share a few
+/// cores.
 const LIST_WITHIN: Duration = Duration::from_secs(120);
 
-/// Rehearses; an error unless every machine became Ready and nothing was lost. `fleet` is the way to one that exists.
+/// Rehearses; an error unless every machine became Ready and nothing was lost. `fleet` is the way
+/// to one that exists.
 pub async fn run(args: RehearseArgs, fleet: Option<Context>) -> anyhow::Result<()> {
     let fault = fault_of(&args)?;
     crate::logging::start(&Log { level: "warn,openraft=error,muster_agent=error".into(), ..Log::default() }, None)?;
@@ -60,7 +63,8 @@ pub async fn run(args: RehearseArgs, fleet: Option<Context>) -> anyhow::Result<(
     outcome
 }
 
-/// What goes wrong, whether it was asked for or not. A leader's end needs servers of the rehearsal's own, and others that take over.
+/// What goes wrong, whether it was asked for or not. A leader's end needs servers of the
+/// rehearsal's own, and others that take over.
 fn fault_of(args: &RehearseArgs) -> Result<Fault, Failure> {
     let can_lose_leader = !args.on_fleet && args.servers >= 3;
     match args.fault {
@@ -74,7 +78,8 @@ fn fault_of(args: &RehearseArgs) -> Result<Fault, Failure> {
     }
 }
 
-/// Each machine has a connection, and a file now and then. The servers that are started here inherit the limit.
+/// Each machine has a connection, and a file now and then. The servers that are started here
+/// inherit the limit.
 fn allow_files_for(nodes: u32) -> anyhow::Result<()> {
     let limit = getrlimit(Resource::Nofile);
     let needed = u64::from(nodes) + u64::from(nodes / 4) + FILES_BESIDE;
@@ -233,7 +238,8 @@ async fn create(session: &Session, spec: &ClusterSpec) -> anyhow::Result<Cluster
     applied.cluster.context("the server's answer has no cluster")
 }
 
-/// A token for one node or, without a name, for as many as the pool wants; only its hash is sent, as by `muster token create`.
+/// A token for one node or, without a name, for as many as the pool wants; only its hash is sent,
+/// as by `muster token create`.
 async fn token(session: &Session, cluster: &str, pool: &Pool, node: &str) -> anyhow::Result<MusterToken> {
     let token = MusterToken::generate()?;
     let request = CreateTokenRequest {

@@ -1,8 +1,10 @@
-//! What machines fetch when they boot over the network: the files of this release, which its package brings, and those of the release before,
-//! so that a line that was pasted somewhere still works after an upgrade.
+//! What machines fetch when they boot over the network: the files of this release, which its
+//! package brings, and those of the release before, so that a line that was pasted somewhere still
+//! works after an upgrade.
 //!
-//! A release is a folder with a `SHA256SUMS`, as `deploy/boot/build.sh` makes it. The package's own folder is only read; what is served is a
-//! copy in the data directory, which a later package does not take away.
+//! A release is a folder with a `SHA256SUMS`, as `deploy/boot/build.sh` makes it. The package's own
+//! folder is only read; what is served is a copy in the data directory, which a later package does
+//! not take away.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -44,8 +46,8 @@ pub struct ReleaseFile {
 }
 
 impl Releases {
-    /// Takes the release in `brought` over into `kept` and forgets all but the one before. Without a release there, what was kept is served.
-    /// Reads and hashes some 20 MB.
+    /// Takes the release in `brought` over into `kept` and forgets all but the one before. Without
+    /// a release there, what was kept is served. Reads and hashes some 20 MB.
     ///
     /// # Errors
     /// If the disk refuses. A release that is damaged is passed over, with a warning.
@@ -79,7 +81,8 @@ impl Release {
         self.files.iter().find(|one| one.name == file).map(|one| self.folder.join(&one.name))
     }
 
-    /// Reads a folder and checks each of its files; none if it has no `SHA256SUMS`. It is named after `version` and its own digest.
+    /// Reads a folder and checks each of its files; none if it has no `SHA256SUMS`. It is named
+    /// after `version` and its own digest.
     fn read(folder: &Path, version: &str) -> anyhow::Result<Option<Self>> {
         let sums = folder.join(SUMS);
         if !sums.exists() {
@@ -160,7 +163,8 @@ fn take_over(brought: &Path, kept: &Path) -> anyhow::Result<Vec<Release>> {
     Ok(releases)
 }
 
-/// What was kept, the newest first. Damaged folders are removed: the package has them still, or nobody has.
+/// What was kept, the newest first. Damaged folders are removed: the package has them still, or
+/// nobody has.
 fn before(kept: &Path, present: Option<&Release>) -> anyhow::Result<Vec<Release>> {
     let mut found: Vec<(SystemTime, Release)> = Vec::new();
     for entry in fs::read_dir(kept)? {

@@ -1,5 +1,5 @@
-//! Which agents are attached to this server, and the last lines they sent. Not replicated: a stream belongs to the
-//! server that holds it.
+//! Which agents are attached to this server, and the last lines they sent. Not replicated: a stream
+//! belongs to the server that holds it.
 
 use serde::{Deserialize, Serialize};
 use std::{
@@ -14,7 +14,8 @@ use tokio_util::sync::CancellationToken;
 
 /// Lines kept per node: a whole `kubeadm init -v` is about 400.
 const LINES_MAX: usize = 1_000;
-/// Nodes whose lines are kept: with lines of 1 KiB at most this is 256 MiB at the very worst. The longest silent goes first.
+/// Nodes whose lines are kept: with lines of 1 KiB at most this is 256 MiB at the very worst. The
+/// longest silent goes first.
 const NODES_WITH_LINES_MAX: usize = 256;
 
 /// A line of a node's output, scrubbed by its agent.
@@ -31,7 +32,8 @@ pub struct OutputLine {
 }
 
 impl Session {
-    /// Attaches it. An older one of the same node ends: a node has one agent. So not before the fleet has taken the agent for the node's.
+    /// Attaches it. An older one of the same node ends: a node has one agent. So not before the
+    /// fleet has taken the agent for the node's.
     pub fn take_place(&self) {
         let mut streams = self.sessions.inner.streams.lock().unwrap_or_else(PoisonError::into_inner);
         let newer = streams.by_node.get(&self.node).filter(|(number, _)| *number > self.number);

@@ -1,7 +1,9 @@
-//! Who may come to this server's pages: codes, by which an operator signs in on another device, and what its browser keeps after that. Both are
-//! random, known here by their hashes alone, and forgotten when the server stops.
+//! Who may come to this server's pages: codes, by which an operator signs in on another device, and
+//! what its browser keeps after that. Both are random, known here by their hashes alone, and
+//! forgotten when the server stops.
 //!
-//! Absent on purpose: rights. Each call of whoever has signed in is looked at like every other one of that operator's.
+//! Absent on purpose: rights. Each call of whoever has signed in is looked at like every other one
+//! of that operator's.
 
 mod kept;
 
@@ -24,7 +26,8 @@ use crate::web::certificate::WebCertificate;
 pub const CODE_LIVES: Duration = Duration::from_secs(10 * 60);
 /// Codes at a time; the one that ends first gives way.
 const CODES_MAX: usize = 256;
-/// Wrong codes from one network in [`WRONG_WITHIN`]. Nobody guesses one of 128 bits, and nobody shall try.
+/// Wrong codes from one network in [`WRONG_WITHIN`]. Nobody guesses one of 128 bits, and nobody
+/// shall try.
 const WRONG_MAX: u32 = 20;
 /// See [`WRONG_MAX`].
 const WRONG_WITHIN: Duration = Duration::from_secs(60);

@@ -1,12 +1,14 @@
-//! What is public over plain HTTP: `/livez`, `/readyz`, `/healthz` and `/metrics`, and the pages that the caller adds. Never a secret, never a name
-//! of a machine.
+//! What is public over plain HTTP: `/livez`, `/readyz`, `/healthz` and `/metrics`, and the pages
+//! that the caller adds. Never a secret, never a name of a machine.
 //!
-//! Reading order: [`health`] (who says what is well), [`metrics`] (every name and how it is recorded), [`fleet`] (figures
-//! taken from the replicated state), [`grpc`] (figures of each call), [`traces`] (spans for a collector), `connection` (HTTP on one
-//! connection, which `discovery` and `dashboard` speak too, behind a [`certificate`]), [`places`] (how many connections are held, here and elsewhere).
+//! Reading order: [`health`] (who says what is well), [`metrics`] (every name and how it is
+//! recorded), [`fleet`] (figures taken from the replicated state), [`grpc`] (figures of each call),
+//! [`traces`] (spans for a collector), `connection` (HTTP on one connection, which `discovery` and
+//! `dashboard` speak too, behind a [`certificate`]), [`places`] (how many connections are held,
+//! here and elsewhere).
 //!
-//! Absent on purpose: TLS and callers (whatever needs to know who asks belongs on another listener), and the fleet's pages,
-//! which show names: `dashboard` has them.
+//! Absent on purpose: TLS and callers (whatever needs to know who asks belongs on another
+//! listener), and the fleet's pages, which show names: `dashboard` has them.
 
 pub mod certificate;
 pub(crate) mod connection;
@@ -48,17 +50,20 @@ const OPEN_PER_NETWORK_MAX: usize = 4_096;
 /// Connections at a time that have asked for something: a hall of machines that has just got its
 /// power back, each with a download, and the scrapers beside it.
 pub(crate) const CONNECTIONS_MAX: usize = 4_096;
-/// The same from one network, behind which a rack may stand: a host that opens more must not make this server look dead to its balancer.
+/// The same from one network, behind which a rack may stand: a host that opens more must not make
+/// this server look dead to its balancer.
 const CONNECTIONS_PER_NETWORK_MAX: usize = 256;
 /// How often histograms are folded; without it they would grow until the next scrape.
 const UPKEEP_EVERY: Duration = Duration::from_secs(5);
-/// The check that no server passes while there is no majority. Whoever only forwards to servers leaves it out, by `?exclude=majority`:
-/// streams of machines outlive a lost majority, and there is no better server to send them to.
+/// The check that no server passes while there is no majority. Whoever only forwards to servers
+/// leaves it out, by `?exclude=majority`: streams of machines outlive a lost majority, and there is
+/// no better server to send them to.
 pub const MAJORITY: &str = "majority";
 /// After a failed `accept`, which mostly means that descriptors ran out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Serves health, metrics and `pages` on `listener` until `shutdown`; answers under way are finished within two seconds.
+/// Serves health, metrics and `pages` on `listener` until `shutdown`; answers under way are
+/// finished within two seconds.
 pub async fn serve(
     listener: TcpListener,
     health: Health,
@@ -86,7 +91,8 @@ pub async fn serve(
     let _ = timeout(GRACE, async { while connections.join_next().await.is_some() {} }).await;
 }
 
-/// Answers whoever calls a listener that has no key for TLS yet: plain HTTP with `/readyz`, which says why. Ends only by being dropped.
+/// Answers whoever calls a listener that has no key for TLS yet: plain HTTP with `/readyz`, which
+/// says why. Ends only by being dropped.
 pub async fn stand_in(listener: &TcpListener, health: &Health) -> Infallible {
     let health = health.clone();
     let router = Router::new().route("/readyz", get(move |query| told("readyz", health.readiness(), query)));
@@ -163,13 +169,15 @@ fn router(health: Health, metrics: PrometheusHandle) -> Router {
     let alias = health.clone();
     Router::new()
         .route("/livez", get(move |query| told("livez", live.liveness(), query)))
-        // What probed this before there were two restarts on failure, so it means the same as livez.
+        // What probed this before there were two restarts on failure, so it means the same as
+        // livez.
         .route("/healthz", get(move |query| told("livez", alias.liveness(), query)))
         .route("/readyz", get(move |query| told("readyz", health.readiness(), query)))
         .route("/metrics", get(move || scraped(metrics.clone())))
 }
 
-/// The answer in Kubernetes' form: `ok`, or a line per check when one failed or `?verbose` asks for it. `?exclude=NAME` leaves a check out.
+/// The answer in Kubernetes' form: `ok`, or a line per check when one failed or `?verbose` asks for
+/// it. `?exclude=NAME` leaves a check out.
 async fn told(name: &'static str, mut checks: Vec<Check>, query: RawQuery) -> Result<Response, Infallible> {
     let query = query.0.unwrap_or_default();
     let asks = |wanted: &str| query.split('&').any(|part| part == wanted);

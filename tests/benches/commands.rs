@@ -1,8 +1,10 @@
-//! How many commands one server makes durable in a second, and how long each waits: through the ledger's own path, that is
-//! batcher, Raft, storage with its fsync, state and reply. The command is an enrolment: a rack of machines that boots at once sends
-//! nothing else, and a machine that waits for approval sends it again whenever it reconnects.
+//! How many commands one server makes durable in a second, and how long each waits: through the
+//! ledger's own path, that is batcher, Raft, storage with its fsync, state and reply. The command
+//! is an enrolment: a rack of machines that boots at once sends nothing else, and a machine that
+//! waits for approval sends it again whenever it reconnects.
 //!
-//! `cargo bench -p muster-tests --bench commands [-- DIRECTORY]`: the directory decides which disk is measured.
+//! `cargo bench -p muster-tests --bench commands [-- DIRECTORY]`: the directory decides which disk
+//! is measured.
 
 use std::path::Path;
 use std::sync::Arc;

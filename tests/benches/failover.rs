@@ -1,15 +1,19 @@
-//! How long nothing is acknowledged when the server that leads is lost, and whether a disk that stalls costs an election.
+//! How long nothing is acknowledged when the server that leads is lost, and whether a disk that
+//! stalls costs an election.
 //!
-//! `cargo bench -p muster-tests --bench failover [-- --kills 100 --cuts 20 --downloads 3 --soak-minutes 10]`. Three servers, each a process
-//! of its own, with TLS, gRPC and fsync, on loopback, and operators who change something all the time on all three of them.
+//! `cargo bench -p muster-tests --bench failover [-- --kills 100 --cuts 20 --downloads 3
+//! --soak-minutes 10]`. Three servers, each a process of its own, with TLS, gRPC and fsync, on
+//! loopback, and operators who change something all the time on all three of them.
 //!
-//! - Fail-over: `kill -9` of the leader; the figure is the longest time in which no operator got anything acknowledged, from the
-//!   kill until the killed server was back and had caught up.
-//! - The same with a leader whose packets are dropped: nothing tells the others that it is gone. Wants root, for networks of its own.
-//! - Downloads: a thousand machines fetch their agent from the leader at once; the figure is the longest time in which it heard of no
-//!   majority, beside the terms that began.
-//! - Soak: every few seconds the disk of one server, in turn, takes half a second longer to synchronise, as a disk behind a busy
-//!   controller does. Nobody is killed, so each new term is a needless election.
+//! - Fail-over: `kill -9` of the leader; the figure is the longest time in which no operator got
+//!   anything acknowledged, from the kill until the killed server was back and had caught up.
+//! - The same with a leader whose packets are dropped: nothing tells the others that it is gone.
+//!   Wants root, for networks of its own.
+//! - Downloads: a thousand machines fetch their agent from the leader at once; the figure is the
+//!   longest time in which it heard of no majority, beside the terms that began.
+//! - Soak: every few seconds the disk of one server, in turn, takes half a second longer to
+//!   synchronise, as a disk behind a busy controller does. Nobody is killed, so each new term is a
+//!   needless election.
 //!
 //! In all of them everything that was acknowledged must be there at the end, on each server.
 
@@ -26,8 +30,8 @@ use muster_tests::{Archive, FailOver, FailOverTest, Fleet, Pace, ServerSettings,
 const SERVERS: usize = 3;
 /// About 400 changes a second, one of ten a token: a fleet keeps 50,000.
 const PACE: Pace = Pace { operators: 16, each: Duration::from_millis(40), per_token: 10 };
-/// Between two outages of a network. TCP sends lost packets again at growing intervals, so a connection may be silent for as long again as the
-/// outage was.
+/// Between two outages of a network. TCP sends lost packets again at growing intervals, so a
+/// connection may be silent for as long again as the outage was.
 const CALM: Duration = Duration::from_secs(3);
 /// What a stalled disk takes longer.
 const STALL: Duration = Duration::from_millis(500);

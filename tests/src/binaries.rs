@@ -1,4 +1,5 @@
-//! The programs under test, built once per test process by the same cargo, in the same profile and target directory.
+//! The programs under test, built once per test process by the same cargo, in the same profile and
+//! target directory.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -17,8 +18,9 @@ pub struct Binaries {
 
 static BUILT: OnceLock<Result<Binaries, String>> = OnceLock::new();
 
-/// The programs, brought up to date first. Cargo's own lock on the target directory keeps test processes apart; whoever
-/// comes second finds everything fresh. Those in the folder `MUSTER_PROGRAMS`, if that is set: a release, as packages have it.
+/// The programs, brought up to date first. Cargo's own lock on the target directory keeps test
+/// processes apart; whoever comes second finds everything fresh. Those in the folder
+/// `MUSTER_PROGRAMS`, if that is set: a release, as packages have it.
 ///
 /// # Errors
 /// If they do not build.

@@ -52,8 +52,8 @@ impl WebDriverCompatibleCommand for ConsoleLog {
 }
 
 impl Browser {
-    /// Starts one; none, with a word on standard error, where there is none. Where `MUSTER_TESTS_REQUIRE` names `browser`, as in CI, that is an
-    /// error.
+    /// Starts one; none, with a word on standard error, where there is none. Where
+    /// `MUSTER_TESTS_REQUIRE` names `browser`, as in CI, that is an error.
     ///
     /// # Errors
     /// See above; and if it does not start.
@@ -99,7 +99,8 @@ impl Browser {
         self.open(url).await
     }
 
-    /// Presses Enter on the first link or button that a CSS selector finds, once there is one. A page that changes moves nothing away under a key.
+    /// Presses Enter on the first link or button that a CSS selector finds, once there is one. A
+    /// page that changes moves nothing away under a key.
     ///
     /// # Errors
     /// If there is none in time.
@@ -140,7 +141,8 @@ impl Browser {
         Ok(std::fs::write(self.home.join(name), self.client.screenshot().await?)?)
     }
 
-    /// What its console has said since the last time: errors of pages, and what could not be loaded.
+    /// What its console has said since the last time: errors of pages, and what could not be
+    /// loaded.
     ///
     /// # Errors
     /// If the browser has gone.

@@ -14,8 +14,8 @@ use crate::process::{build_shim, preload};
 /// Seconds of a day.
 pub const DAY: i64 = 24 * 3600;
 
-/// The wall clock of one machine or of several. Each process that was started by it follows when it is set; timeouts and pauses
-/// do not, because the monotonic clock is the real one.
+/// The wall clock of one machine or of several. Each process that was started by it follows when it
+/// is set; timeouts and pauses do not, because the monotonic clock is the real one.
 #[derive(Clone, Debug)]
 pub struct Clock(Arc<Parts>);
 

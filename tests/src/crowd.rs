@@ -1,5 +1,6 @@
-//! A crowd of operators at work on all servers of a fleet at once. Each makes changes one after the other and insists on every one of them,
-//! under the same request id and at whichever server answers, as the command line does.
+//! A crowd of operators at work on all servers of a fleet at once. Each makes changes one after the
+//! other and insists on every one of them, under the same request id and at whichever server
+//! answers, as the command line does.
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
@@ -23,7 +24,8 @@ use crate::{ClusterFile, Fleet, Server};
 
 /// The cluster that their tokens are for.
 const CLUSTER: &str = "prod";
-/// A server that has not answered for so long is left for the next one. A fail-over takes about a second.
+/// A server that has not answered for so long is left for the next one. A fail-over takes about a
+/// second.
 const CALL_WITHIN: Duration = Duration::from_secs(5);
 /// How long one change may take with all attempts.
 const CHANGE_WITHIN: Duration = Duration::from_secs(60);
@@ -97,8 +99,8 @@ impl Crowd {
         self.shared.acknowledged().times.len()
     }
 
-    /// The longest time since `begin` in which nothing was acknowledged; one that had begun then counts whole, and so does one
-    /// that has not ended yet.
+    /// The longest time since `begin` in which nothing was acknowledged; one that had begun then
+    /// counts whole, and so does one that has not ended yet.
     pub fn longest_silence(&self, begin: Instant) -> Duration {
         let now = Instant::now();
         let acknowledged = self.shared.acknowledged();
@@ -109,8 +111,8 @@ impl Crowd {
         earlier.zip(later.skip(1)).map(|(earlier, later)| later - earlier).max().unwrap_or(now - begin)
     }
 
-    /// Every token that was acknowledged is there when this server, which by then has acknowledged another, lists them. Gives how
-    /// many there are.
+    /// Every token that was acknowledged is there when this server, which by then has acknowledged
+    /// another, lists them. Gives how many there are.
     ///
     /// # Errors
     /// If one is lost, the server does not answer, or an operator was refused.
@@ -260,7 +262,8 @@ fn request_id(shared: &Shared) -> (u64, String) {
     (number, format!("00000000-0000-4000-8000-{number:012}"))
 }
 
-/// A server's no, after which no other needs to be asked. What tonic makes of a broken connection has a source.
+/// A server's no, after which no other needs to be asked. What tonic makes of a broken connection
+/// has a source.
 fn is_final(status: &Status) -> bool {
     let for_now = matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled);
     !for_now && std::error::Error::source(status).is_none()

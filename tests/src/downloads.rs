@@ -1,4 +1,5 @@
-//! A hall of machines that has just got its power back: all fetch the same archive from one server at the same moment.
+//! A hall of machines that has just got its power back: all fetch the same archive from one server
+//! at the same moment.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -67,7 +68,8 @@ async fn fetch(server: Ipv4Addr, number: u16, together: Arc<Barrier>) -> Result<
     let mut stream = socket.connect(SocketAddr::from((server, 9080))).await?;
     let request = format!("GET /boot/current/{FILE} HTTP/1.1\r\nhost: boot\r\nconnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await?;
-    // Nobody reads before all have asked, so that all downloads are under way at the same time on a slow machine, too.
+    // Nobody reads before all have asked, so that all downloads are under way at the same time on a
+    // slow machine, too.
     together.wait().await;
     let (mut digest, mut buffer, mut head, mut length) = (Sha256::new(), vec![0; 64 * 1024], Vec::new(), 0);
     loop {

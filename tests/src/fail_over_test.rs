@@ -16,7 +16,8 @@ const AT_WORK: usize = 50;
 /// What a lost leader cost.
 #[derive(Clone, Copy, Debug)]
 pub struct FailOver {
-    /// The longest time without an acknowledged change from the fault until the server that it hit had caught up again.
+    /// The longest time without an acknowledged change from the fault until the server that it hit
+    /// had caught up again.
     pub silence: Duration,
     /// How many terms began. One more than needed if two stood for election at once.
     pub terms: u64,
@@ -58,7 +59,8 @@ impl FailOverTest {
         })
     }
 
-    /// `kill -9` of the server that leads, under load; returns when another leads, and the killed one is back and has caught up.
+    /// `kill -9` of the server that leads, under load; returns when another leads, and the killed
+    /// one is back and has caught up.
     ///
     /// # Errors
     /// If any of that does not come.
@@ -70,8 +72,9 @@ impl FailOverTest {
         self.lose_leader(|fleet, leader| fleet.servers[leader].kill(), start_again)
     }
 
-    /// Drops all packets between the server that leads and the others, as a switch that fails; returns when another leads, the network is whole
-    /// again, and the one that was cut off has caught up.
+    /// Drops all packets between the server that leads and the others, as a switch that fails;
+    /// returns when another leads, the network is whole again, and the one that was cut off has
+    /// caught up.
     ///
     /// # Errors
     /// If any of that does not come.
@@ -113,7 +116,8 @@ impl FailOverTest {
         terms.into_iter().map(|term| term as u64).max().context("no server runs")
     }
 
-    /// Every acknowledged change is known to each of these servers. Gives how many tokens that were.
+    /// Every acknowledged change is known to each of these servers. Gives how many tokens that
+    /// were.
     ///
     /// # Errors
     /// If one is lost.
@@ -134,8 +138,8 @@ impl FailOverTest {
         self.runtime.block_on(self.crowd.finish())
     }
 
-    /// Lets the operators finish, looks at all servers once more, and stops them in order. Gives how many changes were acknowledged,
-    /// and how many tokens were looked for.
+    /// Lets the operators finish, looks at all servers once more, and stops them in order. Gives
+    /// how many changes were acknowledged, and how many tokens were looked for.
     ///
     /// # Errors
     /// If anything is lost, or a server does not stop well.

@@ -58,7 +58,8 @@ impl Fleet {
         Ok(fleet)
     }
 
-    /// Adds a server and waits until it follows as a learner; gives its place among [`Fleet::servers`].
+    /// Adds a server and waits until it follows as a learner; gives its place among
+    /// [`Fleet::servers`].
     ///
     /// # Errors
     /// If it is not let in, or does not serve.
@@ -68,7 +69,8 @@ impl Fleet {
         Ok(number)
     }
 
-    /// Adds a server that has joined and was never started; gives its place among [`Fleet::servers`].
+    /// Adds a server that has joined and was never started; gives its place among
+    /// [`Fleet::servers`].
     ///
     /// # Errors
     /// If it is not let in.
@@ -78,8 +80,8 @@ impl Fleet {
         Ok(number)
     }
 
-    /// Has a host join, with these options of `muster server join`, and does not start it: as a server at the end of [`Fleet::servers`], or
-    /// in the place that its earlier life had there.
+    /// Has a host join, with these options of `muster server join`, and does not start it: as a
+    /// server at the end of [`Fleet::servers`], or in the place that its earlier life had there.
     ///
     /// # Errors
     /// If it is not let in.
@@ -153,7 +155,8 @@ impl Fleet {
         })
     }
 
-    /// The place of a server that says that it leads, if it is not `old`, which may think so too. It says so up to a second late.
+    /// The place of a server that says that it leads, if it is not `old`, which may think so too.
+    /// It says so up to a second late.
     ///
     /// # Errors
     /// If none does soon.

@@ -1,4 +1,5 @@
-//! HTTPS as programs speak it that know nothing of a fleet: they trust an authority of the web, and nobody's pin.
+//! HTTPS as programs speak it that know nothing of a fleet: they trust an authority of the web, and
+//! nobody's pin.
 
 use std::fs::{self, OpenOptions};
 use std::io::{Read as _, Write as _};
@@ -55,7 +56,8 @@ impl WebAuthority {
 }
 
 impl Server {
-    /// Has it serve the fleet's pages with a certificate of that authority, from its next start on. Gives the files of certificate and key.
+    /// Has it serve the fleet's pages with a certificate of that authority, from its next start on.
+    /// Gives the files of certificate and key.
     ///
     /// # Errors
     /// If a file can't be written.
@@ -70,7 +72,8 @@ impl Server {
         Ok(files)
     }
 
-    /// A telephone that trusts that authority, and path and code of a link that the operator with these settings has made for it.
+    /// A telephone that trusts that authority, and path and code of a link that the operator with
+    /// these settings has made for it.
     ///
     /// # Errors
     /// If there is no link.
@@ -113,7 +116,8 @@ impl Reply {
 }
 
 impl HttpsClient {
-    /// For what a server has on that port, under a name for which it must show a certificate of that authority.
+    /// For what a server has on that port, under a name for which it must show a certificate of
+    /// that authority.
     ///
     /// # Errors
     /// If the authority's certificate can't be read.

@@ -1,4 +1,5 @@
-//! Real Kubernetes: the scripts of `tests/lab`, which make machines of namespaces and let Muster bring them into a cluster.
+//! Real Kubernetes: the scripts of `tests/lab`, which make machines of namespaces and let Muster
+//! bring them into a cluster.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,7 +9,8 @@ use anyhow::{Context as _, Result, ensure};
 use crate::binaries;
 use crate::process::run;
 
-/// Until a script is told to end what it started. It bounds a test that hangs, and says nothing about how fast Muster is.
+/// Until a script is told to end what it started. It bounds a test that hangs, and says nothing
+/// about how fast Muster is.
 const PATIENCE: &str = "15m";
 
 /// One version of Kubernetes, as `tests/lab/kubernetes.sh` has laid it down.
@@ -18,8 +20,8 @@ pub struct Kubernetes {
 }
 
 impl Kubernetes {
-    /// That version, if it is there and machines can be made here; else none, with a word on standard error. Where `MUSTER_TESTS_REQUIRE`
-    /// names `kubernetes`, as in CI, that is an error.
+    /// That version, if it is there and machines can be made here; else none, with a word on
+    /// standard error. Where `MUSTER_TESTS_REQUIRE` names `kubernetes`, as in CI, that is an error.
     ///
     /// # Errors
     /// See above.
@@ -36,7 +38,8 @@ impl Kubernetes {
         Ok(None)
     }
 
-    /// Runs a script of `tests/lab` with this version and the programs under test, and gives what it printed.
+    /// Runs a script of `tests/lab` with this version and the programs under test, and gives what
+    /// it printed.
     ///
     /// # Errors
     /// If it fails, with all that it said.

@@ -1,4 +1,5 @@
-//! A server in an attacker's hands: its own key and certificate on its own port for operators, and answers of the attacker's choice.
+//! A server in an attacker's hands: its own key and certificate on its own port for operators, and
+//! answers of the attacker's choice.
 
 use std::convert::Infallible;
 use std::future::{Ready, ready};
@@ -24,8 +25,8 @@ use crate::Server;
 /// Bytes in flight between a TLS connection and the service behind it.
 const PIPE: usize = 64 << 10;
 
-/// It says that the fleet is elsewhere and that server 1 was removed. To all else it says "unavailable", so that the command goes on with a
-/// voter and nobody notices.
+/// It says that the fleet is elsewhere and that server 1 was removed. To all else it says
+/// "unavailable", so that the command goes on with a voter and nobody notices.
 pub struct Liar {
     /// The address at which a command line reaches the lying server.
     pub url: String,

@@ -1,12 +1,14 @@
-//! The harness of the scenarios: the real binaries, real sockets and real disks, and nothing faked but kubeadm.
+//! The harness of the scenarios: the real binaries, real sockets and real disks, and nothing faked
+//! but kubeadm.
 //!
-//! In reading order: `binaries` builds what is tested, `process` starts and kills it, [`Server`] is a server with an
-//! operator beside it, [`Fleet`] several of them, [`Machine`] a rehearsed machine, [`eventually`] the only way to wait. [`raw`] speaks to a server
-//! without any program of ours in between, [`Operators`] work on a fleet and know what was acknowledged, a [`Crowd`] of them insists
-//! while a [`FailOverTest`] kills servers, an [`Archive`] is fetched by a thousand machines at once,
-//! [`network`] is a network with faults, and [`secrets`] looks for every secret of a fleet where it
-//! must not be. [`Kubernetes`] is the real one. A [`Terminal`] is what a dashboard is seen in, and a
-//! [`HttpsClient`] knows nothing of fleets. [`house`] reads the repository itself, and
+//! In reading order: `binaries` builds what is tested, `process` starts and kills it, [`Server`] is
+//! a server with an operator beside it, [`Fleet`] several of them, [`Machine`] a rehearsed machine,
+//! [`eventually`] the only way to wait. [`raw`] speaks to a server without any program of ours in
+//! between, [`Operators`] work on a fleet and know what was acknowledged, a [`Crowd`] of them
+//! insists while a [`FailOverTest`] kills servers, an [`Archive`] is fetched by a thousand machines
+//! at once, [`network`] is a network with faults, and [`secrets`] looks for every secret of a fleet
+//! where it must not be. [`Kubernetes`] is the real one. A [`Terminal`] is what a dashboard is seen
+//! in, and a [`HttpsClient`] knows nothing of fleets. [`house`] reads the repository itself, and
 //! [`percentile`] is for the benches.
 //!
 //! Deliberately absent: expectations. What must hold is said in the scenarios (`tests/*.rs`).
@@ -63,7 +65,8 @@ pub use server::{Background, EnrolmentEndpoint, Program, Server, ServerSettings,
 pub use shell::Shell;
 pub use terminal::Terminal;
 
-/// Says something on standard error, past the capture of the test's output, so that it is seen although the test passes.
+/// Says something on standard error, past the capture of the test's output, so that it is seen
+/// although the test passes.
 pub fn report(words: &str) {
     use std::io::Write as _;
     // The word must not fail a test.
@@ -75,7 +78,8 @@ pub fn skipped(what: &str) {
     report(&format!("skipped: {what}"));
 }
 
-/// Says that a part of this machine is missing, which a test needs. Where `MUSTER_TESTS_REQUIRE` names that part, as in CI, that is an error.
+/// Says that a part of this machine is missing, which a test needs. Where `MUSTER_TESTS_REQUIRE`
+/// names that part, as in CI, that is an error.
 fn skip_part(part: &str, why: &str) -> anyhow::Result<()> {
     let required = std::env::var("MUSTER_TESTS_REQUIRE").unwrap_or_default();
     anyhow::ensure!(required.split(',').all(|name| name != part), "{part}: {why}");

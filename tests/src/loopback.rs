@@ -1,4 +1,5 @@
-//! An address of its own for each server, so that all of them can use the usual ports and come back on the same ones.
+//! An address of its own for each server, so that all of them can use the usual ports and come back
+//! on the same ones.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -24,7 +25,8 @@ impl Loopback {
         let [.., third, fourth] = std::process::id().to_be_bytes();
         let first_try = u16::from_be_bytes([third, fourth]);
         for _ in 0..TRIES_MAX {
-            // An odd stride visits all; the second byte keeps away from 127.0.0.1, where clients' own sockets are.
+            // An odd stride visits all; the second byte keeps away from 127.0.0.1, where clients'
+            // own sockets are.
             let number = first_try.wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed).wrapping_mul(257));
             let [third, fourth] = number.to_be_bytes();
             let address = Ipv4Addr::new(127, 77, third, fourth);

@@ -50,7 +50,8 @@ impl Machine {
         })
     }
 
-    /// The same UUID, serial number and MAC address as another machine has: a clone, or the same box with a new disk.
+    /// The same UUID, serial number and MAC address as another machine has: a clone, or the same
+    /// box with a new disk.
     #[must_use]
     pub fn with_hardware_of(mut self, other: &Self) -> Self {
         self.hardware.clone_from(&other.hardware);
@@ -87,8 +88,9 @@ impl Machine {
         fs::read(self.log_file()).map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).unwrap_or_default()
     }
 
-    /// Pastes a printed line into this machine's shell, as an operator would, with `more` at its end. The shell reads it
-    /// from standard input, so that nothing of it is in an argument list but what the line itself puts there.
+    /// Pastes a printed line into this machine's shell, as an operator would, with `more` at its
+    /// end. The shell reads it from standard input, so that nothing of it is in an argument list
+    /// but what the line itself puts there.
     ///
     /// # Errors
     /// If no shell can be started.
@@ -99,7 +101,8 @@ impl Machine {
         self.start(shell, &script)
     }
 
-    /// Runs `muster-agent run` with these arguments besides those of a rehearsal; a token goes in by standard input.
+    /// Runs `muster-agent run` with these arguments besides those of a rehearsal; a token goes in
+    /// by standard input.
     ///
     /// # Errors
     /// If it can't be started.
@@ -137,7 +140,8 @@ impl Machine {
         self.start(terminal, "")
     }
 
-    /// Takes the terminal away from whatever runs in it: SIGHUP, and nothing can be written any more.
+    /// Takes the terminal away from whatever runs in it: SIGHUP, and nothing can be written any
+    /// more.
     ///
     /// # Errors
     /// If there is none.

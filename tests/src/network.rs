@@ -1,5 +1,6 @@
-//! A network of our own: one network namespace per host, wired by veth to a bridge in a namespace in their midst, and a wire from
-//! there to this process. Faults are packet filters and queues of the kernel, so that real sockets meet them.
+//! A network of our own: one network namespace per host, wired by veth to a bridge in a namespace
+//! in their midst, and a wire from there to this process. Faults are packet filters and queues of
+//! the kernel, so that real sockets meet them.
 //!
 //! ```text
 //! this process (.254) ──┐
@@ -8,7 +9,8 @@
 //! machines that boot ───┘  (.100 and up, by DHCP)
 //! ```
 //!
-//! Faults lie between hosts only: this process reaches all of them always. Wants root, `ip` and `nft`; see [`Network::new`].
+//! Faults lie between hosts only: this process reaches all of them always. Wants root, `ip` and
+//! `nft`; see [`Network::new`].
 
 mod boot;
 mod faults;
@@ -51,7 +53,8 @@ pub struct Network {
 }
 
 impl Network {
-    /// A network of so many hosts; none, with the reason on standard error, on a machine that does not allow it.
+    /// A network of so many hosts; none, with the reason on standard error, on a machine that does
+    /// not allow it.
     ///
     /// # Errors
     /// If it should be allowed and does not work.
@@ -122,8 +125,9 @@ impl Network {
         (0..self.hosts).try_for_each(|host| nft(&self.namespace(host), &faults.filter(host, &addresses)))
     }
 
-    /// Slows all lines down: 40 ± 20 ms for each packet with the kernel's `netem`, and where it has none, with a word on standard
-    /// error, a line of two megabits on which packets wait for those before them.
+    /// Slows all lines down: 40 ± 20 ms for each packet with the kernel's `netem`, and where it has
+    /// none, with a word on standard error, a line of two megabits on which packets wait for those
+    /// before them.
     ///
     /// # Errors
     /// If the kernel knows neither.

@@ -1,4 +1,5 @@
-//! Operators at work: they make enrolment tokens on servers of a fleet, and know which were acknowledged.
+//! Operators at work: they make enrolment tokens on servers of a fleet, and know which were
+//! acknowledged.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -34,7 +35,8 @@ pub struct Operators {
 }
 
 impl Operators {
-    /// Operators of a fleet, whose first token is still to come: gives the fleet a cluster `prod` with a pool `worker`.
+    /// Operators of a fleet, whose first token is still to come: gives the fleet a cluster `prod`
+    /// with a pool `worker`.
     ///
     /// # Errors
     /// If the fleet does not take it.
@@ -58,7 +60,8 @@ impl Operators {
         Ok(token)
     }
 
-    /// Asks a server that cannot acknowledge for a token, and waits until it has given up; gives the token's id and the reason.
+    /// Asks a server that cannot acknowledge for a token, and waits until it has given up; gives
+    /// the token's id and the reason.
     ///
     /// # Errors
     /// If it acknowledges, or says nothing.
@@ -77,8 +80,8 @@ impl Operators {
         Ok(listed(server).await?.contains(id))
     }
 
-    /// Waits until each of these servers has acknowledged another token, and looks whether it lists every token that was ever
-    /// acknowledged by any.
+    /// Waits until each of these servers has acknowledged another token, and looks whether it lists
+    /// every token that was ever acknowledged by any.
     ///
     /// # Errors
     /// If it does not.
@@ -150,7 +153,8 @@ impl Operators {
         Ok(())
     }
 
-    /// Waits until all operators have given up, because their servers answer no more, and counts what was acknowledged.
+    /// Waits until all operators have given up, because their servers answer no more, and counts
+    /// what was acknowledged.
     pub async fn until_all_gave_up(&mut self, mut work: Work) {
         while work.working.join_next().await.is_some() {}
         while let Some(token) = work.acknowledged.recv().await {

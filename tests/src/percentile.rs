@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-/// The smallest of the durations that `share` of them do not exceed (the nearest rank), `share` from 0 to 1; they must be in
-/// ascending order. Zero if there are none.
+/// The smallest of the durations that `share` of them do not exceed (the nearest rank), `share`
+/// from 0 to 1; they must be in ascending order. Zero if there are none.
 #[must_use]
 pub fn percentile(ascending: &[Duration], share: f64) -> Duration {
     let rank = (ascending.len() as f64 * share).ceil() as usize;

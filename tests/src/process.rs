@@ -1,5 +1,5 @@
-//! Processes that are started, watched and killed. Each runs in a process group of its own, so that a kill reaches its
-//! children too, and dies with the value that holds it.
+//! Processes that are started, watched and killed. Each runs in a process group of its own, so that
+//! a kill reaches its children too, and dies with the value that holds it.
 
 use std::fs::{File, OpenOptions};
 use std::io::Write as _;
@@ -34,7 +34,8 @@ pub(crate) fn tool(name: &str) -> Option<PathBuf> {
     folders.map(|folder| folder.join(name)).find(|program| program.is_file())
 }
 
-/// A command with a clean environment: only what programs need to run at all, and `home` as the home directory.
+/// A command with a clean environment: only what programs need to run at all, and `home` as the
+/// home directory.
 pub(crate) fn command(program: &Path, home: &Path) -> Command {
     let mut command = Command::new(program);
     command.env_clear().env("HOME", home);
@@ -104,7 +105,8 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    /// Starts it with `input` on its standard input; standard output and error are appended to `log`.
+    /// Starts it with `input` on its standard input; standard output and error are appended to
+    /// `log`.
     pub(crate) fn start(mut command: Command, input: &str, log: &Path) -> Result<Self> {
         let program = command.get_program().to_owned();
         let file = open_log(log)?;

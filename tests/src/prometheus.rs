@@ -20,8 +20,8 @@ pub struct Prometheus {
 }
 
 impl Prometheus {
-    /// Starts one, with its data below `home`; none, with a word on standard error, where it is not installed. Where `MUSTER_TESTS_REQUIRE` names
-    /// `prometheus`, as in CI, that is an error.
+    /// Starts one, with its data below `home`; none, with a word on standard error, where it is not
+    /// installed. Where `MUSTER_TESTS_REQUIRE` names `prometheus`, as in CI, that is an error.
     ///
     /// # Errors
     /// See above; and if it does not start.

@@ -1,7 +1,8 @@
-//! Clients without any program of ours in between: what a thief, a clone or a broken agent could send.
+//! Clients without any program of ours in between: what a thief, a clone or a broken agent could
+//! send.
 //!
-//! [`Applicant`] enrols step by step, [`Certified`] holds a certificate, [`Attached`] is a node's stream, and [`call`] sends
-//! an empty message to any RPC of any listener.
+//! [`Applicant`] enrols step by step, [`Certified`] holds a certificate, [`Attached`] is a node's
+//! stream, and [`call`] sends an empty message to any RPC of any listener.
 
 mod applicant;
 mod attached;
@@ -52,7 +53,8 @@ async fn soon<T>(what: &str, answer: impl Future<Output = T>) -> Result<T> {
     tokio::time::timeout(SOON, answer).await.with_context(|| format!("{what}: no answer within {SOON:?}"))
 }
 
-/// A connection to a listener, with this identity or none. The server is checked as any client checks it.
+/// A connection to a listener, with this identity or none. The server is checked as any client
+/// checks it.
 ///
 /// # Errors
 /// If the server can't be reached, or does not let the identity in at once.
@@ -63,7 +65,8 @@ pub async fn connect(server: &Server, listener: Listener, identity: Option<TlsId
     Ok(soon("a connection", connect_server(&url, Arc::new(config))).await??)
 }
 
-/// The pin of the fleet root as the operator's context has it, so that no call is needed to know it.
+/// The pin of the fleet root as the operator's context has it, so that no call is needed to know
+/// it.
 fn operator_pin(server: &Server) -> Result<muster_trust::Pin> {
     let text = std::fs::read_to_string(server.operator_config())?;
     let config: toml::Value = toml::from_str(&text)?;

@@ -101,7 +101,8 @@ fn is_like(line: &str, wanted: &str) -> bool {
     line.ends_with(last)
 }
 
-/// Puts what was printed in the place of each `…` of a command: the newest word that begins the same way and follows the same word.
+/// Puts what was printed in the place of each `…` of a command: the newest word that begins the
+/// same way and follows the same word.
 ///
 /// # Errors
 /// If nothing of the kind was printed.

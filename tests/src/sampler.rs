@@ -10,7 +10,8 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow};
 
-/// Between two looks: even the shortest command lives for tens of milliseconds, and a look costs a millisecond or two.
+/// Between two looks: even the shortest command lives for tens of milliseconds, and a look costs a
+/// millisecond or two.
 const EVERY: Duration = Duration::from_millis(10);
 
 /// Samples every process's argument list until it is stopped.
@@ -40,7 +41,8 @@ impl Sampler {
         Self { ending, thread }
     }
 
-    /// Ends, and writes every argument list that was seen to `file`, one per line. Gives their number.
+    /// Ends, and writes every argument list that was seen to `file`, one per line. Gives their
+    /// number.
     ///
     /// # Errors
     /// If the file can't be written.

@@ -1,11 +1,12 @@
 //! Looks for every secret of a fleet where none may be.
 //!
-//! An [`Inventory`] holds what is secret: everything that a stopped server's data directory holds sealed, opened with its
-//! seal key, and whatever a scenario adds (enrolment tokens, machines' own keys). [`Inventory::scan`] then searches files for
-//! each of them in every form in which it could have been written by accident.
+//! An [`Inventory`] holds what is secret: everything that a stopped server's data directory holds
+//! sealed, opened with its seal key, and whatever a scenario adds (enrolment tokens, machines' own
+//! keys). [`Inventory::scan`] then searches files for each of them in every form in which it could
+//! have been written by accident.
 //!
-//! A scan that knows no secret, or could not find one, would always be content: see [`Inventory::is_empty`], and the tests
-//! that plant secrets.
+//! A scan that knows no secret, or could not find one, would always be content: see
+//! [`Inventory::is_empty`], and the tests that plant secrets.
 
 mod forms;
 mod key_material;
@@ -44,10 +45,12 @@ pub struct Inventory {
 }
 
 impl Inventory {
-    /// The secrets of the server with this id, from a copy of its data directory; the original is only read.
+    /// The secrets of the server with this id, from a copy of its data directory; the original is
+    /// only read.
     ///
     /// # Errors
-    /// If the data can't be read or the key does not open it. A directory without a fleet gives an empty inventory.
+    /// If the data can't be read or the key does not open it. A directory without a fleet gives an
+    /// empty inventory.
     pub async fn of_server(data_dir: &Path, seal_key: &Path, id: u64) -> Result<Self> {
         let mut inventory = Self::default();
         state::add(&mut inventory, data_dir, seal_key, id).await?;

@@ -31,8 +31,8 @@ pub struct EnrolmentEndpoint {
     pub pin: String,
 }
 
-/// A server of its own fleet, on a loopback address of its own; it keeps ports and data over its deaths. Dropping it kills
-/// it and removes everything, unless `MUSTER_TESTS_KEEP` is set.
+/// A server of its own fleet, on a loopback address of its own; it keeps ports and data over its
+/// deaths. Dropping it kills it and removes everything, unless `MUSTER_TESTS_KEEP` is set.
 pub struct Server {
     home: PathBuf,
     address: Ipv4Addr,
@@ -137,7 +137,8 @@ impl Server {
         Ok(())
     }
 
-    /// Starts `muster server join` for this host, with these options beside the needed ones; its end is seen with [`Server::wait_end`].
+    /// Starts `muster server join` for this host, with these options beside the needed ones; its
+    /// end is seen with [`Server::wait_end`].
     ///
     /// # Errors
     /// If it can't be started, or something runs already.

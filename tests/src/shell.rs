@@ -9,15 +9,16 @@ use crate::process::{Output, Process, command, run};
 use crate::server::INSTALLED;
 use crate::{Background, binaries};
 
-/// What a packaged server's host has and a test does not: other users, and the alias of deploy/README.md. Everything that is printed
-/// comes in its order.
+/// What a packaged server's host has and a test does not: other users, and the alias of
+/// deploy/README.md. Everything that is printed comes in its order.
 const HOST: &str = r#"exec 2>&1
 sudo() { [ "$1 $2" = "-u muster" ] && shift 2 && MUSTER_CONFIG=$HOME/operator/config.toml "$@"; }
 journalctl() { cat "$HOME/server.log"; }
 muster-on-disk() { muster "$@" --config "$HOME/server.toml"; }
 "#;
 
-/// Where a packaged server has its files, and where a [`crate::Server`] has them below its home. The longer of two comes first.
+/// Where a packaged server has its files, and where a [`crate::Server`] has them below its home.
+/// The longer of two comes first.
 const PLACES: [(&str, &str); 4] = [
     ("/var/lib/muster-seal", "data-seal"),
     ("/var/lib/muster", "data"),

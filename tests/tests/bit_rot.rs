@@ -1,9 +1,12 @@
-//! Rot at rest: a damaged disk is refused, or nothing on it was needed; a wrong answer is never given.
+//! Rot at rest: a damaged disk is refused, or nothing on it was needed; a wrong answer is never
+//! given.
 //!
-//! A disk with acknowledged writes is copied, damaged in one place, and opened. Either the server refuses it, or every
-//! acknowledged write is there. `BIT_ROT=1000 cargo test -p muster-tests --test bit_rot` damages more.
+//! A disk with acknowledged writes is copied, damaged in one place, and opened. Either the server
+//! refuses it, or every acknowledged write is there.
+//! `BIT_ROT=1000 cargo test -p muster-tests --test bit_rot` damages more.
 //!
-//! See it fail: `BIT_ROT=150 cargo test -p muster-tests --test bit_rot --features planted-bug-no-witness`.
+//! See it fail: `BIT_ROT=150 cargo test -p muster-tests --test bit_rot --features
+//! planted-bug-no-witness`.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -1,6 +1,8 @@
-//! A thousand machines fetch their agent at the same moment, and the threads that other servers hear from have no part in it.
+//! A thousand machines fetch their agent at the same moment, and the threads that other servers
+//! hear from have no part in it.
 //!
-//! How late heartbeats are meanwhile is measured, not asserted: `cargo bench -p muster-tests --bench failover -- --downloads 10`.
+//! How late heartbeats are meanwhile is measured, not asserted: `cargo bench -p muster-tests
+//! --bench failover -- --downloads 10`.
 
 use std::fs;
 

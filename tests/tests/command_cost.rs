@@ -11,8 +11,8 @@ const COMMANDS: usize = 200;
 const HEARTBEATS: f64 = 10.0;
 /// Commands of the fleet's own in a second, at most.
 const OWN: f64 = 2.0;
-/// How often threads of one server go to sleep for one command, connections of operators included. It is about 14, and was 100 in all
-/// when each message was a call of its own.
+/// How often threads of one server go to sleep for one command, connections of operators included.
+/// It is about 14, and was 100 in all when each message was a call of its own.
 const WAKE_UPS_MAX: f64 = 40.0;
 
 /// What a server did so far.

@@ -1,4 +1,5 @@
-//! The fleet's pages in a real browser, while machines come by the hundred and the server that leads is killed.
+//! The fleet's pages in a real browser, while machines come by the hundred and the server that
+//! leads is killed.
 
 use std::path::Path;
 use std::time::Duration;
@@ -38,7 +39,8 @@ async fn check_access(browser: &Browser, axe: Option<&str>, page: &str) -> Resul
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_operator_sees_machines_come_while_the_leader_is_killed_and_lets_one_in() -> Result<()> {
-    // Never started: it has a folder, and an operator's command line that is told of the rehearsal's fleet.
+    // Never started: it has a folder, and an operator's command line that is told of the
+    // rehearsal's fleet.
     let mut host = Server::prepared("info")?;
     let Some(browser) = Browser::start(host.home()).await? else { return Ok(()) };
     let axe = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/browser/package/axe.min.js");

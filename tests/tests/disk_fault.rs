@@ -1,12 +1,13 @@
 //! Disks that fail, fill up or stall.
 //!
-//! After a failed fsync the kernel takes the pages for clean, so that a second one that succeeds proves nothing: the process
-//! must end at once, acknowledge nothing more, and never try again; and whatever it had acknowledged must be there afterwards. The
-//! shim fails the synchronisation of a given number, counts, and lets the process come to rest first, so that whatever it says
+//! After a failed fsync the kernel takes the pages for clean, so that a second one that succeeds
+//! proves nothing: the process must end at once, acknowledge nothing more, and never try again; and
+//! whatever it had acknowledged must be there afterwards. The shim fails the synchronisation of a
+//! given number, counts, and lets the process come to rest first, so that whatever it says
 //! afterwards was said in spite of the failure.
 //!
-//! See it fail: `cargo test -p muster-tests --test disk_fault --features planted-bug-fsync-retried`.
-//! More of it: `DISK_FAULTS=500`.
+//! See it fail: `cargo test -p muster-tests --test disk_fault --features
+//! planted-bug-fsync-retried`. More of it: `DISK_FAULTS=500`.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -20,7 +21,8 @@ use muster_tests::disk::{Chance, Cut, Fault, Load, Mains, Setup, Variable, seria
 /// How many more fsyncs are failed until everything that is ever synchronised has failed once.
 const MORE_MAX: u64 = 60;
 
-/// How long a process may live after the failure. It takes milliseconds; the rest is for a busy machine.
+/// How long a process may live after the failure. It takes milliseconds; the rest is for a busy
+/// machine.
 const END_WITHIN: Duration = Duration::from_secs(5);
 
 /// Runs at a time: most of each is waiting.
@@ -100,7 +102,8 @@ fn fail_at_each() -> Result<()> {
         let failed: Result<Vec<_>> = workers.into_iter().map(|worker| worker.join().unwrap()).collect();
         failed.map(|failed| failed.concat())
     })?;
-    // All that is ever synchronised must be among them; how soon the first snapshot comes depends on the machine.
+    // All that is ever synchronised must be among them; how soon the first snapshot comes depends
+    // on the machine.
     let parts = ["CURRENT.new", "WITNESS.new", "/log.new", "/log/", "/snapshots/snapshot-"];
     let missing = |failed: &[String]| parts.into_iter().find(|part| !failed.iter().any(|path| path.contains(part)));
     let (mut mains, mut at) = (Mains::new()?, last);
@@ -149,7 +152,8 @@ fn fill_up() -> Result<()> {
         let end = read_to_the_end(start(home.path(), &full)?)?;
         ensure!(end.failures.len() == 1, "full after {bytes} bytes: {:?}", end.failures);
         ensure!(end.after.is_empty(), "full after {bytes} bytes: {:?}", end.after);
-        // With space again, and the power was not cut: what was written is there, synchronised or not.
+        // With space again, and the power was not cut: what was written is there, synchronised or
+        // not.
         let there = start(home.path(), &variables)?.read_until_ready();
         let there = there.with_context(|| format!("full after {bytes} bytes"))?;
         ensure!(end.acknowledged.is_subset(&there), "full after {bytes} bytes: something is lost");

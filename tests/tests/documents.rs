@@ -1,5 +1,5 @@
-//! What the documents say must be so: commands, paths and links in them are held against the repository. And what must not
-//! stand in any tracked file.
+//! What the documents say must be so: commands, paths and links in them are held against the
+//! repository. And what must not stand in any tracked file.
 
 use std::collections::BTreeSet;
 use std::path::Path;

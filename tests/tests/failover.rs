@@ -1,4 +1,5 @@
-//! The server that leads is killed under load, again and again: another takes over, and nothing that was acknowledged is lost.
+//! The server that leads is killed under load, again and again: another takes over, and nothing
+//! that was acknowledged is lost.
 //!
 //! How long it takes is measured, not asserted: `cargo bench -p muster-tests --bench failover`.
 

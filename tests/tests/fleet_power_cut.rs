@@ -1,8 +1,10 @@
-//! All servers of a fleet lose their power at the same instant: whatever any of them acknowledged is there afterwards.
+//! All servers of a fleet lose their power at the same instant: whatever any of them acknowledged
+//! is there afterwards.
 //!
-//! Operators make enrolment tokens on all three servers at once, through real mutual TLS and real Raft, until the power of all
-//! three disks is cut at the same instant. What is left of the disks is what each had really synchronised, or that and a random
-//! part of the rest; then all three start again, and every token that was acknowledged must be listed.
+//! Operators make enrolment tokens on all three servers at once, through real mutual TLS and real
+//! Raft, until the power of all three disks is cut at the same instant. What is left of the disks
+//! is what each had really synchronised, or that and a random part of the rest; then all three
+//! start again, and every token that was acknowledged must be listed.
 //!
 //! More cuts: `FLEET_POWER_CUTS=1000`; `POWER_CUT_SEED` repeats a run's chance.
 

@@ -1,4 +1,5 @@
-//! What strangers can make a server hold and write has a bound, and all bounds together fit into its memory.
+//! What strangers can make a server hold and write has a bound, and all bounds together fit into
+//! its memory.
 
 use std::fs;
 use std::sync::Arc;

@@ -1,24 +1,27 @@
-//! The rules of the house that neither the compiler nor clippy holds: who may depend on whom, how long things may be, and
-//! what must not stand in a tracked file. A rule that has to give way gets a row with a reason, never a silent exception.
+//! The rules of the house that neither the compiler nor clippy holds: who may depend on whom, how
+//! long things may be, and what must not stand in a tracked file. A rule that has to give way gets
+//! a row with a reason, never a silent exception.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use muster_tests::house::graph;
-use muster_tests::house::rust::{code, functions, modules_entered, names, test_modules, without_tests};
+use muster_tests::house::rust::{code, modules_entered, names, test_modules, without_tests};
 use muster_tests::house::tracked::{Tracked, all, rust};
 
-const FILE_LINES_MAX: usize = 400;
-const FUNCTION_LINES_MAX: usize = 70;
+#[path = "house/lengths.rs"]
+mod lengths;
 
-/// Rooms of the server and which others each may enter. A room is a top module of `muster-server`, a package below `server/`, or one of
-/// the modules that [`OWN_ROOMS`] names. Nothing else is allowed, and a new room needs a row. Journeys go downwards: main, app, api,
-/// operations, then consensus, pki and seal; storage is the ground.
+/// Rooms of the server and which others each may enter. A room is a top module of `muster-server`,
+/// a package below `server/`, or one of the modules that [`OWN_ROOMS`] names. Nothing else is
+/// allowed, and a new room needs a row. Journeys go downwards: main, app, api, operations, then
+/// consensus, pki and seal; storage is the ground.
 const ROOMS: &[(&str, &str)] = &[
     // The top: programs and the composition root.
     ("main", "app cli foreground host joining offline rehearse"),
     ("foreground", "app cli config logging operations"),
     ("rehearse", "cli config logging web"),
-    // A host that asks to become a server, in the command line's manners. `consensus`: it reads the log of a fleet that it leaves.
+    // A host that asks to become a server, in the command line's manners. `consensus`: it reads the
+    // log of a fleet that it leaves.
     ("joining", "cli clock config consensus identity logging pki seal storage"),
     // Measures a host for `muster doctor`. `app`: whether a start would be refused.
     ("host", "app cli config identity"),
@@ -30,12 +33,14 @@ const ROOMS: &[(&str, &str)] = &[
         "agreement api boot cli clock conductor config consensus dashboard discovery history identity joining kubernetes ledger membership \
          operations peers pki releases seal sessions sign_in storage web",
     ),
-    // The client side: a stranger to everything that a server does. `pki`: an import is checked before anything is sent.
+    // The client side: a stranger to everything that a server does. `pki`: an import is checked
+    // before anything is sent.
     ("cli", "audit backup kubeadm pki suggestion"),
     // What a server does.
     // `kubernetes`: a cluster is looked at before it is brought in.
     ("api", "backup clock kubeadm kubernetes ledger operations peers pki releases sessions sign_in suggestion web"),
-    // Above the api: a browser's calls are its operator's, made from inside. `cli`: the pages are the command line's own.
+    // Above the api: a browser's calls are its operator's, made from inside. `cli`: the pages are
+    // the command line's own.
     ("dashboard", "api cli operations sign_in web"),
     // Beside the api: HTTP for stock kubeadm, and for machines that boot.
     ("discovery", "kubeadm operations pki web"),
@@ -63,7 +68,8 @@ const ROOMS: &[(&str, &str)] = &[
     ("sessions", ""),
     ("releases", ""),
     ("sign_in", "web"),
-    // What surrounds it. `web` is entered for metrics and traces, as `tracing` is for logs. `pki`: when a web certificate runs out.
+    // What surrounds it. `web` is entered for metrics and traces, as `tracing` is for logs. `pki`:
+    // when a web certificate runs out.
     ("web", "clock pki"),
     ("logging", "config web"),
     ("config", "suggestion"),
@@ -84,8 +90,9 @@ fn rooms_below(room: &str) -> Option<BTreeSet<&'static str>> {
     ROOMS.iter().find(|(name, _)| *name == room).map(|(_, below)| below.split_whitespace().collect())
 }
 
-/// Where protobuf's generated types may be named. Conversions live in the `wire` folders; the rest of the api and of the
-/// agent's session names requests and replies because tonic's traits and clients do.
+/// Where protobuf's generated types may be named. Conversions live in the `wire` folders; the rest
+/// of the api and of the agent's session names requests and replies because tonic's traits and
+/// clients do.
 const WIRE_TYPES: &[(&str, &str)] = &[
     ("proto/", "the contracts themselves"),
     ("server/src/api/", "tonic's services; conversions in api/wire"),
@@ -103,22 +110,12 @@ const WIRE_TYPES: &[(&str, &str)] = &[
     ("tests/", "scenarios speak the wire"),
 ];
 
-/// Files longer than allowed, each with the reason why cutting it would make it worse.
-const LONG_FILES: &[(&str, &str)] = &[];
-/// Functions longer than allowed (`file::function`), each with the reason.
-const LONG_FUNCTIONS: &[(&str, &str)] = &[
-    (
-        "tests/src/simulation/history/tests.rs::what_no_single_copy_answers_is_rejected_on_every_kind_of_object",
-        "one table of bad histories, to be read from top to bottom",
-    ),
-    ("server/state/src/audit.rs::of", "one row for each command, so that a new one is thought about"),
-];
-
 fn assert_none(what: &str, offenders: Vec<String>) {
     assert!(offenders.is_empty(), "{what}:\n  {}", offenders.join("\n  "));
 }
 
-/// Sources that end up in a program: no tests, no benches, no modules that are declared for tests only.
+/// Sources that end up in a program: no tests, no benches, no modules that are declared for tests
+/// only.
 fn shipped() -> Vec<Tracked> {
     let all = rust();
     let mut for_tests: Vec<String> = Vec::new();
@@ -146,7 +143,8 @@ fn room_of<'a>(package: Option<&'a str>, module: &'a str) -> &'a str {
     package.filter(|_| !own.is_some_and(|own| own.contains(&module))).unwrap_or(module)
 }
 
-/// Package and top module of a file below `server/`; none for the tops of packages, which only say what they hold.
+/// Package and top module of a file below `server/`; none for the tops of packages, which only say
+/// what they hold.
 fn place_of(path: &str) -> Option<(Option<&str>, &str)> {
     let inside = path.strip_prefix("server/")?;
     let (package, module) = match inside.strip_prefix("src/") {
@@ -317,7 +315,8 @@ fn conversions_from_wire_types_live_in_the_wire_folders() {
 
 #[test]
 fn every_package_takes_the_lints_of_the_workspace() {
-    // Generated code fills muster-proto, and lints of ours would be about tonic's style; `unsafe` does not occur in it either.
+    // Generated code fills muster-proto, and lints of ours would be about tonic's style; `unsafe`
+    // does not occur in it either.
     let exempt = ["proto/Cargo.toml"];
     let manifests: Vec<Tracked> = all().into_iter().filter(|file| file.path.ends_with("/Cargo.toml")).collect();
     assert!(manifests.len() >= 6, "{}", manifests.len());
@@ -351,45 +350,4 @@ fn nothing_unwraps_outside_tests() {
         offenders.extend(lines.map(|(number, _)| format!("{}:{}", file.path, number + 1)));
     }
     assert_none("unwraps; an expect with a proof in its message may stand", offenders);
-}
-
-#[test]
-fn files_stay_short() {
-    let allowed: BTreeMap<&str, &str> = LONG_FILES.iter().copied().collect();
-    let long: Vec<(String, usize)> = rust()
-        .into_iter()
-        .map(|file| (file.path, file.text.lines().count()))
-        .filter(|(_, lines)| *lines > FILE_LINES_MAX)
-        .collect();
-    let paths: BTreeSet<&str> = long.iter().map(|(path, _)| path.as_str()).collect();
-    let stale =
-        allowed.keys().filter(|path| !paths.contains(**path)).map(|path| format!("{path}: no longer long")).collect();
-    assert_none("an exception that is not needed any more", stale);
-    let offenders = long
-        .iter()
-        .filter(|(path, _)| !allowed.contains_key(path.as_str()))
-        .map(|(path, lines)| format!("{path}: {lines} lines"))
-        .collect();
-    assert_none(&format!("longer than {FILE_LINES_MAX} lines"), offenders);
-}
-
-#[test]
-fn functions_stay_short() {
-    let allowed: BTreeMap<&str, &str> = LONG_FUNCTIONS.iter().copied().collect();
-    let mut offenders = Vec::new();
-    let mut seen = BTreeSet::new();
-    for file in rust() {
-        for function in functions(&code(&file.text)).into_iter().filter(|function| function.lines > FUNCTION_LINES_MAX)
-        {
-            let name = format!("{}::{}", file.path, function.name);
-            if !allowed.contains_key(name.as_str()) {
-                offenders.push(format!("{}:{} {}: {} lines", file.path, function.line, function.name, function.lines));
-            }
-            seen.insert(name);
-        }
-    }
-    let stale =
-        allowed.keys().filter(|name| !seen.contains(**name)).map(|name| format!("{name}: no longer long")).collect();
-    assert_none("an exception that is not needed any more", stale);
-    assert_none(&format!("longer than {FUNCTION_LINES_MAX} lines"), offenders);
 }

@@ -1,5 +1,6 @@
-//! A machine with nothing on its disk: it takes its address and a script by DHCP, an untouched Debian by HTTP and the agent from Muster's own
-//! server, and waits for an operator, who compares the key on its console.
+//! A machine with nothing on its disk: it takes its address and a script by DHCP, an untouched
+//! Debian by HTTP and the agent from Muster's own server, and waits for an operator, who compares
+//! the key on its console.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};

@@ -1,10 +1,13 @@
-//! Networks that fail between real servers, and a leader that stands still: a pause, and nothing else.
+//! Networks that fail between real servers, and a leader that stands still: a pause, and nothing
+//! else.
 //!
-//! Each time operators make tokens and machines come to all servers with one token that is good once, before, during and after
-//! the fault. No acknowledged write is lost, exactly one of the machines gets in, those who can form a majority go on without the
-//! others, and afterwards all servers serve again.
+//! Each time operators make tokens and machines come to all servers with one token that is good
+//! once, before, during and after the fault. No acknowledged write is lost, exactly one of the
+//! machines gets in, those who can form a majority go on without the others, and afterwards all
+//! servers serve again.
 //!
-//! The faults of the network are the kernel's; where they are not allowed, standard error has a line `skipped: …`.
+//! The faults of the network are the kernel's; where they are not allowed, standard error has a
+//! line `skipped: …`.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -194,7 +197,8 @@ impl Race {
         Ok(Self { token, machines: machines.into_iter().collect::<Result<_>>()?, winners: BTreeSet::new() })
     }
 
-    /// All come at once, one to each server, with the key that it always had; gives how many got no answer.
+    /// All come at once, one to each server, with the key that it always had; gives how many got no
+    /// answer.
     async fn come(&mut self, fleet: &Fleet) -> Result<usize> {
         let (first, second, third) = tokio::join!(self.one(fleet, 0), self.one(fleet, 1), self.one(fleet, 2));
         let mut unanswered = 0;

@@ -1,11 +1,12 @@
 //! Power cuts: whatever was acknowledged is there afterwards.
 //!
-//! A process proposes through the real consensus on a real disk under a shim that keeps what was really synchronised. It loses
-//! power at a random moment, or at each synchronisation in turn, and goes on from what is left. Two kinds of cut: see
-//! [`Cut`].
+//! A process proposes through the real consensus on a real disk under a shim that keeps what was
+//! really synchronised. It loses power at a random moment, or at each synchronisation in turn, and
+//! goes on from what is left. Two kinds of cut: see [`Cut`].
 //!
-//! See it fail: `cargo test -p muster-tests --test power_cut --features planted-bug-no-fsync`, or `-no-directory-fsync`.
-//! Repeat a run: `POWER_CUT_SEED=… cargo test -p muster-tests --test power_cut`. More cuts: `POWER_CUTS=1000`.
+//! See it fail: `cargo test -p muster-tests --test power_cut --features
+//! planted-bug-no-fsync`, or `-no-directory-fsync`. Repeat a run: `POWER_CUT_SEED=… cargo test -p
+//! muster-tests --test power_cut`. More cuts: `POWER_CUTS=1000`.
 
 use std::collections::BTreeSet;
 use std::path::Path;

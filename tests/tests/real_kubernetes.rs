@@ -1,5 +1,6 @@
-//! Real Kubernetes, each time: `tests/lab/run.sh` has Muster form a cluster of two control planes and two workers by the printed lines,
-//! kills an agent and the server half-way, and then looks at what Kubernetes says.
+//! Real Kubernetes, each time: `tests/lab/run.sh` has Muster form a cluster of two control planes
+//! and two workers by the printed lines, kills an agent and the server half-way, and then looks at
+//! what Kubernetes says.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -9,7 +10,8 @@ use muster_tests::Kubernetes;
 /// The machines of all have the same names and addresses.
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
 
-/// Runs a script on that version, and wants `yes` to everything that it looks at. `None`: there is no real Kubernetes here.
+/// Runs a script on that version, and wants `yes` to everything that it looks at. `None`: there is
+/// no real Kubernetes here.
 fn all_holds(version: &str, script: &str) -> Result<Option<String>> {
     let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
     let Some(kubernetes) = Kubernetes::version(version)? else { return Ok(None) };

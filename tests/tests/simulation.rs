@@ -1,8 +1,10 @@
-//! Whole groups of servers under seeded faults: nothing acknowledged is lost or done twice, every answer is one that a single
-//! copy could have given, all servers end with the same bytes, and what was disturbed is soon whole again.
+//! Whole groups of servers under seeded faults: nothing acknowledged is lost or done twice, every
+//! answer is one that a single copy could have given, all servers end with the same bytes, and what
+//! was disturbed is soon whole again.
 //!
-//! One seed: `SIMULATION_FIRST=4711 SIMULATION_SEEDS=1 cargo test -p muster-tests --test simulation`. Thousands: see
-//! CONTRIBUTING.md. A seed that fails is kept in `target/simulation`; its `.json` in `tests/vectors/simulation` makes a test.
+//! One seed: `SIMULATION_FIRST=4711 SIMULATION_SEEDS=1 cargo test -p muster-tests --test
+//! simulation`. Thousands: see CONTRIBUTING.md. A seed that fails is kept in `target/simulation`;
+//! its `.json` in `tests/vectors/simulation` makes a test.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -79,7 +81,8 @@ fn failures_of_the_past_stay_mended() {
     assert!(records > 0, "none was found");
 }
 
-/// Needs the feature `planted-bugs`, and takes minutes: see CONTRIBUTING.md. `PLANTED_BUG=EarlyAck` tries one.
+/// Needs the feature `planted-bugs`, and takes minutes: see CONTRIBUTING.md. `PLANTED_BUG=EarlyAck`
+/// tries one.
 #[cfg(feature = "planted-bugs")]
 #[test]
 fn every_planted_bug_is_caught_within_five_hundred_seeds() {
@@ -88,7 +91,8 @@ fn every_planted_bug_is_caught_within_five_hundred_seeds() {
 
     let _alone = alone();
     let wanted = std::env::var("PLANTED_BUG").ok();
-    // These need a moment that seeds hardly ever meet: tests of muster-consensus show them without chance.
+    // These need a moment that seeds hardly ever meet: tests of muster-consensus show them without
+    // chance.
     let is_due = |bug: &Bug| match &wanted {
         Some(wanted) => *wanted == format!("{bug:?}"),
         None => !matches!(bug, Bug::PurgeBeforeSnapshot | Bug::NotOnOwnDisk),

@@ -26,7 +26,8 @@ const BESIDE: usize = 400;
 const MACHINES: usize = 40;
 /// A machine that hears nothing for so long tries again, as agents do.
 const GIVES_UP_AFTER: Duration = Duration::from_secs(10);
-/// An honest machine may take so much longer than without them: the two processors also work for the strangers.
+/// An honest machine may take so much longer than without them: the two processors also work for
+/// the strangers.
 const SLOWER_MAX: Duration = Duration::from_secs(3);
 /// The first frames of HTTP/2: its greeting, and settings that say nothing.
 const HTTP2: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";

@@ -1,7 +1,8 @@
-//! A thousand agents hang on one server, which dies: all come back to the others at the same moment, and that costs no leader.
+//! A thousand agents hang on one server, which dies: all come back to the others at the same
+//! moment, and that costs no leader.
 //!
-//! They are clients of the agents' protocol with keys, certificates and connections of their own, without the pauses with which
-//! real agents spread over time. More: `AGENTS=5000`.
+//! They are clients of the agents' protocol with keys, certificates and connections of their own,
+//! without the pauses with which real agents spread over time. More: `AGENTS=5000`.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

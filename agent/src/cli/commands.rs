@@ -39,12 +39,13 @@ pub(super) async fn run(args: RunArgs) -> ExitCode {
         Err(code) => return code,
     };
     let executor = executor(&args);
-    // Once somebody listens for it, SIGHUP ends nobody: the agent outlives the session in which a printed line was pasted.
+    // Once somebody listens for it, SIGHUP ends nobody: the agent outlives the session in which a
+    // printed line was pasted.
     drop(signal(SignalKind::hangup()));
     let (shutdown, at_once) = (CancellationToken::new(), CancellationToken::new());
     tokio::spawn(cancel_on_signals(shutdown.clone(), at_once.clone()));
-    // The settings make sense and the keys are there; a fleet that does not answer yet is no failure to start. Without
-    // systemd nobody listens.
+    // The settings make sense and the keys are there; a fleet that does not answer yet is no
+    // failure to start. Without systemd nobody listens.
     drop(sd_notify::notify(&[NotifyState::Ready]));
     let end_of_run = tokio::select! {
         end_of_run = session::run(settings, executor, shutdown) => end_of_run,
@@ -69,7 +70,8 @@ fn executor(args: &RunArgs) -> Executor {
         let seed = args.rehearse_as.clone().unwrap_or_default();
         return Executor::Rehearsal(Rehearsal::new(Options { seed, ..Options::default() }));
     }
-    // What this agent starts is marked with its state directory, which no other agent uses: so its next start finds what it left running.
+    // What this agent starts is marked with its state directory, which no other agent uses: so its
+    // next start finds what it left running.
     let dir = std::path::absolute(&args.place.state_dir).unwrap_or_else(|_| args.place.state_dir.clone());
     Executor::kubeadm(Arc::new(mk_machine(&args.place, dir.display().to_string())))
 }

@@ -1,5 +1,5 @@
-//! `muster-agent console`: the machine's own screen. Somebody who stands before it sees which machine it is, what to compare, and what it
-//! waits for.
+//! `muster-agent console`: the machine's own screen. Somebody who stands before it sees which
+//! machine it is, what to compare, and what it waits for.
 
 use std::io::{IsTerminal, Write as _};
 use std::process::ExitCode;

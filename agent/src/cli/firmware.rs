@@ -1,5 +1,6 @@
-//! Credentials that a hypervisor puts into the firmware's table: `io.systemd.credential:NAME=VALUE` among the OEM strings (SMBIOS type 11,
-//! smbios-type-11(7)). systemd passes them on from 252 on; below that the agent reads them itself.
+//! Credentials that a hypervisor puts into the firmware's table: `io.systemd.credential:NAME=VALUE`
+//! among the OEM strings (SMBIOS type 11, smbios-type-11(7)). systemd passes them on from 252 on;
+//! below that the agent reads them itself.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,8 +12,8 @@ const PREFIX: &str = "io.systemd.credential:muster.";
 const OEM_STRINGS: u8 = 11;
 const END: u8 = 127;
 
-/// `muster.*` by its short name, from the structures in `table` (`/sys/firmware/dmi/tables/DMI`), which only root can read. None where there
-/// is no such table, or one that breaks off.
+/// `muster.*` by its short name, from the structures in `table` (`/sys/firmware/dmi/tables/DMI`),
+/// which only root can read. None where there is no such table, or one that breaks off.
 pub fn credentials(table: &Path) -> BTreeMap<String, String> {
     let table = fs::read(table).unwrap_or_default();
     let (mut rest, mut found) = (table.as_slice(), BTreeMap::new());
@@ -27,8 +28,8 @@ pub fn credentials(table: &Path) -> BTreeMap<String, String> {
     found
 }
 
-/// Type, strings and what follows (DSP0134, 6.1): a formatted part of the length in its second byte, then strings that each end with a zero, and
-/// one more zero.
+/// Type, strings and what follows (DSP0134, 6.1): a formatted part of the length in its second
+/// byte, then strings that each end with a zero, and one more zero.
 fn structure(table: &[u8]) -> Option<(u8, &[u8], &[u8])> {
     let (kind, length) = (*table.first()?, usize::from(*table.get(1)?));
     let strings = table.get(length.max(4)..)?;

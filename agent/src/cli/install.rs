@@ -1,4 +1,5 @@
-//! `muster-agent install`: the agent as a service, of this system or of one that is on a disk and does not run yet.
+//! `muster-agent install`: the agent as a service, of this system or of one that is on a disk and
+//! does not run yet.
 
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
@@ -11,14 +12,16 @@ use super::environment::Environment;
 use super::sources::{SettingsError, told_settings};
 use super::{InstallArgs, end};
 
-/// Where the service finds its token, which only root can read. Once the machine has enrolled it is not needed any more.
+/// Where the service finds its token, which only root can read. Once the machine has enrolled it is
+/// not needed any more.
 const TOKEN: &str = "/etc/muster/token";
 const UNIT: &str = "muster-agent.service";
 /// The same unit that packages bring.
 const UNIT_TEXT: &str = include_str!("../../../deploy/systemd/muster-agent.service");
 /// Where packages and images have the agent: it stays there.
 const OWN_PLACES: [&str; 2] = ["/usr/bin/muster-agent", "/usr/local/bin/muster-agent"];
-/// Of the agent in a system that an initramfs starts: a file system of its own, because some mount /run so that nothing in it can be run.
+/// Of the agent in a system that an initramfs starts: a file system of its own, because some mount
+/// /run so that nothing in it can be run.
 const NEXT_ROOT_PLACE: &str = "/run/muster-boot";
 /// Of that file system: several times the agent.
 const NEXT_ROOT_OPTIONS: &std::ffi::CStr = c"mode=0755,size=64m";
@@ -78,7 +81,8 @@ fn install(args: &InstallArgs) -> Result<String, Failed> {
     Ok("installed, and started as muster-agent.service; `muster-agent console` shows what it waits for".to_owned())
 }
 
-/// Puts agent and unit where the next root finds them. What the machine was told stands on the kernel command line, or in its firmware.
+/// Puts agent and unit where the next root finds them. What the machine was told stands on the
+/// kernel command line, or in its firmware.
 fn hand_over() -> Result<String, Failed> {
     let place = Path::new(NEXT_ROOT_PLACE);
     let program = std::env::current_exe().map_err(at(Path::new("muster-agent")))?;

@@ -1,4 +1,5 @@
-//! One setting from several sources: flags, then environment, kernel command line, systemd credentials, file.
+//! One setting from several sources: flags, then environment, kernel command line, systemd
+//! credentials, file.
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -123,8 +124,8 @@ impl Surroundings {
         self.token(&told).and(servers(&told, self)).and(pin(&told, self)).and(wanted(&told, self)).map(drop)
     }
 
-    /// The first source that has it. Names differ: `ca_hash` in the environment and the file, `ca` on the kernel command line,
-    /// `muster.ca` as a credential.
+    /// The first source that has it. Names differ: `ca_hash` in the environment and the file, `ca`
+    /// on the kernel command line, `muster.ca` as a credential.
     fn pick(&self, flag: Option<String>, environment: &str, short: &str, file: Option<&String>) -> Option<String> {
         flag.or_else(|| self.environment.get(environment).cloned())
             .or_else(|| self.kernel.muster(short).map(str::to_owned))
@@ -139,8 +140,9 @@ impl Surroundings {
         self.credentials.as_ref().and_then(of_systemd).or_else(|| self.firmware.get(short).cloned())
     }
 
-    /// Whether anything says where the fleet is, or said so before. This is asked in `ExecCondition=`, where systemd 252 has no credentials yet: it
-    /// counts that the service will get one.
+    /// Whether anything says where the fleet is, or said so before. This is asked in
+    /// `ExecCondition=`, where systemd 252 has no credentials yet: it counts that the service will
+    /// get one.
     pub(super) fn name_a_server(&self, state_dir: &Path) -> bool {
         let file = self.file.server.first();
         self.pick(None, "server", "server", file).is_some()
@@ -186,8 +188,8 @@ fn read_token(path: &Path) -> Result<Token, SettingsError> {
     Token::new(&text).ok_or_else(|| error("it is empty".to_owned()))
 }
 
-/// What `install` was told, as a settings file, and the token beside it; none if it was told nothing: then the machine's kernel command line or
-/// firmware says all.
+/// What `install` was told, as a settings file, and the token beside it; none if it was told
+/// nothing: then the machine's kernel command line or firmware says all.
 ///
 /// # Errors
 /// [`SettingsError`].

@@ -39,7 +39,8 @@ impl KernelArguments {
         self.values.get(&format!("muster.{name}")).map(String::as_str).filter(|value| !value.is_empty())
     }
 
-    /// The MAC that the machine booted from. PXELINUX and iPXE write `01-aa-bb-cc-dd-ee-ff`, with the hardware type first.
+    /// The MAC that the machine booted from. PXELINUX and iPXE write `01-aa-bb-cc-dd-ee-ff`, with
+    /// the hardware type first.
     pub fn boot_mac(&self) -> Option<String> {
         let text = self.values.get("BOOTIF")?;
         let parts: Vec<&str> = text.split(['-', ':']).collect();

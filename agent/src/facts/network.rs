@@ -34,8 +34,8 @@ const VIRTUAL: &[&str] = &[
 /// More are not sent: a machine has a handful.
 const LIST_MAX: usize = 64;
 
-/// MACs of interfaces that look physical, sorted. One called `eth0` counts even when it is half of a veth pair: that is what
-/// machines of a laboratory have.
+/// MACs of interfaces that look physical, sorted. One called `eth0` counts even when it is half of
+/// a veth pair: that is what machines of a laboratory have.
 pub(super) fn macs(net: &Path) -> Vec<String> {
     let Ok(entries) = fs::read_dir(net) else {
         return Vec::new();
@@ -71,8 +71,8 @@ pub(super) fn addresses(proc: &Path) -> Vec<String> {
     found.into_iter().take(LIST_MAX).map(|address| address.to_string()).collect()
 }
 
-/// The address that the kernel would send from. Connecting a UDP socket sends nothing; the address called is of the range
-/// for documentation.
+/// The address that the kernel would send from. Connecting a UDP socket sends nothing; the address
+/// called is of the range for documentation.
 fn source_v4() -> Option<IpAddr> {
     source((Ipv4Addr::UNSPECIFIED, 0).into(), (Ipv4Addr::new(203, 0, 113, 1), 9).into())
 }
@@ -87,7 +87,8 @@ fn source(from: std::net::SocketAddr, to: std::net::SocketAddr) -> Option<IpAddr
     socket.local_addr().ok().map(|address| address.ip())
 }
 
-/// Local addresses of the kernel's routing trie: a line with an address, followed by `/32 host LOCAL`.
+/// Local addresses of the kernel's routing trie: a line with an address, followed by
+/// `/32 host LOCAL`.
 fn local_v4(trie: &str) -> impl Iterator<Item = Ipv4Addr> {
     let lines: Vec<&str> = trie.lines().map(str::trim).collect();
     let local: BTreeSet<Ipv4Addr> = lines

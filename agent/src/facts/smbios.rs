@@ -1,4 +1,5 @@
-//! SMBIOS as Linux shows it: one small file per field. Makers leave placeholders; those are dropped, and reported.
+//! SMBIOS as Linux shows it: one small file per field. Makers leave placeholders; those are
+//! dropped, and reported.
 
 use std::fs;
 use std::path::Path;
@@ -8,7 +9,8 @@ use crate::facts::Dropped;
 /// Longest value kept, bytes; real ones are tens.
 const VALUE_BYTES_MAX: usize = 256;
 
-/// Values that say nothing, one in each line, compared without case, outer blanks and final dot. Whoever meets another adds it there.
+/// Values that say nothing, one in each line, compared without case, outer blanks and final dot.
+/// Whoever meets another adds it there.
 const PLACEHOLDERS: &str = include_str!("placeholders.txt");
 
 /// What the firmware says.

@@ -13,7 +13,8 @@ use crate::host::{Call, Host, OnLine, Output, process};
 use crate::report::EtcdMembers;
 use muster_common::files;
 
-/// Where programs are looked for after the agent's own PATH: what systemd gives services may lack some.
+/// Where programs are looked for after the agent's own PATH: what systemd gives services may lack
+/// some.
 const USUAL_DIRS: &[&str] =
     &["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin", "/opt/bin"];
 
@@ -27,8 +28,8 @@ pub struct Machine {
 }
 
 impl Machine {
-    /// The machine whose root file system lies at `root`. `search` is a PATH; `tag` tells this agent's programs from those
-    /// of any other agent.
+    /// The machine whose root file system lies at `root`. `search` is a PATH; `tag` tells this
+    /// agent's programs from those of any other agent.
     pub fn new(root: PathBuf, search: &str, tag: String) -> Self {
         let named = search.split(':').filter(|dir| dir.starts_with('/'));
         let dirs = named.chain(USUAL_DIRS.iter().copied()).map(PathBuf::from).collect();
@@ -103,7 +104,8 @@ impl Host for Machine {
         let path = self.at(path);
         if let Some(dir) = path.parent() {
             files::make_directory(dir, 0o755)?;
-            // A link of the mounted machine leads to where it leads there, and not to this host's own files.
+            // A link of the mounted machine leads to where it leads there, and not to this host's
+            // own files.
             if !fs::canonicalize(dir)?.starts_with(fs::canonicalize(&self.root)?) {
                 let why = format!("{} leads out of {}", dir.display(), self.root.display());
                 return Err(io::Error::new(io::ErrorKind::PermissionDenied, why));
@@ -131,7 +133,8 @@ impl Host for Machine {
     }
 
     fn port_in_use(&self, port: u16) -> bool {
-        // Read, not tried: a port that is bound for a trial is missing to the API server that starts at that moment.
+        // Read, not tried: a port that is bound for a trial is missing to the API server that
+        // starts at that moment.
         ["/proc/net/tcp", "/proc/net/tcp6"]
             .iter()
             .any(|table| listens(&fs::read_to_string(table).unwrap_or_default(), port))
@@ -155,8 +158,8 @@ impl Host for Machine {
     }
 }
 
-/// Whether one of the kernel's sockets in `table` listens on `port`: fields are number, local address, remote address, state,
-/// and 0A is listening.
+/// Whether one of the kernel's sockets in `table` listens on `port`: fields are number, local
+/// address, remote address, state, and 0A is listening.
 fn listens(table: &str, port: u16) -> bool {
     table.lines().skip(1).any(|line| {
         let mut fields = line.split_whitespace().skip(1);
@@ -191,7 +194,8 @@ mod tests {
         }
     }
 
-    /// A program with that tag, once the kernel shows its name and its variables: `spawn` may return a moment before.
+    /// A program with that tag, once the kernel shows its name and its variables: `spawn` may
+    /// return a moment before.
     fn mk_tagged(tag: &str) -> std::process::Child {
         let child = std::process::Command::new("sleep").arg("1000").env(process::TAG, tag).spawn().unwrap();
         let began = std::time::Instant::now();

@@ -1,4 +1,5 @@
-//! Runs programs in groups of their own, so that none of them outlives its limit, its call or the agent.
+//! Runs programs in groups of their own, so that none of them outlives its limit, its call or the
+//! agent.
 
 use std::fs;
 use std::io;
@@ -17,10 +18,12 @@ use crate::host::{Call, Exit, LINE_BYTES_MAX, LINES_MAX, OnLine, Output};
 /// The variable that marks the agent's programs and what they start.
 pub(super) const TAG: &str = "MUSTER_AGENT_CALL";
 
-/// How long a program may take to end by itself once it was asked to: kubeadm and kubectl hold no state that needs more.
+/// How long a program may take to end by itself once it was asked to: kubeadm and kubectl hold no
+/// state that needs more.
 const GRACE: Duration = Duration::from_secs(5);
 
-/// Lines between the readers and the caller; a program that prints faster is slowed down by its pipe.
+/// Lines between the readers and the caller; a program that prints faster is slowed down by its
+/// pipe.
 const LINES_WAITING: usize = 64;
 
 struct OutputLine {
@@ -75,7 +78,8 @@ pub(super) async fn run(
                 Some(line) => keep(&mut output, line, on_line),
                 None => printing = false,
             },
-            // A daemon that it started may hold the pipes open for ever; what it printed itself is in them already.
+            // A daemon that it started may hold the pipes open for ever; what it printed itself is
+            // in them already.
             status = child.wait() => break Exit::Code(status?.code()),
         }
     };
@@ -131,7 +135,8 @@ async fn end_group(group: Option<Pid>, child: &mut Child) {
         return;
     }
     let asked = Instant::now();
-    // The child itself is reaped here; the rest of its group is not ours to wait for, only to signal.
+    // The child itself is reaped here; the rest of its group is not ours to wait for, only to
+    // signal.
     drop(timeout(GRACE, child.wait()).await);
     while asked.elapsed() < GRACE && kill_process_group(group, Signal::TERM).is_ok() {
         sleep(Duration::from_millis(20)).await;
@@ -140,9 +145,10 @@ async fn end_group(group: Option<Pid>, child: &mut Child) {
     drop(child.wait().await);
 }
 
-/// Ends every program named in `names` that carries `tag`. A call of an earlier life cannot be taken over: nobody reads its
-/// output, so it would die at its next line; what became of it is found out by probing afterwards. Other programs with the
-/// tag are daemons that kubeadm started (the kubelet, where the machine has no systemd) and are left alone.
+/// Ends every program named in `names` that carries `tag`. A call of an earlier life cannot be
+/// taken over: nobody reads its output, so it would die at its next line; what became of it is
+/// found out by probing afterwards. Other programs with the tag are daemons that kubeadm started
+/// (the kubelet, where the machine has no systemd) and are left alone.
 pub(super) async fn end_tagged(tag: &str, names: &[&str]) {
     let wanted = format!("{TAG}={tag}");
     let asked = Instant::now();

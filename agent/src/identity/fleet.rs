@@ -1,4 +1,5 @@
-//! The fleet that this machine belongs to: by which root it knows it, and which servers it speaks to.
+//! The fleet that this machine belongs to: by which root it knows it, and which servers it speaks
+//! to.
 
 use muster_trust::{Anchor, Pin, ServerVerifier};
 use rustls_pki_types::CertificateDer;

@@ -8,8 +8,9 @@ const PREPARE_SKIPS: &[&str] = &["etcd-join", "kubelet-wait-bootstrap", "control
 /// What is done already when a control plane finishes.
 const FINISH_SKIPS: &[&str] = &["preflight", "control-plane-prepare", "check-etcd", "kubelet-start", "etcd-join"];
 
-/// Arguments of the call for one of the kinds that make a member; `None` for the others. `theirs` are the phases that the
-/// configuration skips by itself: kubeadm forgets them when the flag is given, so the flag has both.
+/// Arguments of the call for one of the kinds that make a member; `None` for the others. `theirs`
+/// are the phases that the configuration skips by itself: kubeadm forgets them when the flag is
+/// given, so the flag has both.
 pub fn join_arguments(kind: StepKind, config: &str, theirs: &[String]) -> Option<Vec<String>> {
     let (words, ours): (&[&str], &[&str]) = match kind {
         StepKind::Init => (&["init"], &[]),
@@ -49,8 +50,8 @@ pub fn upload_certs(config: &str) -> Vec<String> {
         .to_vec()
 }
 
-/// The phases of `kubeadm init` after the control plane answers, one call each; every one may be repeated. `theirs` are the
-/// phases that the configuration skips.
+/// The phases of `kubeadm init` after the control plane answers, one call each; every one may be
+/// repeated. `theirs` are the phases that the configuration skips.
 pub fn init_remainder(config: &str, theirs: &[String]) -> Vec<Vec<String>> {
     let phase = |words: &[&str]| -> Vec<String> {
         ["init", "phase"].iter().chain(words).chain(&["--config", config]).map(|word| (*word).to_owned()).collect()

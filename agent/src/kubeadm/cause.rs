@@ -14,7 +14,8 @@ pub struct Diagnosis {
 }
 
 impl Diagnosis {
-    /// Whether the failure came before kubeadm changed anything: in its checks, or before its first phase.
+    /// Whether the failure came before kubeadm changed anything: in its checks, or before its first
+    /// phase.
     pub fn left_untouched(&self) -> bool {
         self.phase.as_deref().is_none_or(|phase| phase == "preflight")
     }
@@ -35,7 +36,8 @@ const CHECKS: &[(&str, Cause)] = &[
     ("KubernetesVersion", Cause::UnsupportedVersion),
 ];
 
-/// Words of the error and what they stand for; the first row that fits wins, so the more telling come first.
+/// Words of the error and what they stand for; the first row that fits wins, so the more telling
+/// come first.
 const WORDS: &[(&str, Cause)] = &[
     ("no space left on device", Cause::DiskFull),
     ("none of the public keys", Cause::PinMismatch),
@@ -84,7 +86,8 @@ const WORDS: &[(&str, Cause)] = &[
     ("context deadline exceeded", Cause::ApiServerUnreachable),
 ];
 
-/// What `output` (both streams, in the order of lines) says about a failure; `None` if it holds no error.
+/// What `output` (both streams, in the order of lines) says about a failure; `None` if it holds no
+/// error.
 pub fn diagnose<'a>(output: impl IntoIterator<Item = &'a str>) -> Option<Diagnosis> {
     let lines: Vec<&str> = output.into_iter().collect();
     let error = last_error(&lines)?;
@@ -111,7 +114,8 @@ fn of_words(error: &str) -> Cause {
     WORDS.iter().find(|(words, _)| error.contains(words)).map_or(Cause::Unknown, |(_, cause)| *cause)
 }
 
-/// The last block that begins like an error of kubeadm or kubectl, up to the stack trace or the advice to ask for one.
+/// The last block that begins like an error of kubeadm or kubectl, up to the stack trace or the
+/// advice to ask for one.
 fn last_error(lines: &[&str]) -> Option<String> {
     let start = lines.iter().rposition(|line| begins_error(line))?;
     let block = lines[start..].iter().enumerate().take_while(|(at, line)| *at == 0 || !ends_error(line));

@@ -9,8 +9,8 @@ struct Document {
     skip_phases: Option<Vec<String>>,
 }
 
-/// The phases that the configuration itself asks to skip. kubeadm forgets them as soon as `--skip-phases` is given ("flag
-/// wins"), so they must be repeated there.
+/// The phases that the configuration itself asks to skip. kubeadm forgets them as soon as
+/// `--skip-phases` is given ("flag wins"), so they must be repeated there.
 ///
 /// # Errors
 /// If it is not YAML.

@@ -16,7 +16,8 @@ use crate::kubectl::{self, Kubectl};
 use crate::phase::Mode;
 use crate::report::{Ended, EtcdMembers, Failure, Progress, Seen, clip};
 
-/// Slowest success seen: a control plane with one dead etcd member, 247 s. kubeadm's own limits add up to 23 min.
+/// Slowest success seen: a control plane with one dead etcd member, 247 s. kubeadm's own limits add
+/// up to 23 min.
 const JOIN_LIMIT: Duration = Duration::from_secs(30 * 60);
 
 /// Reset waits for the runtime to remove pods.
@@ -25,13 +26,15 @@ const RESET_LIMIT: Duration = Duration::from_secs(5 * 60);
 /// Uploading and the custodian's calls take a second.
 const SHORT_LIMIT: Duration = Duration::from_secs(2 * 60);
 
-/// After kubeadm says that the member was promoted its own etcd must show it; it applies the log within seconds.
+/// After kubeadm says that the member was promoted its own etcd must show it; it applies the log
+/// within seconds.
 const VOTE_LIMIT: Duration = Duration::from_secs(60);
 
 /// Between two looks at something that changes by itself.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
 
-/// What kubeadm and the kubelet leave on a machine, and the preflight report looks for, beside static Pods.
+/// What kubeadm and the kubelet leave on a machine, and the preflight report looks for, beside
+/// static Pods.
 pub(super) const TRACES: &[&str] = &[
     "/etc/kubernetes/admin.conf",
     "/etc/kubernetes/kubelet.conf",
@@ -80,7 +83,8 @@ impl Kubeadm {
         }
     }
 
-    /// Removes files with credentials. What cannot be removed is told; nothing else can be done about it.
+    /// Removes files with credentials. What cannot be removed is told; nothing else can be done
+    /// about it.
     pub fn sweep(&self, paths: &[String]) {
         for path in paths {
             if let Err(error) = self.host.remove(path) {
@@ -127,7 +131,8 @@ impl Kubeadm {
         }
         match self.evidence_of_success(job.kind).await {
             Ok(seen) => {
-                // The kubelet does not: its certificate could be half there after a power cut, and no token is left then.
+                // The kubelet does not: its certificate could be half there after a power cut, and
+                // no token is left then.
                 if let Err(error) = self.host.synchronise(&WRITTEN) {
                     tracing::error!(%error, "what kubeadm has written may not outlive a power cut");
                 }
@@ -153,8 +158,8 @@ impl Kubeadm {
         })
     }
 
-    /// Asks kubeadm for its own word on the configuration, before it changes anything. Only a verdict counts: a kubeadm that has no such
-    /// command judges when it begins.
+    /// Asks kubeadm for its own word on the configuration, before it changes anything. Only a
+    /// verdict counts: a kubeadm that has no such command judges when it begins.
     async fn judge(&self, job: &Job, scrubber: &Scrubber, feed: &Feed) -> Result<(), Diagnosis> {
         let Some(config) = job.payload.config_path.as_ref().filter(|_| job.kind.begins_join()) else { return Ok(()) };
         if job.mode == Mode::Remainder {
@@ -230,8 +235,8 @@ impl Kubeadm {
         Ended::Failed(Failure { cause: diagnosis.cause, message: message + &left, clean })
     }
 
-    /// Whether the machine is clean after one `kubeadm reset`, or a second: what a call that was cut short had started may have written
-    /// once more during the first.
+    /// Whether the machine is clean after one `kubeadm reset`, or a second: what a call that was
+    /// cut short had started may have written once more during the first.
     async fn undo(&self, job: &Job, scrubber: &Scrubber, feed: &Feed) -> bool {
         self.reset(job, scrubber, feed).await || (!job.stop.is_cancelled() && self.reset(job, scrubber, feed).await)
     }

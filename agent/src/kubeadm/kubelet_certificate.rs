@@ -1,7 +1,8 @@
 //! The certificate by which this machine's kubelet shows itself to API servers.
 //!
-//! The kubelet keeps it in a file of its own and prefers that file to any bootstrap token (kubelet pkg/kubelet/certificate/bootstrap).
-//! So one of an earlier cluster, or one that a power cut left half written, would keep the machine out for good.
+//! The kubelet keeps it in a file of its own and prefers that file to any bootstrap token (kubelet
+//! pkg/kubelet/certificate/bootstrap). So one of an earlier cluster, or one that a power cut left
+//! half written, would keep the machine out for good.
 
 use std::io;
 use std::time::Duration;
@@ -35,8 +36,8 @@ fn is_whole(pem: &[u8]) -> bool {
     CertificateDer::from_pem_slice(pem).is_ok() && PrivateKeyDer::from_pem_slice(pem).is_ok()
 }
 
-/// Puts right what a power cut left, as far as that can be done here: the certificate before the newest is good for weeks
-/// more, and who has a bootstrap token needs none. Says what was done.
+/// Puts right what a power cut left, as far as that can be done here: the certificate before the
+/// newest is good for weeks more, and who has a bootstrap token needs none. Says what was done.
 pub(super) fn mend(host: &dyn Host) -> io::Result<Option<&'static str>> {
     if !is_broken(host) {
         return Ok(None);
@@ -64,9 +65,11 @@ const MADE_IN: &str = "/run/muster";
 const LIMIT: Duration = Duration::from_secs(60);
 
 impl Kubeadm {
-    /// Gives the first kubelet of a cluster the certificate that it would else ask for as soon as the API server answers. While `kubeadm init`
-    /// runs, the cluster approves such a request by itself, whoever is meant to approve. And if nobody approves it in time, kubeadm
-    /// leaves a kubelet.conf with a certificate that is never renewed, and the kubelet does not start any more after a year.
+    /// Gives the first kubelet of a cluster the certificate that it would else ask for as soon as
+    /// the API server answers. While `kubeadm init` runs, the cluster approves such a request by
+    /// itself, whoever is meant to approve. And if nobody approves it in time, kubeadm leaves a
+    /// kubelet.conf with a certificate that is never renewed, and the kubelet does not start any
+    /// more after a year.
     pub(super) async fn certify_kubelet(&self, job: &Job, scrubber: &Scrubber, feed: &Feed) {
         let Some(config) = &job.payload.config_path else { return };
         let host = self.host.as_ref();
@@ -103,7 +106,8 @@ struct Login {
     client_key_data: String,
 }
 
-/// The kubelet's file, from a kubeconfig that has its certificate and key inside; `None` if it has not.
+/// The kubelet's file, from a kubeconfig that has its certificate and key inside; `None` if it has
+/// not.
 fn of_kubeconfig(yaml: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
     let config: Kubeconfig = serde_saphyr::from_str(std::str::from_utf8(yaml).ok()?).ok()?;
     let Login { client_certificate_data, client_key_data } = config.users.into_iter().next()?.user;

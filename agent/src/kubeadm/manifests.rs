@@ -1,10 +1,12 @@
 //! The folder where the kubelet looks for static Pods.
 //!
-//! The kubelet runs every file there whose name begins with no dot, whatever comes after it (kubelet pkg/kubelet/config/file.go). Of two files
-//! for one Pod it runs one, without a word: a copy `etcd.yaml.bak` can so take the place of what kubeadm has just written.
+//! The kubelet runs every file there whose name begins with no dot, whatever comes after it
+//! (kubelet pkg/kubelet/config/file.go). Of two files for one Pod it runs one, without a word: a
+//! copy `etcd.yaml.bak` can so take the place of what kubeadm has just written.
 //!
-//! Other Pods were there before Kubernetes, such as the one that holds the control plane's virtual address. `kubeadm reset` empties
-//! the folder (`cmd/phases/reset/cleanupnode.go` of 1.36), and without that Pod no later attempt finds the endpoint.
+//! Other Pods were there before Kubernetes, such as the one that holds the control plane's virtual
+//! address. `kubeadm reset` empties the folder (`cmd/phases/reset/cleanupnode.go` of 1.36), and
+//! without that Pod no later attempt finds the endpoint.
 
 use std::io;
 
@@ -15,7 +17,8 @@ use crate::host::Host;
 /// Where the kubelet looks for static Pods.
 const MANIFESTS: &str = "/etc/kubernetes/manifests";
 
-/// `kubeadm reset` does not touch this folder. It outlives the agent: one that dies in a reset puts them back in its next life.
+/// `kubeadm reset` does not touch this folder. It outlives the agent: one that dies in a reset puts
+/// them back in its next life.
 const KEPT: &str = "/etc/kubernetes/manifests-kept";
 
 /// Pods that kubeadm makes (kubeadm constants.go).
@@ -53,7 +56,8 @@ fn is_kubeadms(name: &str, content: &[u8]) -> bool {
     is_own_file || !name.starts_with('.') && manifests.iter().flatten().any(Manifest::is_kubeadms)
 }
 
-/// Paths of the files that the kubelet runs as kubeadm's Pods: what kubeadm wrote, and copies of it. What can't be read counts as one.
+/// Paths of the files that the kubelet runs as kubeadm's Pods: what kubeadm wrote, and copies of
+/// it. What can't be read counts as one.
 pub(super) fn of_kubeadm(host: &dyn Host) -> Vec<String> {
     let Ok(mut names) = host.files(MANIFESTS) else { return vec![MANIFESTS.to_owned()] };
     names.sort_unstable();

@@ -3,7 +3,8 @@
 /// Words in brackets that are no phase of their own: remarks within another one.
 const REMARKS: &[&str] = &["patches", "kubelet", "kubelet-check", "control-plane-check", "apiclient", "init"];
 
-/// The phase that kubeadm enters with this line, e.g. `etcd` in `[etcd] Creating static Pod manifest for "etcd"`.
+/// The phase that kubeadm enters with this line, e.g. `etcd` in
+/// `[etcd] Creating static Pod manifest for "etcd"`.
 pub fn phase_of(line: &str) -> Option<&str> {
     let (word, rest) = line.strip_prefix('[')?.split_once(']')?;
     let named = (2..=32).contains(&word.len()) && word.bytes().all(|c| c.is_ascii_lowercase() || c == b'-');

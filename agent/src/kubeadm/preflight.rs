@@ -113,7 +113,8 @@ fn findings(report: &Preflight, standing: Standing, has_kubectl: bool, holds_etc
     findings
 }
 
-/// A reset would delete a member's data, and the agent does not know whether there is another member.
+/// A reset would delete a member's data, and the agent does not know whether there is another
+/// member.
 fn holds_etcd(host: &dyn Host) -> bool {
     host.exists("/etc/kubernetes/manifests/etcd.yaml") || host.is_filled_dir("/var/lib/etcd/member")
 }
@@ -155,8 +156,9 @@ async fn runtime_version(host: &dyn Host, name: &str) -> String {
     format!("{name} {version}").trim_end().to_owned()
 }
 
-/// The phases that the help of `kubeadm join` lists between its two fences, without those inside of another. Only what is
-/// listed there can be run alone: `kubeadm join phase ANYTHING --help` succeeds for every word.
+/// The phases that the help of `kubeadm join` lists between its two fences, without those inside of
+/// another. Only what is listed there can be run alone: `kubeadm join phase ANYTHING --help`
+/// succeeds for every word.
 fn join_phases(help: &[String]) -> Vec<String> {
     let is_fence = |line: &&String| line.trim() == "```";
     let listed = help.iter().skip_while(|line| !is_fence(line)).skip(1).take_while(|line| !is_fence(line));

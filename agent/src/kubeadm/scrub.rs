@@ -28,8 +28,8 @@ impl Scrubber {
         Self { secrets }
     }
 
-    /// `line` without secrets: the given values, the secret half of anything that looks like a bootstrap token, and
-    /// certificate keys where kubeadm prints them.
+    /// `line` without secrets: the given values, the secret half of anything that looks like a
+    /// bootstrap token, and certificate keys where kubeadm prints them.
     pub fn line(&self, line: &str) -> String {
         let mut text = legible(line);
         for secret in &self.secrets {
@@ -41,7 +41,8 @@ impl Scrubber {
     }
 }
 
-/// Without colours, which kubeadm gives to what it finds in the kernel, and without tabs, with which it begins its errors.
+/// Without colours, which kubeadm gives to what it finds in the kernel, and without tabs, with
+/// which it begins its errors.
 fn legible(line: &str) -> String {
     let mut parts = line.split('\u{1b}');
     let first = parts.next().unwrap_or_default().to_owned();

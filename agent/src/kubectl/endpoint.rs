@@ -1,4 +1,5 @@
-//! Whether a cluster itself names an endpoint as its own, in the two places where kubeadm looks for it.
+//! Whether a cluster itself names an endpoint as its own, in the two places where kubeadm looks for
+//! it.
 
 use serde_json::Value;
 

@@ -1,4 +1,5 @@
-//! A custodian's calls about certificate requests: which are pending, and what a server has decided about them.
+//! A custodian's calls about certificate requests: which are pending, and what a server has decided
+//! about them.
 
 use std::collections::BTreeMap;
 
@@ -14,12 +15,13 @@ use crate::report::{CertificateRequest, Ended, RequestsSeen, Seen};
 const REQUESTS_MAX: usize = 32;
 /// Of one requester in one report: an honest one has one, and nobody may crowd out the others.
 const OF_ONE_MAX: usize = 4;
-/// Bytes of requests in one report: it must fit the server's limit for a message of an agent, 256 KiB.
+/// Bytes of requests in one report: it must fit the server's limit for a message of an agent, 256
+/// KiB.
 const BYTES_MAX: usize = 160 * 1024;
 
-/// Pending requests, a line of JSON each, so that kubectl leaves out the thousands that are settled. Go's `%q` is JSON's
-/// for all that an honest request holds; a line that is none is left out. One whose PKCS#10 is longer than any
-/// honest one, 5,000 characters of base64, shows none.
+/// Pending requests, a line of JSON each, so that kubectl leaves out the thousands that are
+/// settled. Go's `%q` is JSON's for all that an honest request holds; a line that is none is left
+/// out. One whose PKCS#10 is longer than any honest one, 5,000 characters of base64, shows none.
 const PENDING: &str = concat!(
     r#"go-template={{range .items}}{{if not .status.conditions}}"#,
     r#"{"uid":{{printf "%q" .metadata.uid}},"name":{{printf "%q" .metadata.name}},"#,
@@ -40,7 +42,8 @@ const KUBELET: &str = "system:node:";
 /// Who may have made a request that concerns a server: a bootstrap token or a kubelet.
 const REQUESTERS: [&str; 2] = ["system:bootstrap:", KUBELET];
 
-/// What kubectl says where the API server does not take an answer to a request, however often it is given.
+/// What kubectl says where the API server does not take an answer to a request, however often it is
+/// given.
 const REFUSALS: [&str; 5] = [
     "Error from server (Conflict)",
     "Error from server (NotFound)",
@@ -64,7 +67,8 @@ struct Pending {
 impl Kubectl<'_> {
     /// Lists pending requests of kubelets, and looks at the Nodes that matter for them.
     pub async fn observe_requests(&self, task: &RequestsTask) -> Ended {
-        // Line by line: what is kept of an output is bounded, and whoever makes thousands of requests must not hide one.
+        // Line by line: what is kept of an output is bounded, and whoever makes thousands of
+        // requests must not hide one.
         let mut sieve = Sieve::new(task);
         let listed = ["get", "certificatesigningrequests", "-o", PENDING];
         match self.run(&listed, None, &mut |line| sieve.line(line)).await {
@@ -94,8 +98,9 @@ impl Kubectl<'_> {
         }
     }
 
-    /// Says to the cluster what was decided. A request that is another by now, or gone, is left alone, and so is one of which the API
-    /// server does not take it: they are looked at anew, and must not hold up the others.
+    /// Says to the cluster what was decided. A request that is another by now, or gone, is left
+    /// alone, and so is one of which the API server does not take it: they are looked at anew, and
+    /// must not hold up the others.
     pub async fn conclude_requests(&self, verdicts: &[Verdict]) -> Ended {
         for verdict in verdicts {
             let name = &verdict.name.name;
@@ -132,14 +137,15 @@ fn approval(verdict: &Verdict) -> serde_json::Value {
     })
 }
 
-/// What of the pending requests is to be told: those of one requester together, so that two with one token are seen as two, and those of
-/// tokens first, since a machine waits for each.
+/// What of the pending requests is to be told: those of one requester together, so that two with
+/// one token are seen as two, and those of tokens first, since a machine waits for each.
 struct Sieve<'a> {
     task: &'a RequestsTask,
     seen: RequestsSeen,
     /// Requesters, and which of the groups is whose.
     places: BTreeMap<String, usize>,
-    /// Pending requests and the length of their lines, by requester, in the order in which they came.
+    /// Pending requests and the length of their lines, by requester, in the order in which they
+    /// came.
     groups: Vec<Vec<(Pending, usize)>>,
 }
 

@@ -50,7 +50,8 @@ pub enum Input {
 pub enum Action {
     /// Write the journal, and do nothing further until it is on the disk.
     Save,
-    /// Gather evidence about this call; `again` is set when the last look was unclear, so wait a little before.
+    /// Gather evidence about this call; `again` is set when the last look was unclear, so wait a
+    /// little before.
     Probe {
         /// Name of the call.
         key: Key,

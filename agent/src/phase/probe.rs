@@ -1,4 +1,5 @@
-//! What to do with a call that an earlier life of the agent began and did not end: decided by evidence, never by hope.
+//! What to do with a call that an earlier life of the agent began and did not end: decided by
+//! evidence, never by hope.
 
 use crate::instruction::StepKind;
 use crate::report::EtcdMembers;
@@ -67,7 +68,8 @@ pub enum Verdict {
     Unclear,
 }
 
-/// The verdict on an interrupted `kind`. With `patient`, an answer that is lacking is waited for; without, it counts as no.
+/// The verdict on an interrupted `kind`. With `patient`, an answer that is lacking is waited for;
+/// without, it counts as no.
 pub fn judge(kind: StepKind, evidence: &Evidence, patient: bool) -> Verdict {
     match kind {
         StepKind::Init => judge_init(evidence, patient),
@@ -93,7 +95,8 @@ fn unless_traces(evidence: &Evidence, otherwise: Verdict) -> Verdict {
     if evidence.traces { otherwise } else { Verdict::Again }
 }
 
-/// From the moment the control plane answers, every further phase of init may be repeated; before, none can be trusted.
+/// From the moment the control plane answers, every further phase of init may be repeated; before,
+/// none can be trusted.
 fn judge_init(evidence: &Evidence, patient: bool) -> Verdict {
     if !evidence.admin_conf || !evidence.manifests {
         return unless_traces(evidence, Verdict::ResetThenAgain);
@@ -106,7 +109,8 @@ fn judge_init(evidence: &Evidence, patient: bool) -> Verdict {
     }
 }
 
-/// kubeadm finds its own peer URL and goes on, so the phase may be repeated as long as what it rests on is there.
+/// kubeadm finds its own peer URL and goes on, so the phase may be repeated as long as what it
+/// rests on is there.
 fn judge_etcd(evidence: &Evidence) -> Verdict {
     if evidence.membership == Membership::Voter {
         Verdict::Completed
@@ -130,7 +134,8 @@ fn judge_whole(evidence: &Evidence, patient: bool) -> Verdict {
     }
 }
 
-/// `kubelet.conf` appears when the certificate has been signed, which is all that kubeadm waits for.
+/// `kubelet.conf` appears when the certificate has been signed, which is all that kubeadm waits
+/// for.
 fn judge_worker(evidence: &Evidence, patient: bool) -> Verdict {
     match evidence.node {
         _ if !evidence.traces => Verdict::Again,

@@ -7,8 +7,8 @@ use crate::journal::State;
 use crate::phase::{Action, Busy, Decider};
 use crate::report::{Outcome, Report};
 
-/// Ends of earlier streams that are told before the first of them is acknowledged. What waits for the server is bounded, and a custodian may
-/// have done hundreds of tasks since it was heard last.
+/// Ends of earlier streams that are told before the first of them is acknowledged. What waits for
+/// the server is bounded, and a custodian may have done hundreds of tasks since it was heard last.
 const TOLD_AT_ONCE: usize = 64;
 
 impl Decider {
@@ -46,7 +46,8 @@ impl Decider {
         busy.into_iter().chain(self.watching.as_ref().map(|(key, _)| key))
     }
 
-    /// The server shows as undone what this machine has ended: its report was lost with a server. Once per stream.
+    /// The server shows as undone what this machine has ended: its report was lost with a server.
+    /// Once per stream.
     pub(super) fn repeat_unrecorded(&mut self, actions: &mut Vec<Action>) {
         let Some(instruction) = &self.instruction else {
             return;

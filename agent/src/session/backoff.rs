@@ -8,8 +8,9 @@ const FIRST: Duration = Duration::from_millis(250);
 /// Never longer: a fleet that comes back is noticed within half a minute.
 const LONGEST: Duration = Duration::from_secs(30);
 
-/// The pause before try number `tries` (from 0) over `servers` servers. Every server is tried once before the pause doubles.
-/// `share` (0 to 255) spreads it over its upper half, so that ten thousand machines do not come back at one moment.
+/// The pause before try number `tries` (from 0) over `servers` servers. Every server is tried once
+/// before the pause doubles. `share` (0 to 255) spreads it over its upper half, so that ten
+/// thousand machines do not come back at one moment.
 pub(super) fn pause(tries: u32, servers: usize, share: u8) -> Duration {
     let Some(before) = tries.checked_sub(1) else {
         return Duration::ZERO;

@@ -1,4 +1,5 @@
-//! The conversation in which a machine without identity proves who it is and waits for its certificate.
+//! The conversation in which a machine without identity proves who it is and waits for its
+//! certificate.
 
 use std::sync::Arc;
 
@@ -97,13 +98,14 @@ impl<'a> Applicant<'a> {
         self.key.fingerprint()
     }
 
-    /// Asks one server after the other, for as long as it takes an operator to decide. A refusal is waited out, because an operator
-    /// may put right what it is about; a token that is refused is not shown again, and the machine waits to be approved. With
-    /// `once` somebody waits for the result, and a refusal is one.
+    /// Asks one server after the other, for as long as it takes an operator to decide. A refusal is
+    /// waited out, because an operator may put right what it is about; a token that is refused is
+    /// not shown again, and the machine waits to be approved. With `once` somebody waits for the
+    /// result, and a refusal is one.
     ///
     /// # Errors
-    /// [`Error::Refused`] with `once`, [`Error::Unreachable`] when the settings have a limit, and anything that is wrong on the machine
-    /// itself.
+    /// [`Error::Refused`] with `once`, [`Error::Unreachable`] when the settings have a limit, and
+    /// anything that is wrong on the machine itself.
     pub(super) async fn until_issued(mut self) -> Result<Identity, Error> {
         let agent = self.agent;
         let settings = &agent.settings;
@@ -175,8 +177,8 @@ impl<'a> Applicant<'a> {
         }
     }
 
-    /// Stands in the queue for an operator to see, with a clock by which no certificate counts: nothing is taken from the server, and no token
-    /// shown.
+    /// Stands in the queue for an operator to see, with a clock by which no certificate counts:
+    /// nothing is taken from the server, and no token shown.
     async fn be_seen(&self, server: &ServerUrl, day: String) -> Result<EnrolmentOutcome, LinkError> {
         let channel = client::connect_server(server, Arc::clone(&self.tls_at_any_time)).await?;
         self.converse(channel, Patience::None, Some(day)).await.map(|_| EnrolmentOutcome::Pending)
@@ -249,7 +251,8 @@ impl<'a> Applicant<'a> {
         }
     }
 
-    /// What is checked of a certificate before it is kept: it is for the own key, of the fleet that asked, under the pin.
+    /// What is checked of a certificate before it is kept: it is for the own key, of the fleet that
+    /// asked, under the pin.
     fn accept(&self, issued: proto::Issued, asked: &str) -> Result<Identity, LinkError> {
         if issued.fleet != asked {
             return Err(protocol("the certificate is of another fleet than the challenge"));

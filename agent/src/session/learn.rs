@@ -1,4 +1,5 @@
-//! What the fleet says of its servers, kept for the day on which the machine has to find them by itself.
+//! What the fleet says of its servers, kept for the day on which the machine has to find them by
+//! itself.
 
 use super::Session;
 use super::link::Link;
@@ -15,7 +16,8 @@ impl Session {
         Ok(())
     }
 
-    /// Remembers whom the fleet has removed, and leaves the server if it is one of them. A voter says so, also where a relay passes it on.
+    /// Remembers whom the fleet has removed, and leaves the server if it is one of them. A voter
+    /// says so, also where a relay passes it on.
     pub(super) fn learn_removed(&mut self, removed: &[u64]) -> Result<(), Error> {
         let known = self.identity.removed_servers.len();
         self.identity.removed_servers.extend(removed);

@@ -1,4 +1,5 @@
-//! An agent from its start to its end: it enrols, is a node, and enrols again when the fleet does not know it as that node any more.
+//! An agent from its start to its end: it enrols, is a node, and enrols again when the fleet does
+//! not know it as that node any more.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -33,8 +34,8 @@ pub(super) struct Agent {
     pub(super) streams: Arc<AtomicU64>,
 }
 
-/// Runs the agent until its node is Ready (with `once`), or `shutdown` is cancelled. Several agents may run in one process, each
-/// with a state directory of its own.
+/// Runs the agent until its node is Ready (with `once`), or `shutdown` is cancelled. Several agents
+/// may run in one process, each with a state directory of its own.
 ///
 /// # Errors
 /// [`Error`]; its [`Error::exit_code`] says which kind.
@@ -56,7 +57,8 @@ fn new_instance() -> u64 {
     let mut bytes = [0; 8];
     match aws_lc_rs::rand::fill(&mut bytes) {
         Ok(()) => u64::from_ne_bytes(bytes).max(1),
-        // Without randomness the process's number tells two agents of one machine apart, which is all that is left then.
+        // Without randomness the process's number tells two agents of one machine apart, which is
+        // all that is left then.
         Err(_) => u64::from(std::process::id()),
     }
 }
@@ -71,7 +73,8 @@ impl Agent {
             let identity = match stored {
                 Some(identity) if is_known && is_of_fleet => identity,
                 stored => tokio::select! {
-                    // A token lets a machine in once. Whom an operator has removed since, an operator lets in again.
+                    // A token lets a machine in once. Whom an operator has removed since, an
+                    // operator lets in again.
                     identity = self.enrol(stored.as_ref(), !is_of_fleet) => identity?,
                     () = shutdown.cancelled() => return Ok(Outcome::Stopped),
                 },

@@ -42,7 +42,8 @@ use crate::url::ServerUrl;
 use crate::wire;
 use voter_check::VoterCheck;
 
-/// Messages that wait for the server. Reports are resent on the next stream, so a full queue means: give this one up.
+/// Messages that wait for the server. Reports are resent on the next stream, so a full queue means:
+/// give this one up.
 const SAY_WAITING: usize = 256;
 
 /// Port of the node listener, taken where the enrolment reply named none.
@@ -51,14 +52,17 @@ const NODE_PORT: u16 = 9444;
 /// A server that took the connection answers the stream within this, or is stuck.
 const ANSWER_LIMIT: Duration = Duration::from_secs(15);
 
-/// So many answers, and none that is better, that do not accept the certificate, and the machine proves its key at an enrolment
-/// listener: the certificate has expired, or the fleet was restored under a new id.
+/// So many answers, and none that is better, that do not accept the certificate, and the machine
+/// proves its key at an enrolment listener: the certificate has expired, or the fleet was restored
+/// under a new id.
 const REJECTIONS_MAX: u32 = 3;
 
-/// After so many rounds in vain over all node listeners that the machine knows, it asks an enrolment listener where they are.
+/// After so many rounds in vain over all node listeners that the machine knows, it asks an
+/// enrolment listener where they are.
 const ROUNDS_MAX: usize = 3;
 
-/// Between the end of a stream that another agent took over and the next try: both would else do nothing but that.
+/// Between the end of a stream that another agent took over and the next try: both would else do
+/// nothing but that.
 const YIELD: Duration = Duration::from_secs(5);
 
 /// Lines of one message, and bytes of one line, at most: what a server takes.
@@ -101,7 +105,8 @@ impl Link {
                 Some(Got::Instruction(instruction)) if self.voter_check.is_voter => {
                     return Ok(Incoming::Instruction(instruction));
                 }
-                // Also from a server that has become a voter since: on the next stream it shows another certificate.
+                // Also from a server that has become a voter since: on the next stream it shows
+                // another certificate.
                 Some(Got::Instruction(_)) => {
                     return Err(LinkError::Protocol("no voter has signed an instruction".to_owned()));
                 }
@@ -235,7 +240,8 @@ impl Dialler {
     }
 }
 
-/// Node listeners: those that the fleet named, then the given servers at the usual port, in case the fleet has moved.
+/// Node listeners: those that the fleet named, then the given servers at the usual port, in case
+/// the fleet has moved.
 fn node_urls(identity: &Identity, settings: &Settings) -> Vec<ServerUrl> {
     let mut urls: Vec<ServerUrl> = identity.node_urls.iter().filter_map(|url| url.parse().ok()).collect();
     for guess in settings.servers.iter().map(|server| server.with_port(NODE_PORT)) {
@@ -288,8 +294,8 @@ impl Dial {
         Ok(Dialled { link: link.map(|link| (link, preflight)), identity })
     }
 
-    /// Proves the machine's key at an enrolment listener. The same node gets a certificate that is good, and hears where node
-    /// listeners are.
+    /// Proves the machine's key at an enrolment listener. The same node gets a certificate that is
+    /// good, and hears where node listeners are.
     async fn ask(&self) -> Result<Result<Identity, LinkError>, Error> {
         tracing::info!("asking an enrolment listener who this machine is and where to go");
         let applicant = Applicant::new(&self.agent, Some(&self.identity), None)?;
@@ -361,7 +367,8 @@ pub(crate) async fn first_instruction(
     preflight: &Preflight,
 ) -> Result<proto::Instruction, Error> {
     let (config, key) = (tls(identity, keyring)?, keyring.key(identity.key)?);
-    // As the agent that runs here, if there is one: it makes way for a moment, and nobody takes the two for rivals.
+    // As the agent that runs here, if there is one: it makes way for a moment, and nobody takes the
+    // two for rivals.
     let instance = StateLock::instance(&settings.state_dir).unwrap_or_default();
     let hello = hello(&settings.facts(), preflight, identity.generation, false, instance);
     let mut last = "no server was given".to_owned();

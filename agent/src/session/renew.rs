@@ -27,7 +27,8 @@ pub(super) struct Schedule {
 }
 
 impl Schedule {
-    /// For this certificate, when a server has said last that this machine's clock is `offset_ms` ahead.
+    /// For this certificate, when a server has said last that this machine's clock is `offset_ms`
+    /// ahead.
     pub(super) fn of(identity: &Identity, offset_ms: i64) -> Result<Self, KeyError> {
         let validity = identity.validity()?;
         let at_ms = renew_at_ms(validity, random_share());

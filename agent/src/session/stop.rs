@@ -12,7 +12,8 @@ use crate::session::Session;
 const TASKS_LIMIT: Duration = Duration::from_secs(15);
 
 impl Session {
-    /// Lets a running call end within the grace, then ends it; its journal entry tells the next life to find out.
+    /// Lets a running call end within the grace, then ends it; its journal entry tells the next
+    /// life to find out.
     pub(super) async fn stop(mut self) -> Result<Outcome, Error> {
         tracing::info!("stopping; a running call may take {} s more", self.agent.settings.grace.as_secs());
         self.step(Input::Stopping)?;

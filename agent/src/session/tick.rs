@@ -1,4 +1,5 @@
-//! What time brings: lines to be sent, another look at the machine, a new certificate, the end of patience.
+//! What time brings: lines to be sent, another look at the machine, a new certificate, the end of
+//! patience.
 
 use std::time::Duration;
 
@@ -10,14 +11,16 @@ use crate::error::Error;
 
 /// How often lines are sent and clocks are looked at while something is under way.
 const TICK: Duration = Duration::from_millis(500);
-/// How often clocks are looked at while nothing is: for most of its life the agent leaves its machine alone.
+/// How often clocks are looked at while nothing is: for most of its life the agent leaves its
+/// machine alone.
 const IDLE_TICK: Duration = Duration::from_secs(5);
 
-/// How often a machine that is no member, or none any more, is looked over again, so that what is mended on it is noticed.
+/// How often a machine that is no member, or none any more, is looked over again, so that what is
+/// mended on it is noticed.
 pub(super) const PREFLIGHT_AGAIN: Duration = Duration::from_secs(30);
 
-/// With `once`: how long a failed join may stand before the agent gives up. The server's longest pause between attempts is
-/// five minutes; when none came by then, it is waiting for an operator.
+/// With `once`: how long a failed join may stand before the agent gives up. The server's longest
+/// pause between attempts is five minutes; when none came by then, it is waiting for an operator.
 const FAILED_PATIENCE: Duration = Duration::from_secs(6 * 60);
 
 impl Session {

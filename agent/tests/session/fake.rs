@@ -1,4 +1,5 @@
-//! A fleet of scripted servers on loopback: real TLS by `muster-trust`, real gRPC, and a truth that all of them share.
+//! A fleet of scripted servers on loopback: real TLS by `muster-trust`, real gRPC, and a truth that
+//! all of them share.
 
 mod pki;
 mod services;
@@ -62,7 +63,8 @@ pub(crate) struct World {
     pub(crate) forgotten_acks: u32,
     /// Life of certificates: from so long ago, for so long.
     pub(crate) certificate_age: (Duration, Duration),
-    /// Certificates are issued under an intermediate that the node listeners do not know, as after a restored backup.
+    /// Certificates are issued under an intermediate that the node listeners do not know, as after
+    /// a restored backup.
     pub(crate) stranger: bool,
     pub(crate) urls: Vec<String>,
     /// How often an operator has removed all nodes.
@@ -261,7 +263,8 @@ impl Agent {
         timeout(PATIENCE, self.task).await.expect("the agent ends").expect("the agent does not panic")
     }
 
-    /// As a power cut would: at once, and without a word. Tasks of the session end with their channels.
+    /// As a power cut would: at once, and without a word. Tasks of the session end with their
+    /// channels.
     pub(crate) async fn kill(self) {
         self.task.abort();
         drop(self.task.await);

@@ -3,12 +3,14 @@
 use serde::{Deserialize, Serialize};
 use strum::{Display, EnumString, VariantArray};
 
-/// Why a call failed on a machine. The agent finds it, the server decides by it what follows, people read it everywhere.
+/// Why a call failed on a machine. The agent finds it, the server decides by it what follows,
+/// people read it everywhere.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, Display, EnumString, VariantArray)]
 pub enum Cause {
     /// The API server knows no such token, or no longer.
     TokenExpired,
-    /// The API server knows the token but does not accept it for this, or its secret part is another.
+    /// The API server knows the token but does not accept it for this, or its secret part is
+    /// another.
     TokenRejected,
     /// The token has not the form of a token.
     MalformedToken,

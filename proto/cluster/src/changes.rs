@@ -7,7 +7,8 @@ use serde_json::Value;
 use crate::ClusterSpec;
 
 impl ClusterSpec {
-    /// One line per difference, such as `spec.pools[worker].count: 3 → 5`; empty for equal specs only.
+    /// One line per difference, such as `spec.pools[worker].count: 3 → 5`; empty for equal specs
+    /// only.
     #[must_use]
     pub fn changes(&self, new: &Self) -> Vec<String> {
         let mut lines = Vec::new();
@@ -35,7 +36,8 @@ fn compare(path: &str, old: Option<&Value>, new: Option<&Value>, lines: &mut Vec
     }
 }
 
-/// The parts of an object by their field, those of a list by their name, and none of what is absent. `None` for what has no parts.
+/// The parts of an object by their field, those of a list by their name, and none of what is
+/// absent. `None` for what has no parts.
 fn parts(value: Option<&Value>) -> Option<BTreeMap<String, &Value>> {
     match value {
         None => Some(BTreeMap::new()),

@@ -13,7 +13,8 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field}: {problem}")]
 pub struct Fault {
-    /// Path of the field as in the cluster file, pools and nodes by their number from 0: `spec.pools[0].nodes[2].address`.
+    /// Path of the field as in the cluster file, pools and nodes by their number from 0:
+    /// `spec.pools[0].nodes[2].address`.
     pub field: String,
     /// A sentence without a full stop.
     pub problem: String,
@@ -44,7 +45,8 @@ impl Faults {
 }
 
 impl ClusterSpec {
-    /// All that is wrong whatever the version of Kubernetes, in the order of the file. Version and endpoint are not looked at.
+    /// All that is wrong whatever the version of Kubernetes, in the order of the file. Version and
+    /// endpoint are not looked at.
     #[must_use]
     pub fn faults(&self) -> Vec<Fault> {
         let mut faults = Faults::default();
@@ -89,7 +91,8 @@ impl ClusterSpec {
         faults.0
     }
 
-    /// Rules that keep secrets from machines nobody looked at, and machines from clusters nobody verified.
+    /// Rules that keep secrets from machines nobody looked at, and machines from clusters nobody
+    /// verified.
     fn check_trust(&self, pool: &Pool, field: &str, faults: &mut Faults) {
         if pool.role == Role::ControlPlane && self.admission(pool) == Admission::Token {
             let problem = format!(

@@ -1,4 +1,5 @@
-//! Text that a machine has chosen, where an operator reads it beside Muster's own words. Nobody must take the one for the other.
+//! Text that a machine has chosen, where an operator reads it beside Muster's own words. Nobody
+//! must take the one for the other.
 
 /// What a machine says in place of the id of a refused token that has none.
 pub const MALFORMED_TOKEN: &str = "malformed";
@@ -6,8 +7,8 @@ pub const MALFORMED_TOKEN: &str = "malformed";
 /// Characters of a [`word`]: a host name's label has 63.
 const WORD_MAX: usize = 64;
 
-/// A name, number or version as one word that may stand in a sentence. It ends with `…` at the first character that no name has,
-/// a blank for instance, or after 64.
+/// A name, number or version as one word that may stand in a sentence. It ends with `…` at the
+/// first character that no name has, a blank for instance, or after 64.
 #[must_use]
 pub fn word(claim: &str) -> String {
     let is_of_name = |letter: &char| letter.is_ascii_alphanumeric() || "-_.:+/".contains(*letter);
@@ -15,7 +16,8 @@ pub fn word(claim: &str) -> String {
     if word.len() == claim.len() { word } else { format!("{word}…") }
 }
 
-/// Muster's sentence, then a machine's free text, marked. Append nothing: all after the mark is the machine's.
+/// Muster's sentence, then a machine's free text, marked. Append nothing: all after the mark is the
+/// machine's.
 #[must_use]
 pub fn quote(own: &str, claim: &str) -> String {
     format!("{own}. The machine says: {claim}")

@@ -10,7 +10,8 @@ use serde_json::{Error, Value};
 use crate::{ClusterSpec, check::Fault};
 
 impl ClusterSpec {
-    /// Reads a spec that somebody wrote. A field that is not known is an error: what is misspelt must not be ignored.
+    /// Reads a spec that somebody wrote. A field that is not known is an error: what is misspelt
+    /// must not be ignored.
     ///
     /// # Errors
     /// The first field that can't be read, and why.
@@ -21,7 +22,8 @@ impl ClusterSpec {
             .map_err(|error| fault(format!("spec.{}", error.path()), error.inner()))
     }
 
-    /// Reads a spec that a server answered with, which may be newer than this program: fields that are not known are passed over.
+    /// Reads a spec that a server answered with, which may be newer than this program: fields that
+    /// are not known are passed over.
     ///
     /// # Errors
     /// If it has a known field with a value that is not known.

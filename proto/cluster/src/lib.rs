@@ -1,9 +1,12 @@
-//! A cluster as an operator writes it. It has this one form in the cluster file, on the wire, in the state and where two are compared.
+//! A cluster as an operator writes it. It has this one form in the cluster file, on the wire, in
+//! the state and where two are compared.
 //!
-//! Reading order: [`ClusterSpec`], [`words`] (closed lists of words), [`names`] (what Kubernetes takes for a name), [`selector`] (which
-//! machine), [`check`](ClusterSpec::faults) (what can't be), [`changes`](ClusterSpec::changes) (what differs), [`cause`] (why a machine does not get in).
+//! Reading order: [`ClusterSpec`], [`words`] (closed lists of words), [`names`] (what Kubernetes
+//! takes for a name), [`selector`] (which machine), [`check`](ClusterSpec::faults) (what can't be),
+//! [`changes`](ClusterSpec::changes) (what differs), [`cause`] (why a machine does not get in).
 //!
-//! Absent on purpose: what depends on a version of Kubernetes or of kubeadm, and what depends on other clusters. I/O.
+//! Absent on purpose: what depends on a version of Kubernetes or of kubeadm, and what depends on
+//! other clusters. I/O.
 
 pub mod cause;
 mod changes;
@@ -96,10 +99,12 @@ pub struct Pool {
     /// Which machines it is for.
     #[serde(rename = "match", default, skip_serializing_if = "is_default")]
     pub selector: Selector,
-    /// Labels of its Nodes. The kubelet sets those that it may; the leader sets the others, through its link.
+    /// Labels of its Nodes. The kubelet sets those that it may; the leader sets the others, through
+    /// its link.
     #[serde(default, skip_serializing_if = "is_default")]
     pub labels: BTreeMap<String, String>,
-    /// Taints that its Nodes register with, `key=value:Effect`; on control planes besides kubeadm's own.
+    /// Taints that its Nodes register with, `key=value:Effect`; on control planes besides kubeadm's
+    /// own.
     #[serde(default, skip_serializing_if = "is_default")]
     pub taints: Vec<String>,
     /// Who gives its Nodes their `providerID`.
@@ -125,8 +130,8 @@ pub struct Pool {
 pub struct NamedNode {
     /// Its Kubernetes node name.
     pub name: NodeName,
-    /// The address it advertises and its kubelet registers with, or one of each family: `192.0.2.11,2001:db8::11`. Empty: the machine's own
-    /// choice.
+    /// The address it advertises and its kubelet registers with, or one of each family:
+    /// `192.0.2.11,2001:db8::11`. Empty: the machine's own choice.
     #[serde(default, skip_serializing_if = "is_default")]
     pub address: String,
     /// Its `providerID`, as a cloud provider names it; empty: as its pool says.
@@ -137,7 +142,8 @@ pub struct NamedNode {
     pub selector: Selector,
 }
 
-/// An operator's own fields for kubeadm's files, merged into what Muster renders. Each is an object, or null.
+/// An operator's own fields for kubeadm's files, merged into what Muster renders. Each is an
+/// object, or null.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct KubeadmFields {
@@ -208,7 +214,8 @@ impl ClusterSpec {
         }
     }
 
-    /// Whether the leader speaks to the cluster's API itself; if not, a custodian acts for the cluster.
+    /// Whether the leader speaks to the cluster's API itself; if not, a custodian acts for the
+    /// cluster.
     #[must_use]
     pub fn is_linked(&self) -> bool {
         self.kubernetes.access == Some(Access::Linked)
@@ -220,7 +227,8 @@ impl ClusterSpec {
         self.kubernetes.csr_approval.unwrap_or_default()
     }
 
-    /// Whether only who has credentials may read `kube-public/cluster-info`. Discovery by token can't work then.
+    /// Whether only who has credentials may read `kube-public/cluster-info`. Discovery by token
+    /// can't work then.
     #[must_use]
     pub fn has_closed_cluster_info(&self) -> bool {
         self.kubernetes.cluster_info == Some(ClusterInfo::Closed)

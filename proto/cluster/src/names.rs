@@ -27,8 +27,8 @@ impl NodeName {
         Ok(Self(text.to_owned()))
     }
 
-    /// A name for a node that no operator named: `<pool>-n<first 12 characters of its id>`. A valid label whatever the id, since the
-    /// pool's name is one.
+    /// A name for a node that no operator named: `<pool>-n<first 12 characters of its id>`. A valid
+    /// label whatever the id, since the pool's name is one.
     #[must_use]
     pub fn made(pool: &str, id: &str) -> Self {
         let head: String = pool.chars().take(48).collect();
@@ -68,7 +68,8 @@ impl fmt::Debug for NodeName {
     }
 }
 
-/// Checks a DNS-1123 label: 1 to 63 lower-case letters, digits and `-`, no `-` at either end. Clusters and pools are named so.
+/// Checks a DNS-1123 label: 1 to 63 lower-case letters, digits and `-`, no `-` at either end.
+/// Clusters and pools are named so.
 ///
 /// # Errors
 /// A sentence that says what is wrong with it.
@@ -89,7 +90,8 @@ pub fn check_subdomain(name: &str) -> Result<(), String> {
     fault.map_or(Ok(()), |why| Err(format!("{name:?} is no DNS-1123 subdomain: {why} ({form})")))
 }
 
-/// Whether it is `HOST:PORT`: a DNS-1123 subdomain, an IPv4 address or an IPv6 address in brackets, and a port that can be dialled.
+/// Whether it is `HOST:PORT`: a DNS-1123 subdomain, an IPv4 address or an IPv6 address in brackets,
+/// and a port that can be dialled.
 #[must_use]
 pub fn is_host_and_port(text: &str) -> bool {
     let Some((host, port)) = text.rsplit_once(':') else { return false };

@@ -16,8 +16,9 @@ const TEXT_MAX: usize = 2048;
 /// Keys of its parts, in matchbox's words where it has them.
 const KEYS: &str = "uuid, mac, hostname, serial, asset, product, manufacturer, board-serial, label.NAME";
 
-/// What an operator wrote to pick machines. All given parts must match; an empty selector matches nothing by itself (a pool without one
-/// takes only machines that are approved into it or carry its token). The keys are matchbox's where it has them.
+/// What an operator wrote to pick machines. All given parts must match; an empty selector matches
+/// nothing by itself (a pool without one takes only machines that are approved into it or carry its
+/// token). The keys are matchbox's where it has them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub struct Selector {
@@ -70,7 +71,8 @@ impl Selector {
         is_default(self)
     }
 
-    /// Brings UUID, host name and MACs into the form in which machines claim theirs: lower case, colons.
+    /// Brings UUID, host name and MACs into the form in which machines claim theirs: lower case,
+    /// colons.
     pub fn normalise(&mut self) {
         for text in [&mut self.uuid, &mut self.hostname].into_iter().chain(&mut self.macs) {
             *text = text.trim().to_ascii_lowercase();
@@ -78,7 +80,8 @@ impl Selector {
         self.macs.iter_mut().for_each(|mac| *mac = mac.replace('-', ":"));
     }
 
-    /// Adds what could never match, or is too long, to the faults of what has the selector at `field`.
+    /// Adds what could never match, or is too long, to the faults of what has the selector at
+    /// `field`.
     pub fn check(&self, field: &str, faults: &mut Faults) {
         let Self { uuid, serial, macs, hostname, asset, product, manufacturer, board_serial, labels } = self;
         if macs.len().max(labels.len()) > LIST_MAX {

@@ -7,8 +7,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Replaces the file `path` by `content`: a temporary file beside it, fsync, rename, fsync of the directory. Written by root, it belongs to
-/// the owner of the one before, or else of the directory.
+/// Replaces the file `path` by `content`: a temporary file beside it, fsync, rename, fsync of the
+/// directory. Written by root, it belongs to the owner of the one before, or else of the directory.
 ///
 /// # Errors
 /// If the disk refuses; the old file is then whole.
@@ -59,7 +59,8 @@ pub fn sync_directory(path: &Path) -> io::Result<()> {
     File::open(path)?.sync_all()
 }
 
-/// Gives a file or directory that root has just made to the owner of `like`, who has to read it. Nobody else can give anything away.
+/// Gives a file or directory that root has just made to the owner of `like`, who has to read it.
+/// Nobody else can give anything away.
 ///
 /// # Errors
 /// Those of the operating system.
@@ -79,7 +80,8 @@ pub fn folder_of(path: &Path) -> &Path {
     path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-/// Hidden, so that nobody who reads the whole directory takes it for a file of its kind: kubelet does so with manifests.
+/// Hidden, so that nobody who reads the whole directory takes it for a file of its kind: kubelet
+/// does so with manifests.
 fn temporary_for(path: &Path) -> PathBuf {
     path.with_file_name(format!(".{}.new", path.file_name().unwrap_or_default().to_string_lossy()))
 }

@@ -1,5 +1,5 @@
-//! rustls settings for every Muster connection: TLS 1.3, HTTP/2 (HTTP/1.1 where stock programs call), no resumption, the aws-lc-rs
-//! provider by name.
+//! rustls settings for every Muster connection: TLS 1.3, HTTP/2 (HTTP/1.1 where stock programs
+//! call), no resumption, the aws-lc-rs provider by name.
 
 use std::sync::Arc;
 
@@ -12,21 +12,21 @@ use rustls::{ClientConfig, ServerConfig};
 use crate::identity::{IdentityCell, IdentityError, TlsIdentity};
 use crate::verify::{Anchor, CallerVerifier, ServerVerifier};
 
-/// What stock programs speak with the one listener that is for them. Agents and operators never accept it, so that nobody can
-/// lead their connections there.
+/// What stock programs speak with the one listener that is for them. Agents and operators never
+/// accept it, so that nobody can lead their connections there.
 pub const ALPN_HTTP1: &[u8] = b"http/1.1";
 
 /// The application protocol of every other listener.
 pub const ALPN_H2: &[u8] = b"h2";
 
-/// The cryptography of every Muster connection. It is passed by name everywhere, so that nothing depends on which
-/// provider the process installed as its default.
+/// The cryptography of every Muster connection. It is passed by name everywhere, so that nothing
+/// depends on which provider the process installed as its default.
 pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::aws_lc_rs::default_provider())
 }
 
-/// Settings to call a server of the fleet that `anchor` names, and of `fleet` alone if that is given. `client` is what
-/// this end shows; without it only the enrolment listener lets it in.
+/// Settings to call a server of the fleet that `anchor` names, and of `fleet` alone if that is
+/// given. `client` is what this end shows; without it only the enrolment listener lets it in.
 ///
 /// # Errors
 /// If the client's chain and key cannot be used.
@@ -43,7 +43,8 @@ pub fn client_config(
     client_config_with(verifier, client)
 }
 
-/// As [`client_config`], for a caller that expects one particular server or replaces its own certificate while running.
+/// As [`client_config`], for a caller that expects one particular server or replaces its own
+/// certificate while running.
 ///
 /// # Errors
 /// If rustls refuses the provider, which a test rules out.
@@ -61,13 +62,14 @@ pub fn client_config_with(
         None => builder.with_no_client_auth(),
     };
     config.alpn_protocols = vec![ALPN_H2.to_vec()];
-    // A resumed session would outlive the revocation or the expiry of the certificate it began with.
+    // A resumed session would outlive the revocation or the expiry of the certificate it began
+    // with.
     config.resumption = Resumption::disabled();
     Ok(config)
 }
 
-/// Settings of a listener that shows `identity` (its chain includes the fleet root) and lets in only whom `client_auth`
-/// admits; without it, anyone, as the enrolment listener must.
+/// Settings of a listener that shows `identity` (its chain includes the fleet root) and lets in
+/// only whom `client_auth` admits; without it, anyone, as the enrolment listener must.
 ///
 /// # Errors
 /// If the chain and the key cannot be used.
@@ -78,8 +80,8 @@ pub fn server_config(
     server_config_with(Arc::new(IdentityCell::new(identity)?), client_auth)
 }
 
-/// As [`server_config`], with an identity that can be replaced while the listener runs. One cell may serve several
-/// listeners.
+/// As [`server_config`], with an identity that can be replaced while the listener runs. One cell
+/// may serve several listeners.
 ///
 /// # Errors
 /// If rustls refuses the provider, which a test rules out.
@@ -97,7 +99,8 @@ pub fn server_config_with(
     Ok(sessionless(builder.with_cert_resolver(identity), ALPN_H2))
 }
 
-/// Settings of a listener for stock programs, which know nothing of the fleet: it shows what `certificate` says and asks for none.
+/// Settings of a listener for stock programs, which know nothing of the fleet: it shows what
+/// `certificate` says and asks for none.
 ///
 /// # Errors
 /// If rustls refuses the provider, which a test rules out.

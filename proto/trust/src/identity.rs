@@ -14,8 +14,8 @@ use crate::verify::VerifyError;
 
 /// A certificate chain, the leaf first, and the private key of the leaf.
 ///
-/// A server's chain goes up to and includes the fleet root, because a machine that knows only the pin learns the root from
-/// it. A client's chain is the leaf alone, or with its intermediate.
+/// A server's chain goes up to and includes the fleet root, because a machine that knows only the
+/// pin learns the root from it. A client's chain is the leaf alone, or with its intermediate.
 pub struct TlsIdentity {
     /// The leaf and what comes after it.
     pub chain: Vec<CertificateDer<'static>>,
@@ -46,7 +46,8 @@ pub enum IdentityError {
     Leaf(#[from] VerifyError),
 }
 
-/// The identity in use. [`IdentityCell::replace`] swaps it for new handshakes; running connections keep what they showed.
+/// The identity in use. [`IdentityCell::replace`] swaps it for new handshakes; running connections
+/// keep what they showed.
 pub struct IdentityCell {
     // Nothing is awaited or computed while it is held.
     current: RwLock<Current>,
@@ -81,7 +82,8 @@ impl IdentityCell {
         self.current.read().unwrap_or_else(PoisonError::into_inner).peer.clone()
     }
 
-    /// Which certificate it shows at present. Cheaper than [`IdentityCell::peer`], to notice that it was replaced.
+    /// Which certificate it shows at present. Cheaper than [`IdentityCell::peer`], to notice that
+    /// it was replaced.
     pub fn fingerprint(&self) -> Fingerprint {
         self.current.read().unwrap_or_else(PoisonError::into_inner).peer.certificate_fingerprint
     }

@@ -1,8 +1,9 @@
 //! What both ends of a Muster connection must agree on and no `.proto` can say.
 //!
-//! A machine knows one thing about its fleet before it trusts anything: the [`Pin`] of the fleet root. From that follow
-//! who a server is ([`ServerVerifier`]), who a caller is ([`RoleVerifier`], [`Peer`]), how a machine proves that it holds
-//! the key it enrols with ([`statement`]), how a secret is sealed to one machine ([`sealing`]), and what passes relays ([`signed`]).
+//! A machine knows one thing about its fleet before it trusts anything: the [`Pin`] of the fleet
+//! root. From that follow who a server is ([`ServerVerifier`]), who a caller is ([`RoleVerifier`],
+//! [`Peer`]), how a machine proves that it holds the key it enrols with ([`statement`]), how a
+//! secret is sealed to one machine ([`sealing`]), and what passes relays ([`signed`]).
 //!
 //! Deliberately absent: sockets, tasks, clocks and storage. Callers bring bytes and time.
 

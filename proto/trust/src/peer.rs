@@ -10,8 +10,8 @@ use crate::spiffe::{Role, SpiffeId};
 use crate::verify::VerifyError;
 use crate::x509;
 
-/// The organisation in the subject of a certificate whose server votes, as Kubernetes writes groups. Other servers, and whoever
-/// else holds a certificate, have none.
+/// The organisation in the subject of a certificate whose server votes, as Kubernetes writes
+/// groups. Other servers, and whoever else holds a certificate, have none.
 pub const VOTERS: &str = "muster:voters";
 
 /// SHA-256 of a whole DER certificate. Unlike a [`Pin`] it changes with every renewal.
@@ -65,9 +65,9 @@ pub struct Peer {
 }
 
 impl Peer {
-    /// Reads the peer from the certificates of a connection, the leaf first (`peer_certificates()` of a rustls
-    /// connection). It verifies nothing: call it only on a connection that [`crate::RoleVerifier`] or
-    /// [`crate::ServerVerifier`] has let through.
+    /// Reads the peer from the certificates of a connection, the leaf first (`peer_certificates()`
+    /// of a rustls connection). It verifies nothing: call it only on a connection that
+    /// [`crate::RoleVerifier`] or [`crate::ServerVerifier`] has let through.
     ///
     /// # Errors
     /// If there is no certificate, or the first one carries no identity.
@@ -94,11 +94,12 @@ impl Peer {
         })
     }
 
-    /// When to renew this certificate: at two thirds of its life, milliseconds since 1970. A third remains for whatever
-    /// keeps the server from answering.
+    /// When to renew this certificate: at two thirds of its life, milliseconds since 1970. A third
+    /// remains for whatever keeps the server from answering.
     pub const fn renew_at_ms(&self) -> u64 {
         let life_ms = self.not_after_ms.saturating_sub(self.not_before_ms);
-        // Divided first: a life in milliseconds times two fits, but nothing has to be proved this way.
+        // Divided first: a life in milliseconds times two fits, but nothing has to be proved this
+        // way.
         self.not_before_ms.saturating_add(life_ms / 3 * 2)
     }
 }

@@ -1,7 +1,7 @@
 //! Sealing a secret to one machine: HPKE (RFC 9180), base mode, X25519, HKDF-SHA256, AES-256-GCM.
 //!
-//! The server seals to the public key that the machine sent when it enrolled; relays between them carry ciphertext. Base
-//! mode says nothing about who sealed: that is the TLS connection's word.
+//! The server seals to the public key that the machine sent when it enrolled; relays between them
+//! carry ciphertext. Base mode says nothing about who sealed: that is the TLS connection's word.
 
 use std::fmt;
 
@@ -97,8 +97,8 @@ pub struct SealedToNode {
     pub ciphertext: Vec<u8>,
 }
 
-/// Seals `plaintext` to `public`. `context` says what it is and for whom (node, instruction, revision); opening needs the
-/// same bytes.
+/// Seals `plaintext` to `public`. `context` says what it is and for whom (node, instruction,
+/// revision); opening needs the same bytes.
 ///
 /// # Errors
 /// If the public key is no point that can be agreed with.
@@ -112,7 +112,8 @@ pub fn seal_to(public: &SealingPublicKey, context: &[u8], plaintext: &[u8]) -> R
 /// Opens what [`seal_to`] made for this key and `context`.
 ///
 /// # Errors
-/// [`SealingError::Open`] if it was made for another key or context, or was altered; which of them cannot be told.
+/// [`SealingError::Open`] if it was made for another key or context, or was altered; which of them
+/// cannot be told.
 pub fn open(
     private: &SealingPrivateKey,
     context: &[u8],

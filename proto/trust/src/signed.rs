@@ -1,5 +1,6 @@
-//! What the two ends of a node's stream sign where a relay lies between the machine and the voters: the instruction, which the machine carries
-//! out as root, and that the machine has attached to this very relay. And the end of an audit log, for whoever reads a copy of it.
+//! What the two ends of a node's stream sign where a relay lies between the machine and the voters:
+//! the instruction, which the machine carries out as root, and that the machine has attached to
+//! this very relay. And the end of an audit log, for whoever reads a copy of it.
 
 use rustls::SignatureScheme;
 use rustls_pki_types::{CertificateDer, UnixTime};
@@ -27,8 +28,9 @@ fn bound(fleet: &str, node: &str, instruction: &[u8]) -> Vec<u8> {
     [b"muster/instruction/v1\0", fleet.as_bytes(), b"\0", node.as_bytes(), b"\0", instruction].concat()
 }
 
-/// What a machine signs for a relay that it attaches to: the fleet, its node, that server, which start of the agent it is, and how many streams
-/// that had begun with this one. So no relay can speak for a machine that has gone to another server since.
+/// What a machine signs for a relay that it attaches to: the fleet, its node, that server, which
+/// start of the agent it is, and how many streams that had begun with this one. So no relay can
+/// speak for a machine that has gone to another server since.
 pub fn attachment(fleet: &str, node: &str, server: &str, instance: u64, streams: u64) -> Vec<u8> {
     let numbers = [instance.to_be_bytes(), streams.to_be_bytes()].concat();
     [fleet.as_bytes(), b"\0", node.as_bytes(), b"\0", server.as_bytes(), b"\0", &numbers].concat()

@@ -54,18 +54,21 @@ impl SpiffeId {
     /// The identity of `id` as `role` in `fleet`.
     ///
     /// # Errors
-    /// [`SpiffeError::Name`] unless both names have 1 to 253 characters of `a-z 0-9 . -`, begin and end with a letter or
-    /// digit and have no empty part between dots. UUIDs and DNS names in lower case pass.
+    /// [`SpiffeError::Name`] unless both names have 1 to 253 characters of `a-z 0-9 . -`, begin and
+    /// end with a letter or digit and have no empty part between dots. UUIDs and DNS names in lower
+    /// case pass.
     pub fn new(fleet: &str, role: Role, id: &str) -> Result<Self, SpiffeError> {
         check_name(fleet)?;
         check_name(id)?;
         Ok(Self { fleet: fleet.to_owned(), role, id: id.to_owned() })
     }
 
-    /// The identity that a certificate carries. Its DNS and IP names do not matter; its URI name must be the only one.
+    /// The identity that a certificate carries. Its DNS and IP names do not matter; its URI name
+    /// must be the only one.
     ///
     /// # Errors
-    /// If there is no certificate, not exactly one URI name, or the name is no identity of this form.
+    /// If there is no certificate, not exactly one URI name, or the name is no identity of this
+    /// form.
     pub fn of_certificate(certificate: &CertificateDer<'_>) -> Result<Self, SpiffeError> {
         let certificate = x509::parse(certificate)?;
         let names = certificate.subject_alternative_name().map_err(|_| NotACertificate)?;
@@ -127,7 +130,8 @@ fn check_name(name: &str) -> Result<(), SpiffeError> {
     if good { Ok(()) } else { Err(SpiffeError::Name) }
 }
 
-/// Why a certificate or a text names nobody. No variant repeats the text: it may come from an attacker.
+/// Why a certificate or a text names nobody. No variant repeats the text: it may come from an
+/// attacker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SpiffeError {
     /// Not `spiffe://<fleet>/<role>/<id>`.

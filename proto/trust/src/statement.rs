@@ -1,14 +1,15 @@
-//! The signature with which a machine proves, when it enrols, that it holds the key it asks a certificate for.
+//! The signature with which a machine proves, when it enrols, that it holds the key it asks a
+//! certificate for.
 //!
-//! ECDSA on P-256 with SHA-256, ASN.1 signatures, over a domain that names the [`Purpose`], such as `"muster/enrolment/v1\0"`, and the
-//! statement's bytes. The statement (nonce, CSR, sealing key, hardware facts) is made by the callers; here it is bytes, signed and
-//! verified as sent.
+//! ECDSA on P-256 with SHA-256, ASN.1 signatures, over a domain that names the [`Purpose`], such as
+//! `"muster/enrolment/v1\0"`, and the statement's bytes. The statement (nonce, CSR, sealing key,
+//! hardware facts) is made by the callers; here it is bytes, signed and verified as sent.
 
 use aws_lc_rs::rand::SystemRandom;
 use aws_lc_rs::signature::{ECDSA_P256_SHA256_ASN1, ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, UnparsedPublicKey};
 
-/// Who states something of itself. It keeps the signatures apart from each other and from any other use of the key, TLS and
-/// CSR included.
+/// Who states something of itself. It keeps the signatures apart from each other and from any other
+/// use of the key, TLS and CSR included.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Purpose {
     /// A machine that enrols.
@@ -37,8 +38,8 @@ impl Purpose {
     }
 }
 
-/// A DER SubjectPublicKeyInfo of a P-256 key up to its point: id-ecPublicKey, prime256v1, a bit string of 66 bytes, and
-/// the mark of an uncompressed point (RFC 5480).
+/// A DER SubjectPublicKeyInfo of a P-256 key up to its point: id-ecPublicKey, prime256v1, a bit
+/// string of 66 bytes, and the mark of an uncompressed point (RFC 5480).
 const P256_SPKI_PREFIX: [u8; 27] = [
     0x30, 0x59, 0x30, 0x13, 0x06, 0x07, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01, 0x06, 0x08, 0x2a, 0x86, 0x48, 0xce,
     0x3d, 0x03, 0x01, 0x07, 0x03, 0x42, 0x00, 0x04,
@@ -68,8 +69,9 @@ pub fn sign_for(purpose: Purpose, key_pkcs8_der: &[u8], statement: &[u8]) -> Res
 /// Verifies that the holder of the key `spki_der` signed a machine's `statement`.
 ///
 /// # Errors
-/// [`StatementError::PublicKey`] unless the key is a P-256 key in its one DER form with an uncompressed point, so that
-/// one key has one fingerprint; [`StatementError::Signature`] if the signature is not this key's over this statement.
+/// [`StatementError::PublicKey`] unless the key is a P-256 key in its one DER form with an
+/// uncompressed point, so that one key has one fingerprint; [`StatementError::Signature`] if the
+/// signature is not this key's over this statement.
 pub fn verify(spki_der: &[u8], statement: &[u8], signature: &[u8]) -> Result<(), StatementError> {
     verify_for(Purpose::Machine, spki_der, statement, signature)
 }

@@ -1,8 +1,9 @@
-//! Tokens that let a machine or a server in: `mst-<id>-<secret>`. A token is a signing key. Whoever holds it proves so by a signature over what
-//! it states of itself, and shows it to nobody: neither a server on the way nor a copy of the fleet's state can use it.
+//! Tokens that let a machine or a server in: `mst-<id>-<secret>`. A token is a signing key. Whoever
+//! holds it proves so by a signature over what it states of itself, and shows it to nobody: neither
+//! a server on the way nor a copy of the fleet's state can use it.
 //!
-//! The key is Ed25519 (RFC 8032), its seed the SHA-256 of `"muster/token/v1\0"` and the token's text. The fleet keeps the SHA-256 of the
-//! public key.
+//! The key is Ed25519 (RFC 8032), its seed the SHA-256 of `"muster/token/v1\0"` and the token's
+//! text. The fleet keeps the SHA-256 of the public key.
 
 use aws_lc_rs::signature::{ED25519, Ed25519KeyPair, KeyPair as _, UnparsedPublicKey};
 use serde::{Deserialize, Serialize};
@@ -20,8 +21,9 @@ pub const TOKEN_ID_LENGTH: usize = 8;
 /// Characters of its secret part.
 pub const TOKEN_SECRET_LENGTH: usize = 32;
 
-/// The token in `text`, which may be all that the command printed which made it: the first word that looks like one. Else what is there,
-/// without the white space around it, for whoever says what is wrong with it.
+/// The token in `text`, which may be all that the command printed which made it: the first word
+/// that looks like one. Else what is there, without the white space around it, for whoever says
+/// what is wrong with it.
 pub fn find_token(text: &str) -> &str {
     text.split_whitespace().find(|word| word.starts_with(TOKEN_PREFIX)).unwrap_or(text.trim())
 }

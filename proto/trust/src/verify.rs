@@ -1,4 +1,5 @@
-//! Who may be at the other end: [`ServerVerifier`] for callers, [`RoleVerifier`] for listeners, which decide by [`CallerVerifier`].
+//! Who may be at the other end: [`ServerVerifier`] for callers, [`RoleVerifier`] for listeners,
+//! which decide by [`CallerVerifier`].
 
 mod anchor;
 mod caller;

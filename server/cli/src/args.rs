@@ -131,7 +131,8 @@ pub enum Format {
 pub enum Command {
     /// Run a server; the first start makes a one-server fleet
     Serve(ServeArgs),
-    /// Bring machines to Ready that are not there, on a fleet on loopback or on a real one, and see what it takes
+    /// Bring machines to Ready that are not there, on a fleet on loopback or on a real one, and see
+    /// what it takes
     #[command(alias = "demo")]
     Rehearse(RehearseArgs),
     /// Work on the disk of a server that does not run
@@ -153,7 +154,8 @@ pub enum Command {
     /// The keys that secrets are sealed with: look at them, start a new one
     #[command(subcommand)]
     Seal(SealCommand),
-    /// The root by which machines know the fleet: exchange it and all below it, after a voter was broken into
+    /// The root by which machines know the fleet: exchange it and all below it, after a voter was
+    /// broken into
     #[command(subcommand)]
     Authority(AuthorityCommand),
     /// Who commands the fleet: list, add and revoke operators; renew the own certificate
@@ -176,7 +178,8 @@ pub enum Command {
     Get(GetArgs),
     /// One thing in full, with its last events and the next action
     Describe(DescribeArgs),
-    /// The fleet in this terminal, a browser or a telephone: who is how far, who needs you, and the actions that help
+    /// The fleet in this terminal, a browser or a telephone: who is how far, who needs you, and the
+    /// actions that help
     Dashboard(DashboardArgs),
     /// One screen: seal, leader, nodes per phase, tokens, certificates; the exit code tells
     Status,
@@ -206,7 +209,8 @@ pub enum Command {
 }
 
 impl Command {
-    /// Whether `--stale` may go with it: it sends no secret, changes nothing in the fleet, and prints nothing that is meant for machines.
+    /// Whether `--stale` may go with it: it sends no secret, changes nothing in the fleet, and
+    /// prints nothing that is meant for machines.
     pub(crate) fn may_ask_a_relay(&self) -> bool {
         matches!(
             self,

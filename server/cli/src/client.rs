@@ -1,4 +1,5 @@
-//! How a command reaches a server: mutual TLS with the fleet's pin as the only anchor, the voters of the context in order.
+//! How a command reaches a server: mutual TLS with the fleet's pin as the only anchor, the voters
+//! of the context in order.
 
 pub(super) mod address;
 mod connect;

@@ -1,7 +1,8 @@
-//! `cluster.yaml`: what people keep in git. Unknown keys are errors; only kubeadm's own fields are free.
+//! `cluster.yaml`: what people keep in git. Unknown keys are errors; only kubeadm's own fields are
+//! free.
 //!
-//! Faults name file, line and column and show the line. What Kubernetes would refuse late is refused here already; the
-//! server checks everything again.
+//! Faults name file, line and column and show the line. What Kubernetes would refuse late is
+//! refused here already; the server checks everything again.
 
 mod fault;
 mod places;

@@ -42,7 +42,8 @@ use crate::dashboard;
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 
-/// Runs any command but those for which [`super::run`] needs its runners, such as `serve` and `doctor`.
+/// Runs any command but those for which [`super::run`] needs its runners, such as `serve` and
+/// `doctor`.
 ///
 /// # Errors
 /// Why the command did not succeed.
@@ -77,7 +78,8 @@ pub(super) async fn run(
             let session = Session::accepting(accept, &context, globals.timeout)?;
             session.speak_by(console.words());
             console.detail(&format!("calling {}", session.server()));
-            // No certificate is taken from a relay, and none is asked for by who may just have been revoked.
+            // No certificate is taken from a relay, and none is asked for by who may just have been
+            // revoked.
             let may_renew = accept == Accept::Voters && !matches!(command, Command::Operator(_));
             let outcome = match command {
                 Command::Operator(command) => operator::run(command, &context, &session, console).await,
@@ -98,7 +100,8 @@ pub(super) async fn run(
     }
 }
 
-/// The fleet has another root: the operator's certificate is to lead up to it before the old one is forgotten, and the context names it.
+/// The fleet has another root: the operator's certificate is to lead up to it before the old one is
+/// forgotten, and the context names it.
 async fn follow_root(
     globals: &Globals,
     environment: &Environment,

@@ -1,7 +1,9 @@
-//! Where words and data go: data to standard output, words to standard error, questions to whoever sits at a terminal.
+//! Where words and data go: data to standard output, words to standard error, questions to whoever
+//! sits at a terminal.
 //!
-//! Whatever a machine or a server said passes [`plain`] on its way to a terminal: a claimed host name must not be able to
-//! move the cursor over the fingerprint that an operator is about to compare.
+//! Whatever a machine or a server said passes [`plain`] on its way to a terminal: a claimed host
+//! name must not be able to move the cursor over the fingerprint that an operator is about to
+//! compare.
 
 mod age;
 mod message;
@@ -55,7 +57,8 @@ impl Console {
         Self {
             out: Box::new(std::io::stdout()),
             err: Words::new(std::io::stderr()),
-            // Not locked: what `serve` and `server join` read from it is read elsewhere in this process.
+            // Not locked: what `serve` and `server join` read from it is read elsewhere in this
+            // process.
             input: Box::new(BufReader::new(std::io::stdin())),
             read_hidden: |_| rpassword::read_password(),
             interactive: std::io::stdin().is_terminal(),
@@ -110,7 +113,8 @@ impl Console {
         self.data(&text)
     }
 
-    /// Writes one thing in the format that was asked for: the message itself, its `kind/id`, or words for people.
+    /// Writes one thing in the format that was asked for: the message itself, its `kind/id`, or
+    /// words for people.
     ///
     /// # Errors
     /// As for [`Console::data`].
@@ -205,7 +209,8 @@ impl Console {
         }
     }
 
-    /// Asks before something that cannot be undone; `yes` is the operator's answer given beforehand.
+    /// Asks before something that cannot be undone; `yes` is the operator's answer given
+    /// beforehand.
     ///
     /// # Errors
     /// If the answer is no, or nobody can be asked.

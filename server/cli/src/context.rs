@@ -1,4 +1,5 @@
-//! Which fleet a command talks to: `~/.config/muster/config.toml`, kubectl's idea of contexts in TOML.
+//! Which fleet a command talks to: `~/.config/muster/config.toml`, kubectl's idea of contexts in
+//! TOML.
 
 mod edit;
 mod first;
@@ -35,13 +36,15 @@ struct Config {
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Context {
-    /// URLs of operator listeners that somebody wrote by hand, e.g. `https://192.0.2.1:9445`; tried first, in this order.
+    /// URLs of operator listeners that somebody wrote by hand, e.g. `https://192.0.2.1:9445`; tried
+    /// first, in this order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub servers: Vec<String>,
     /// Those of all voters as the fleet told them last; tried after these. Muster keeps this list.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub learned: Vec<String>,
-    /// `FLEET/NUMBER` of servers that were removed, whose certificates may not have run out yet. Muster keeps this list too.
+    /// `FLEET/NUMBER` of servers that were removed, whose certificates may not have run out yet.
+    /// Muster keeps this list too.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub removed: BTreeSet<String>,
     /// Pin of the fleet root: `sha256:…`.
@@ -59,7 +62,8 @@ impl Context {
         self.servers.iter().chain(learned).cloned().collect()
     }
 
-    /// Numbers of the servers that were removed from that fleet. One that was restored has the same root, and gives some numbers again.
+    /// Numbers of the servers that were removed from that fleet. One that was restored has the same
+    /// root, and gives some numbers again.
     pub(crate) fn removed_from(&self, fleet: &str) -> Vec<String> {
         let numbers = self.removed.iter().filter_map(|removed| removed.strip_prefix(fleet)?.strip_prefix('/'));
         numbers.map(str::to_owned).collect()
@@ -72,7 +76,8 @@ impl Context {
     }
 }
 
-/// Where the configuration file is: `explicit`, else `MUSTER_CONFIG`, else below `HOME`; `None` if none is known.
+/// Where the configuration file is: `explicit`, else `MUSTER_CONFIG`, else below `HOME`; `None` if
+/// none is known.
 ///
 /// For the server, which writes the file on its first start.
 pub fn default_path(explicit: Option<&Path>) -> Option<PathBuf> {
@@ -91,7 +96,8 @@ pub(super) fn is_there(globals: &Globals, environment: &Environment) -> bool {
     path_of(globals.config.as_deref(), environment).is_some_and(|path| path.try_exists().unwrap_or(true))
 }
 
-/// Whether a context is expected to be there: there is a file of contexts, or an option names a file, a context or a server.
+/// Whether a context is expected to be there: there is a file of contexts, or an option names a
+/// file, a context or a server.
 pub(super) fn is_wanted(globals: &Globals, environment: &Environment) -> bool {
     let Globals { config, context, server, .. } = globals;
     config.is_some() || context.is_some() || !server.is_empty() || is_there(globals, environment)

@@ -1,12 +1,15 @@
-//! `muster dashboard`: the fleet in this terminal, or with `--web` as pages on this machine's loopback. Both speak to the servers with the operator's own
-//! certificate, so no browser meets the fleet's private authority, and the loss of a server changes nothing here. A server can serve the same pages: it
-//! brings a [`Gate`] of its own, and its operators' calls come from inside.
+//! `muster dashboard`: the fleet in this terminal, or with `--web` as pages on this machine's
+//! loopback. Both speak to the servers with the operator's own certificate, so no browser meets the
+//! fleet's private authority, and the loss of a server changes nothing here. A server can serve the
+//! same pages: it brings a [`Gate`] of its own, and its operators' calls come from inside.
 //!
-//! Reading order: `board` is what is known of the fleet and who keeps it up to date; `machines` and `timeline` are what is made of it; `choices` is what
-//! an operator can choose from, and `actions` does it; `terminal` shows all of it there; `pages` renders, and works without scripts; `gate` says who may
-//! ask, and `sign_in` is the gate of the command.
+//! Reading order: `board` is what is known of the fleet and who keeps it up to date; `machines` and
+//! `timeline` are what is made of it; `choices` is what an operator can choose from, and `actions`
+//! does it; `terminal` shows all of it there; `pages` renders, and works without scripts; `gate`
+//! says who may ask, and `sign_in` is the gate of the command.
 //!
-//! Absent on purpose: a state of its own. Whatever is shown or done is in the fleet, under the operator's name.
+//! Absent on purpose: a state of its own. Whatever is shown or done is in the fleet, under the
+//! operator's name.
 
 mod actions;
 mod board;
@@ -50,8 +53,9 @@ impl Fleet {
         Self { open: Box::new(open), learn: Box::new(|_| {}) }
     }
 
-    /// The fleet of the context, with what that says by now: certificates are renewed and servers come and go while somebody looks. The servers that
-    /// are named are written down, so that the loss of those that are known now changes nothing.
+    /// The fleet of the context, with what that says by now: certificates are renewed and servers
+    /// come and go while somebody looks. The servers that are named are written down, so that the
+    /// loss of those that are known now changes nothing.
     fn of_context(globals: &Globals, environment: &Environment) -> Self {
         let (globals, environment) = (globals.clone(), environment.clone());
         let (own, theirs) = (globals.clone(), environment.clone());
@@ -91,7 +95,8 @@ pub(super) async fn run(
     if args.web { serve(args.port, fleet, console).await } else { terminal::run(fleet, console.has_colour()).await }
 }
 
-/// The port on both loopback addresses: a browser tries either for the link's name, and another user who had one of them would get the link.
+/// The port on both loopback addresses: a browser tries either for the link's name, and another
+/// user who had one of them would get the link.
 async fn listen(port: u16) -> io::Result<(TcpListener, Option<TcpListener>)> {
     let first = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await?;
     match TcpListener::bind((Ipv6Addr::LOCALHOST, first.local_addr()?.port())).await {

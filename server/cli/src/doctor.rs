@@ -1,9 +1,11 @@
 //! `muster doctor`: what is wrong on this host and in its fleet, why it matters, and what mends it.
 //!
-//! Reading order: [`Diagnosis`]; [`host`], what was measured on this host and what follows from it; `fleet`, the same of the servers, machines and
-//! clusters; `ask`, which asks the servers. `host` and `fleet` decide and do no I/O.
+//! Reading order: [`Diagnosis`]; [`host`], what was measured on this host and what follows from it;
+//! `fleet`, the same of the servers, machines and clusters; `ask`, which asks the servers. `host`
+//! and `fleet` decide and do no I/O.
 //!
-//! Absent on purpose: mending anything, and looks at machines: their agents have a preflight of their own.
+//! Absent on purpose: mending anything, and looks at machines: their agents have a preflight of
+//! their own.
 
 mod ask;
 mod clusters;
@@ -107,7 +109,8 @@ impl Diagnosis {
         self.not_looked_at.push(Unseen { about, why: why.into() });
     }
 
-    /// On a server's host a context may be missing: before the first start there is no fleet, and later only the server's user may have one.
+    /// On a server's host a context may be missing: before the first start there is no fleet, and
+    /// later only the server's user may have one.
     fn without_fleet(&mut self, NoContext { failure, is_wanted }: &NoContext) {
         match self.this_host {
             HostRole::NewServer if !is_wanted => {
@@ -130,7 +133,8 @@ impl Diagnosis {
         self.findings.iter().any(|finding| finding.severity == Severity::Problem)
     }
 
-    /// For people. Names and reasons come from elsewhere, so each line is made harmless for a terminal.
+    /// For people. Names and reasons come from elsewhere, so each line is made harmless for a
+    /// terminal.
     pub(crate) fn render(&self) -> String {
         let mut lines = vec![format!("This host: {}.\n", self.this_host)];
         for Finding { severity, about, what, why, fix } in &self.findings {

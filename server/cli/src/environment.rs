@@ -1,4 +1,5 @@
-//! What the command line takes from the process environment, read in one place so that tests can give their own.
+//! What the command line takes from the process environment, read in one place so that tests can
+//! give their own.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,5 @@
-//! How a command ends: the closed list of exit codes, and the failure that carries one with its words.
+//! How a command ends: the closed list of exit codes, and the failure that carries one with its
+//! words.
 
 use std::error::Error as StdError;
 use std::process::ExitCode;
@@ -70,7 +71,8 @@ impl From<Exit> for ExitCode {
 pub struct Failure {
     /// How the process ends.
     pub exit: Exit,
-    /// What happened, without a full stop. Empty: say nothing, as when the reader of a pipe has gone.
+    /// What happened, without a full stop. Empty: say nothing, as when the reader of a pipe has
+    /// gone.
     pub message: String,
     /// What to do, as the rest of a line that starts with "Next: ".
     pub next: Option<String>,
@@ -89,7 +91,8 @@ impl Failure {
         self
     }
 
-    /// What a refused call means to the one who typed the command. Text of the server is made safe for a terminal.
+    /// What a refused call means to the one who typed the command. Text of the server is made safe
+    /// for a terminal.
     pub fn of_status(status: &Status) -> Self {
         if let Some(failure) = Self::of_broken_connection(status) {
             return failure;
@@ -112,8 +115,8 @@ impl Failure {
         )
     }
 
-    /// A status that tonic made from a connection that broke or never stood. A TLS 1.3 server refuses a client's
-    /// certificate only after the handshake, so that refusal surfaces here, too.
+    /// A status that tonic made from a connection that broke or never stood. A TLS 1.3 server
+    /// refuses a client's certificate only after the handshake, so that refusal surfaces here, too.
     fn of_broken_connection(status: &Status) -> Option<Self> {
         let source = status.source()?;
         if let Some(failure) = Self::of_tls(source) {
@@ -167,7 +170,8 @@ fn exit_of(status: &Status) -> Exit {
         Code::InvalidArgument | Code::OutOfRange => Exit::Invalid,
         Code::PermissionDenied | Code::Unauthenticated => Exit::NotAllowed,
         Code::Unavailable => Exit::Unreachable,
-        // A wait has a clock of its own and ends with `Exit::TimedOut`; any other late answer is a plain failure.
+        // A wait has a clock of its own and ends with `Exit::TimedOut`; any other late answer is a
+        // plain failure.
         Code::DeadlineExceeded
         | Code::Cancelled
         | Code::Unknown
@@ -181,8 +185,9 @@ fn exit_of(status: &Status) -> Exit {
 /// How rustls words an alert that the other end sent.
 const ALERT: &str = "received fatal alert: ";
 
-/// The TLS alert that ended a connection. Once a connection is up, h2 keeps only the text of what broke it, so the text is
-/// what is looked for; a test with a real handshake fails when rustls words it otherwise.
+/// The TLS alert that ended a connection. Once a connection is up, h2 keeps only the text of what
+/// broke it, so the text is what is looked for; a test with a real handshake fails when rustls
+/// words it otherwise.
 fn alert_of(error: &(dyn StdError + 'static)) -> Option<String> {
     causes(error).find_map(|cause| cause.to_string().split_once(ALERT).map(|(_, alert)| plain(alert)))
 }

@@ -87,7 +87,8 @@ fn parts(value: &str) -> impl Iterator<Item = &str> {
     value.split([' ', ',', ';']).filter(|part| !part.is_empty())
 }
 
-/// Names these machines in the pools of a cluster. One that is named there already gets what the inventory says.
+/// Names these machines in the pools of a cluster. One that is named there already gets what the
+/// inventory says.
 ///
 /// # Errors
 /// A sentence that names the row.

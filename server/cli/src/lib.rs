@@ -1,8 +1,10 @@
-//! The operator's command line: a client of `muster.admin.v1`, and the program that starts the server itself.
+//! The operator's command line: a client of `muster.admin.v1`, and the program that starts the
+//! server itself.
 //!
-//! In reading order: [`args`] is what can be typed; [`run`] picks the command; `command` holds one file per command; `client`
-//! and [`context`] reach a server; `console` and `show` decide how answers look; [`exit`] says how it ended.
-//! Data goes to standard output, words to standard error. There is no state here and no decision about a cluster.
+//! In reading order: [`args`] is what can be typed; [`run`] picks the command; `command` holds one
+//! file per command; `client` and [`context`] reach a server; `console` and `show` decide how
+//! answers look; [`exit`] says how it ended. Data goes to standard output, words to standard error.
+//! There is no state here and no decision about a cluster.
 
 pub mod args;
 pub mod client;
@@ -42,7 +44,8 @@ use crate::exit::{Exit, Failure};
 /// What a runner returns; its error may be a [`Failure`], whose exit code is then kept.
 pub type Task<T = ()> = Pin<Box<dyn Future<Output = anyhow::Result<T>>>>;
 
-/// The commands that are no client: given by `main`, so that this module does not depend on the server's rooms.
+/// The commands that are no client: given by `main`, so that this module does not depend on the
+/// server's rooms.
 #[derive(Debug, Clone, Copy)]
 pub struct Runners {
     /// Runs a server until it is told to end.
@@ -78,7 +81,8 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
         }
         Command::Rehearse(args) => {
             let fleet = args.on_fleet.then(|| context::choose(&cli.globals, &environment)).transpose();
-            // An agent writes its files on the thread that runs it, and here thousands of them share the threads.
+            // An agent writes its files on the thread that runs it, and here thousands of them
+            // share the threads.
             let mut threads = Builder::new_multi_thread();
             fleet.and_then(|fleet| done(block_on(threads.worker_threads(64), (runners.rehearse)(args, fleet))))
         }

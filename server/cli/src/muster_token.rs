@@ -1,4 +1,5 @@
-//! Enrolment tokens, made where they are printed: the server only ever gets the id and the SHA-256 of the public key.
+//! Enrolment tokens, made where they are printed: the server only ever gets the id and the SHA-256
+//! of the public key.
 
 use aws_lc_rs::rand;
 use muster_trust::{TOKEN_ID_LENGTH, TOKEN_PREFIX, TOKEN_SECRET_LENGTH, find_token, token_id, token_key_sha256};
@@ -58,7 +59,8 @@ impl MusterToken {
     }
 }
 
-/// Appends `length` symbols, each equally likely: bytes from 252 up, where 36 no longer fits, are drawn again.
+/// Appends `length` symbols, each equally likely: bytes from 252 up, where 36 no longer fits, are
+/// drawn again.
 fn push_symbols(
     text: &mut String,
     length: usize,

@@ -1,4 +1,5 @@
-//! Files that others must not read, and that never take the place of another: they have no name before they are whole.
+//! Files that others must not read, and that never take the place of another: they have no name
+//! before they are whole.
 
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
@@ -38,7 +39,8 @@ pub(crate) fn keep(file: NamedTempFile, path: &Path) -> io::Result<()> {
 /// # Errors
 /// With what to do.
 pub(crate) fn refuse_taken(path: &Path, what: &str) -> Result<(), Failure> {
-    // A link that leads nowhere takes a name, too. A folder that can't be looked into is told of by who writes into it.
+    // A link that leads nowhere takes a name, too. A folder that can't be looked into is told of by
+    // who writes into it.
     if path.symlink_metadata().is_ok() { Err(taken(path, what)) } else { Ok(()) }
 }
 

@@ -1,4 +1,5 @@
-//! How each kind of thing looks to people. JSON and YAML need nothing of this: they are the messages themselves.
+//! How each kind of thing looks to people. JSON and YAML need nothing of this: they are the
+//! messages themselves.
 
 mod cluster;
 mod etcd;
@@ -24,7 +25,8 @@ pub(super) use voters::Voters;
 
 use crate::console::Table;
 
-/// The columns of a table, separated by blanks, and what fills them: the first `narrow` for `-o table`, all for `-o wide`.
+/// The columns of a table, separated by blanks, and what fills them: the first `narrow` for
+/// `-o table`, all for `-o wide`.
 struct Columns {
     all: &'static str,
     narrow: usize,

@@ -1,7 +1,7 @@
 //! `muster support FILE`: how this host and its fleet are, for somebody who is to help.
 //!
-//! Reading order: this file says what goes in; `secrets` takes out what must not leave, wherever it stands; `names` puts stand-ins for what only the
-//! sender should know; `archive` writes the file.
+//! Reading order: this file says what goes in; `secrets` takes out what must not leave, wherever it
+//! stands; `names` puts stand-ins for what only the sender should know; `archive` writes the file.
 //!
 //! Absent on purpose: sending it. Whoever sends it should have read it.
 

@@ -1,5 +1,6 @@
-//! Gives openraft one `AppendEntries` at a time. Its own queue has no bound, and a disk that hangs keeps
-//! its core from emptying it, while whoever waits for an answer gives up and sends the same again.
+//! Gives openraft one `AppendEntries` at a time. Its own queue has no bound, and a disk that hangs
+//! keeps its core from emptying it, while whoever waits for an answer gives up and sends the same
+//! again.
 
 use tokio::sync::{Mutex, oneshot};
 
@@ -15,7 +16,8 @@ pub(super) struct AppendQueue {
 }
 
 impl AppendQueue {
-    /// Hands a message over once openraft is done with the one before, and waits for the answer. Dropping this gives the message up.
+    /// Hands a message over once openraft is done with the one before, and waits for the answer.
+    /// Dropping this gives the message up.
     pub(super) async fn append<M: Machine>(&self, raft: &Raft<M>, rpc: Append<M>) -> Appended {
         let mut last = self.last.lock().await;
         if let Some(given_up) = last.as_mut() {

@@ -1,28 +1,31 @@
 //! Group commit above Raft: what one entry takes.
 //!
-//! openraft appends one entry per fsync inside its core loop, so one entry per command would mean one fsync per command. While
-//! one entry is on its way the next commands gather, and where many callers wait for their turn a moment longer (see
-//! [`super::proposer`]); a lone command goes at once.
+//! openraft appends one entry per fsync inside its core loop, so one entry per command would mean
+//! one fsync per command. While one entry is on its way the next commands gather, and where many
+//! callers wait for their turn a moment longer (see [`super::proposer`]); a lone command goes at
+//! once.
 
 use muster_storage::record::PAYLOAD_BYTES_MAX;
 
 use super::codec;
 
-/// Commands in one entry at most. Applying them holds the state's lock once; at 256 that stays near a millisecond.
+/// Commands in one entry at most. Applying them holds the state's lock once; at 256 that stays near
+/// a millisecond.
 pub const ENTRY_COMMANDS_MAX: usize = 256;
 
 /// Proposals in one entry at most: their headers must fit beside the commands.
 pub const ENTRY_PROPOSALS_MAX: usize = 64;
 
-/// Bytes of one entry beyond which nothing further is added. An entry is one fsync and one message to each peer; at
-/// 256 KiB neither delays a heartbeat.
+/// Bytes of one entry beyond which nothing further is added. An entry is one fsync and one message
+/// to each peer; at 256 KiB neither delays a heartbeat.
 pub const ENTRY_BYTES_TARGET: usize = 256 * 1024;
 
 /// The largest command in bytes: alone in its entry it still fits one record.
 pub const COMMAND_BYTES_MAX: usize = PAYLOAD_BYTES_MAX - codec::BATCH_OVERHEAD_BYTES;
 
-/// Bytes of commands that may wait, counted in units of [`ROOM_UNIT_BYTES`] so that small ones are bounded by number too: 16
-/// MiB or 4,096 commands, about a second of work on a small machine. Who would wait longer is better told so at once.
+/// Bytes of commands that may wait, counted in units of [`ROOM_UNIT_BYTES`] so that small ones are
+/// bounded by number too: 16 MiB or 4,096 commands, about a second of work on a small machine. Who
+/// would wait longer is better told so at once.
 pub const ROOM_BYTES: usize = 16 * 1024 * 1024;
 
 /// The least that a waiting command counts for, in bytes.

@@ -16,13 +16,15 @@ use super::machine::Machine;
 use super::options::Options;
 use super::types::{LogId, Membership, Peer, Peers, ServerId, StoredMembership, Vote};
 
-/// Term and index of the entry that the first snapshot stands for. There is no such entry: the log begins after it.
+/// Term and index of the entry that the first snapshot stands for. There is no such entry: the log
+/// begins after it.
 const TERM: u64 = 1;
 const INDEX: u64 = 1;
 
 impl<M: Machine> Consensus<M> {
-    /// Fills an empty data directory so that [`Consensus::open`] finds a group of this one server whose state is `machine`,
-    /// as if a log had led to it and was purged. All of it is durable on return; after an error the directory is of no use.
+    /// Fills an empty data directory so that [`Consensus::open`] finds a group of this one server
+    /// whose state is `machine`, as if a log had led to it and was purged. All of it is durable on
+    /// return; after an error the directory is of no use.
     ///
     /// # Errors
     /// [`OpenError::Settings`] if the directory has a log already, and those of storage.

@@ -1,7 +1,8 @@
-//! What watchers are told: every change that concerns them in order, or that they missed some and must look at the state anew.
+//! What watchers are told: every change that concerns them in order, or that they missed some and
+//! must look at the state anew.
 //!
-//! A watcher is not woken for other changes: a server has a dozen tasks that wait for what changes once a month, and hundreds of commands a
-//! second.
+//! A watcher is not woken for other changes: a server has a dozen tasks that wait for what changes
+//! once a month, and hundreds of commands a second.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -11,8 +12,8 @@ use tokio::sync::mpsc::{self, error::TrySendError};
 
 use super::machine::Machine;
 
-/// Entries a watcher may be behind. One that is further behind resynchronises from state, which costs one read, while a
-/// longer queue would cost memory for each of thousands of streams.
+/// Entries a watcher may be behind. One that is further behind resynchronises from state, which
+/// costs one read, while a longer queue would cost memory for each of thousands of streams.
 pub const WATCHER_ENTRIES_MAX: usize = 1024;
 
 /// One item of a watch.
@@ -26,7 +27,8 @@ pub enum Update<M: Machine> {
         /// The changes, in order; at least one concerns the watcher.
         changes: Arc<[M::Change]>,
     },
-    /// Changes were missed, because the watcher was slow or the state came whole from another server: read the state anew.
+    /// Changes were missed, because the watcher was slow or the state came whole from another
+    /// server: read the state anew.
     Resync,
 }
 
@@ -101,7 +103,8 @@ impl<M: Machine> Watchers<M> {
             };
             if is_concerned && let Err(TrySendError::Full(update)) = watcher.updates.try_send(update.clone()) {
                 watcher.missed.store(true, Ordering::Release);
-                // Once more: if the watcher has just emptied its queue, it sleeps and would not see the mark.
+                // Once more: if the watcher has just emptied its queue, it sleeps and would not see
+                // the mark.
                 let _ = watcher.updates.try_send(update);
             }
         }

@@ -1,5 +1,6 @@
-//! Client sessions (Raft dissertation, section 6.3): which proposals of each server were carried out, with their replies, so that one that
-//! is sent again is answered and not repeated. Part of the replicated state and of snapshots; at most [`WINDOW`] proposals for each member.
+//! Client sessions (Raft dissertation, section 6.3): which proposals of each server were carried
+//! out, with their replies, so that one that is sent again is answered and not repeated. Part of
+//! the replicated state and of snapshots; at most [`WINDOW`] proposals for each member.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -47,8 +48,9 @@ impl<R> Session<R> {
 }
 
 impl<M: Machine> ClientSessions<M> {
-    /// Carries a proposal out once. Returns the stored replies if it was carried out before; refuses it if its sender is no member or has
-    /// started again since, or if it was meant for another term than `term`, that of its entry.
+    /// Carries a proposal out once. Returns the stored replies if it was carried out before;
+    /// refuses it if its sender is no member or has started again since, or if it was meant for
+    /// another term than `term`, that of its entry.
     pub(super) fn apply_once(
         &mut self,
         header: &ProposalHeader,

@@ -1,7 +1,8 @@
-//! What time it is for the fleet: what a majority of the voters' clocks say, so that one that is wrong moves nothing.
+//! What time it is for the fleet: what a majority of the voters' clocks say, so that one that is
+//! wrong moves nothing.
 //!
-//! Reading order: this file (a machine's own clock), [`reckoning`] (pure: from clocks that may be wrong to the fleet's time),
-//! [`keeper`] (asks the other servers, and tells stamps).
+//! Reading order: this file (a machine's own clock), [`reckoning`] (pure: from clocks that may be
+//! wrong to the fleet's time), [`keeper`] (asks the other servers, and tells stamps).
 
 pub(super) mod keeper;
 mod reckoning;

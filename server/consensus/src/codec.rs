@@ -10,12 +10,14 @@
 //! snapshot's meta = {"format":2,"last":{…},"membership_at":{…},"configs":[[1]],"peers":{…}}
 //! ```
 //!
-//! A batch's commands belong to its proposals in order, by number; `"fence":5` in a proposal names the only term it may be carried out
-//! in. A batch without `proposals` belongs to no client session, and all of it is carried out; only tests make one. An entry's version is that
-//! of the state that its reader must know: [`muster_state::version`]. What a snapshot's state looks like is said in [`snapshot`].
+//! A batch's commands belong to its proposals in order, by number; `"fence":5` in a proposal names
+//! the only term it may be carried out in. A batch without `proposals` belongs to no client
+//! session, and all of it is carried out; only tests make one. An entry's version is that of the
+//! state that its reader must know: [`muster_state::version`]. What a snapshot's state looks like
+//! is said in [`snapshot`].
 //!
-//! A record of another format or version, of an unknown kind or with an unknown command stops the server: to skip it would let this
-//! replica's state drift from the others'.
+//! A record of another format or version, of an unknown kind or with an unknown command stops the
+//! server: to skip it would let this replica's state drift from the others'.
 
 mod batch;
 mod proposal;
@@ -80,7 +82,8 @@ impl Error {
     }
 }
 
-/// Bytes of an entry beside its commands, at most, if it has one proposal: its head, the stamp, the header.
+/// Bytes of an entry beside its commands, at most, if it has one proposal: its head, the stamp, the
+/// header.
 pub const BATCH_OVERHEAD_BYTES: usize = 384;
 
 /// The payload of the storage record for an entry.
@@ -212,7 +215,8 @@ pub fn parse_meta(bytes: &[u8]) -> Result<SnapshotMeta, Error> {
     Ok(snapshot_meta(form.last.map(|id| id.log_id()), membership))
 }
 
-/// Names a snapshot after the last entry in it: equal history makes equal bytes, so equal names mean equal snapshots.
+/// Names a snapshot after the last entry in it: equal history makes equal bytes, so equal names
+/// mean equal snapshots.
 #[must_use]
 pub fn snapshot_meta(last_log_id: Option<LogId>, last_membership: StoredMembership) -> SnapshotMeta {
     let (term, index) = last_log_id.map_or((0, 0), |id| (id.leader_id.term, id.index));

@@ -1,4 +1,5 @@
-//! What the [election timer](super::election_timer) must know: when a leader was heard last, whether it is still connected, and how votes were answered.
+//! What the [election timer](super::election_timer) must know: when a leader was heard last,
+//! whether it is still connected, and how votes were answered.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -8,14 +9,17 @@ use tokio::time::{Duration, Instant};
 
 use super::types::{ServerId, Vote};
 
-/// What changes how long a voter waits: an answer to a request for a vote, or a leader that may be gone.
+/// What changes how long a voter waits: an answer to a request for a vote, or a leader that may be
+/// gone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ElectionEvent {
     /// This candidacy was refused by a voter whose log goes further.
     LogTooShort(Vote),
-    /// This candidacy was refused by a voter that had given its vote in that term or a later one, and whose log does not go further.
+    /// This candidacy was refused by a voter that had given its vote in that term or a later one,
+    /// and whose log does not go further.
     VotedAlready(Vote),
-    /// The same, but that voter is a candidate whose log is as long and whose number is higher: of two equals that one goes first.
+    /// The same, but that voter is a candidate whose log is as long and whose number is higher: of
+    /// two equals that one goes first.
     EqualCandidate(Vote),
     /// This voter refused a candidate whose log ends earlier than its own.
     RefusedShorterLog,

@@ -1,18 +1,21 @@
 //! When this voter stands for election.
 //!
-//! openraft can decide that itself, but does so at ticks of one and a half heartbeats and with a time-out that is drawn once for the
-//! life of the process: two voters that drew alike stand at the same tick, term after term, and one whose log is too short to win
-//! stands as often as the one that could. Here each wait is drawn anew, and what others answered counts:
+//! openraft can decide that itself, but does so at ticks of one and a half heartbeats and with a
+//! time-out that is drawn once for the life of the process: two voters that drew alike stand at the
+//! same tick, term after term, and one whose log is too short to win stands as often as the one
+//! that could. Here each wait is drawn anew, and what others answered counts:
 //!
 //! - who was refused because another has more of the log leaves it to that one for a while;
-//! - who could win, and was refused because the other voted in that term already, tries the next term at once; of two equals that
-//!   stood at the same time, the one with the higher number does;
-//! - who refuses a candidate because of its shorter log, and hears no leader either, stands at once;
-//! - who sees that the leader's connection has ended, and hears nothing more of it, stands as soon as others may vote for it. The
-//!   system ends the connections of a process that dies. A leader that only stalls keeps them, and has more time.
+//! - who could win, and was refused because the other voted in that term already, tries the next
+//!   term at once; of two equals that stood at the same time, the one with the higher number does;
+//! - who refuses a candidate because of its shorter log, and hears no leader either, stands at
+//!   once;
+//! - who sees that the leader's connection has ended, and hears nothing more of it, stands as soon
+//!   as others may vote for it. The system ends the connections of a process that dies. A leader
+//!   that only stalls keeps them, and has more time.
 //!
-//! Nobody stands before its transport is open: nobody would hear it, and each try raises its term. A leader that speaks to it later has to step
-//! down for a higher one.
+//! Nobody stands before its transport is open: nobody would hear it, and each try raises its term.
+//! A leader that speaks to it later has to step down for a higher one.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -103,8 +106,8 @@ impl Wait {
         }
     }
 
-    /// Whether it is time to stand, after the wait was to end at `until`. If this process itself stood still, which says nothing of
-    /// the leader, it listens for a little longer, once.
+    /// Whether it is time to stand, after the wait was to end at `until`. If this process itself
+    /// stood still, which says nothing of the leader, it listens for a little longer, once.
     fn is_over(&mut self, until: Instant, heard: Instant, now: Instant, timings: Timings) -> bool {
         if self.until(heard) > now {
             return false;
@@ -126,7 +129,8 @@ impl<M: Machine> ElectionTimer<M> {
             () = self.transport.until_open() => {}
             () = async { while group.changed().await.is_ok() {} } => return,
         }
-        // A leader has to hear first that this server is back: it gets the time of a lease, whatever vote is on the disk.
+        // A leader has to hear first that this server is back: it gets the time of a lease,
+        // whatever vote is on the disk.
         let first = |vote| Wait { vote, ..self.wait(Vote { committed: true, ..vote }, 0) };
         let mut wait = vote_of_waiting(&group.borrow()).map(first);
         loop {
@@ -168,7 +172,8 @@ impl<M: Machine> ElectionTimer<M> {
             return true;
         }
         let (silent_ms, after_term) = (self.election_events.silence().as_millis(), waiting.vote.leader_id.term);
-        // Once for each leader that was lost: without a majority it stands every second, for as long as that lasts.
+        // Once for each leader that was lost: without a majority it stands every second, for as
+        // long as that lasts.
         if waiting.vote.committed {
             tracing::info!(after_term, silent_ms, "no leader is heard; standing for election until there is one");
         } else {

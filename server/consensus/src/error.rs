@@ -55,8 +55,9 @@ pub enum ProposeError {
 }
 
 impl ProposeError {
-    /// True if the same command may be sent again as it is, here or to another server. After [`ProposeError::TimedOut`] only a
-    /// command that its state machine tells apart from a repeat may.
+    /// True if the same command may be sent again as it is, here or to another server. After
+    /// [`ProposeError::TimedOut`] only a command that its state machine tells apart from a repeat
+    /// may.
     #[must_use]
     pub fn may_retry(&self) -> bool {
         match self {
@@ -98,10 +99,12 @@ pub enum ForwardError {
     /// This server is stopping; nothing was proposed.
     #[error("this server is stopping")]
     Unavailable,
-    /// The proposal is larger than proposals are, or of another server than its sender; nothing was proposed.
+    /// The proposal is larger than proposals are, or of another server than its sender; nothing was
+    /// proposed.
     #[error("the proposal is not one that its sender may send")]
     Malformed,
-    /// It was proposed, but leadership was lost or time ran out: it may be applied, or may be yet. Send it again.
+    /// It was proposed, but leadership was lost or time ran out: it may be applied, or may be yet.
+    /// Send it again.
     #[error("whether the commands were carried out is not known")]
     Unknown,
 }

@@ -21,8 +21,8 @@ use super::transport::Transport;
 /// Consensus on the fleet.
 pub type Fleet = Consensus<State>;
 
-/// [`Consensus::open`] for the fleet. What openraft and this crate make of its state is compiled here, once, and not in each
-/// crate that opens one.
+/// [`Consensus::open`] for the fleet. What openraft and this crate make of its state is compiled
+/// here, once, and not in each crate that opens one.
 ///
 /// # Errors
 /// [`OpenError`].
@@ -82,9 +82,10 @@ fn planted_time(stamp: Stamp) -> Stamp {
 }
 
 impl Fleet {
-    /// Has a command carried out and gives its typed reply; a refusal is the state's answer, an error is none. `request` tells a
-    /// retry apart from a new request, where that matters; `fence` is the only term it may be carried out in. What some server may not know yet
-    /// is refused here, and never enters the log.
+    /// Has a command carried out and gives its typed reply; a refusal is the state's answer, an
+    /// error is none. `request` tells a retry apart from a new request, where that matters; `fence`
+    /// is the only term it may be carried out in. What some server may not know yet is refused
+    /// here, and never enters the log.
     ///
     /// # Errors
     /// [`ProposeError`].
@@ -101,7 +102,8 @@ impl Fleet {
             return Ok(Err(refusal));
         }
         let reply = self.propose_fenced(fence, CommandEnvelope { request, command }, within).await?;
-        // A stored reply of another command comes back when a request id is used for two commands with the same body.
+        // A stored reply of another command comes back when a request id is used for two commands
+        // with the same body.
         Ok(reply.and_then(|reply| V::reply(reply).ok_or(Refusal::RequestReused(id))))
     }
 }

@@ -61,8 +61,9 @@ struct Inner<M: Machine> {
 }
 
 impl<M: Machine> Consensus<M> {
-    /// Opens the data directory, rebuilds the state from snapshot and log, and starts Raft, which speaks to the other servers over
-    /// `transport`. A fresh server waits to be told of its group: see [`Consensus::initialize`].
+    /// Opens the data directory, rebuilds the state from snapshot and log, and starts Raft, which
+    /// speaks to the other servers over `transport`. A fresh server waits to be told of its group:
+    /// see [`Consensus::initialize`].
     ///
     /// # Errors
     /// [`OpenError`]; the server must not serve then.
@@ -132,12 +133,14 @@ impl<M: Machine> Consensus<M> {
         })
     }
 
-    /// Founds a group of this one server. Does nothing, and says so with `false`, if it already belongs to one.
+    /// Founds a group of this one server. Does nothing, and says so with `false`, if it already
+    /// belongs to one.
     ///
     /// # Errors
     /// [`OpenError::Core`].
     pub async fn initialize(&self, peer: Peer) -> Result<bool, OpenError> {
-        // Asked first: openraft logs an attempt on a group that exists as an error, at every restart.
+        // Asked first: openraft logs an attempt on a group that exists as an error, at every
+        // restart.
         if self.inner.raft.is_initialized().await.map_err(core)? {
             return Ok(false);
         }
@@ -150,8 +153,8 @@ impl<M: Machine> Consensus<M> {
         }
     }
 
-    /// Waits until the state here holds everything that was acknowledged before the call. Serve nothing before: until then it may
-    /// lie in the past.
+    /// Waits until the state here holds everything that was acknowledged before the call. Serve
+    /// nothing before: until then it may lie in the past.
     ///
     /// # Errors
     /// [`ReadError`].
@@ -159,17 +162,18 @@ impl<M: Machine> Consensus<M> {
         self.linearizable_read(within, |_| ()).await
     }
 
-    /// Proposes one command and waits for its reply, at most for `within`; on any server of the group. It is carried out once, and
-    /// what it wrote can be read here when the reply is there.
+    /// Proposes one command and waits for its reply, at most for `within`; on any server of the
+    /// group. It is carried out once, and what it wrote can be read here when the reply is there.
     ///
     /// # Errors
-    /// [`ProposeError`]; [`ProposeError::may_retry`] says which leave no doubt that nothing happened.
+    /// [`ProposeError`]; [`ProposeError::may_retry`] says which leave no doubt that nothing
+    /// happened.
     pub async fn propose(&self, command: M::Command, within: Duration) -> Result<M::Reply, ProposeError> {
         self.propose_fenced(None, command, within).await
     }
 
-    /// The same for work that only the leader of the term does: if the term is over when the command is applied, it is not
-    /// carried out.
+    /// The same for work that only the leader of the term does: if the term is over when the
+    /// command is applied, it is not carried out.
     ///
     /// # Errors
     /// [`ProposeError::Fenced`] and those of [`Consensus::propose`].
@@ -211,29 +215,32 @@ impl<M: Machine> Consensus<M> {
         }
     }
 
-    /// Whether anybody leads, as far as this server knows. If it leads itself, a majority must have answered it `within`: one that
-    /// was cut off stays a leader in its own eyes, and nothing leaves it.
+    /// Whether anybody leads, as far as this server knows. If it leads itself, a majority must have
+    /// answered it `within`: one that was cut off stays a leader in its own eyes, and nothing
+    /// leaves it.
     fn is_led(&self, within: Duration) -> bool {
         let status = self.status();
         let has_majority = status.quorum_ack_age_ms.is_some_and(|silent_ms| Duration::from_millis(silent_ms) < within);
         status.leader.is_some_and(|leader| leader != status.id || has_majority)
     }
 
-    /// Whether this server leads, in which term, and may act on it: its state then holds everything that was committed before the
-    /// term. It can be late by a moment: fence what must not be.
+    /// Whether this server leads, in which term, and may act on it: its state then holds everything
+    /// that was committed before the term. It can be late by a moment: fence what must not be.
     #[must_use]
     pub fn leadership(&self) -> watch::Receiver<Option<u64>> {
         self.inner.leadership.clone()
     }
 
-    /// Looks at the state of this server. It may lie behind the leader's; use [`Consensus::linearizable_read`] for anything that
-    /// decides about secrets. Keep `look` short: applying waits for it.
+    /// Looks at the state of this server. It may lie behind the leader's; use
+    /// [`Consensus::linearizable_read`] for anything that decides about secrets. Keep `look` short:
+    /// applying waits for it.
     pub fn read<T>(&self, look: impl FnOnce(&M) -> T) -> T {
         look(&self.inner.shared.read().machine)
     }
 
-    /// Looks at state that holds everything acknowledged by anyone before this call, on any server of the group: the leader
-    /// confirms with a quorum, and this server waits until it has caught up.
+    /// Looks at state that holds everything acknowledged by anyone before this call, on any server
+    /// of the group: the leader confirms with a quorum, and this server waits until it has caught
+    /// up.
     ///
     /// # Errors
     /// [`ReadError`]: only after `within`, or when this server stops.
@@ -250,15 +257,15 @@ impl<M: Machine> Consensus<M> {
         }
     }
 
-    /// Watches changes for which `concerns` holds, from now on. To miss nothing, watch first and read after. `concerns` is asked while
-    /// entries are applied: keep it short.
+    /// Watches changes for which `concerns` holds, from now on. To miss nothing, watch first and
+    /// read after. `concerns` is asked while entries are applied: keep it short.
     #[must_use]
     pub fn watch(&self, concerns: impl Fn(&M::Change) -> bool + Send + 'static) -> Changes<M> {
         self.inner.shared.watch(concerns)
     }
 
-    /// What this server's state went through in the latest windows of the log, oldest first: whoever has the same log has the
-    /// same, or is wrong.
+    /// What this server's state went through in the latest windows of the log, oldest first:
+    /// whoever has the same log has the same, or is wrong.
     #[must_use]
     pub fn checkpoints(&self) -> watch::Receiver<Arc<[Checkpoint]>> {
         self.inner.shared.checkpoints()
@@ -279,15 +286,17 @@ impl<M: Machine> Consensus<M> {
         group.membership_config.membership().voter_ids().any(|voter| voter == group.id)
     }
 
-    /// The time that an entry would have now, milliseconds since 1970: what times in the state are compared with. It never stands still
-    /// and never lies before the state's, and where somebody once set the clocks wrong it may be ahead of them.
+    /// The time that an entry would have now, milliseconds since 1970: what times in the state are
+    /// compared with. It never stands still and never lies before the state's, and where somebody
+    /// once set the clocks wrong it may be ahead of them.
     #[must_use]
     pub fn now_ms(&self) -> u64 {
         self.inner.time.stamp().now_ms
     }
 
-    /// This machine's clock, milliseconds since 1970, put right where a majority of the voters' clocks say otherwise: for certificates,
-    /// and whatever else is compared with clocks outside of the fleet.
+    /// This machine's clock, milliseconds since 1970, put right where a majority of the voters'
+    /// clocks say otherwise: for certificates, and whatever else is compared with clocks outside of
+    /// the fleet.
     #[must_use]
     pub fn clock_ms(&self) -> u64 {
         self.inner.time.clock_ms()
@@ -327,7 +336,8 @@ impl<M: Machine> Consensus<M> {
         self.inner.timings
     }
 
-    /// Answers what waits, hands leadership over, saves a snapshot so that the next start is quick, and closes the disk. Idempotent.
+    /// Answers what waits, hands leadership over, saves a snapshot so that the next start is quick,
+    /// and closes the disk. Idempotent.
     pub async fn shutdown(&self) {
         let Some(mut parts) = self.inner.running.take() else { return };
         self.inner.queues.close();

@@ -1,8 +1,9 @@
-//! Whether this server leads *and* may act on it: its state holds everything that was committed before its term, and a majority
-//! has answered it of late.
+//! Whether this server leads *and* may act on it: its state holds everything that was committed
+//! before its term, and a majority has answered it of late.
 //!
-//! That is judged by when the answers came, not by what openraft's core says of them: a disk that hangs keeps it from saying anything
-//! new. It can be late by a moment, and so can whoever acts on it: what must not be done late is fenced by the term.
+//! That is judged by when the answers came, not by what openraft's core says of them: a disk that
+//! hangs keeps it from saying anything new. It can be late by a moment, and so can whoever acts on
+//! it: what must not be done late is fenced by the term.
 
 use std::time::Duration;
 
@@ -36,7 +37,8 @@ impl<M: Machine> Leadership<M> {
                 let silence = self.liveness.majority_silence(group.membership_config.membership());
                 (group.state == ServerState::Leader, group.vote.leader_id.term, silence)
             };
-            // The first entry of a term is the leader's own, so after it the state holds what was committed in those before.
+            // The first entry of a term is the leader's own, so after it the state holds what was
+            // committed in those before.
             let caught_up = self.applied.borrow_and_update().is_some_and(|id| id.leader_id.term == term);
             let may_act = leads && caught_up && silence.is_some_and(|silence| silence <= self.lost_after);
             let now = may_act.then_some(term);

@@ -5,13 +5,15 @@
 //!                             └──────> state_machine ──> reply, changes
 //! ```
 //!
-//! Reading order: [`machine`] (what is replicated; [`fleet`] is the real one), [`handle`] (the calls of other crates), [`batcher`] (many commands, one entry),
-//! [`codec`] (the frozen bytes; the only conversions), [`log_store`] and [`state_machine`] (openraft's two traits),
-//! [`transport`] (what is asked of a wire) with [`network`] (openraft's side of it) and [`peer`] (the receiving side),
-//! [`membership`] (who belongs to the group), [`election_timer`] (when a server stands for election), [`supervisor`] (a dead core ends the process).
+//! Reading order: [`machine`] (what is replicated; [`fleet`] is the real one), [`handle`] (the
+//! calls of other crates), [`batcher`] (many commands, one entry), [`codec`] (the frozen bytes; the
+//! only conversions), [`log_store`] and [`state_machine`] (openraft's two traits), [`transport`]
+//! (what is asked of a wire) with [`network`] (openraft's side of it) and [`peer`] (the receiving
+//! side), [`membership`] (who belongs to the group), [`election_timer`] (when a server stands for
+//! election), [`supervisor`] (a dead core ends the process).
 //!
-//! Absent on purpose: what a command means (`muster-state`), who may send it (`api`), bytes and connections between servers
-//! (`peers`), wall-clock reads outside [`clock`].
+//! Absent on purpose: what a command means (`muster-state`), who may send it (`api`), bytes and
+//! connections between servers (`peers`), wall-clock reads outside [`clock`].
 
 mod append_queue;
 pub mod batcher;

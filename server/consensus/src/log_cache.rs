@@ -1,12 +1,13 @@
-//! The newest entries in memory, so that applying what was just appended does not read it back from disk.
+//! The newest entries in memory, so that applying what was just appended does not read it back from
+//! disk.
 
 use std::collections::VecDeque;
 
 use super::machine::Machine;
 use super::types::Entry;
 
-/// Bytes of encoded entries kept; parsed they take as much again. Peers that lag further behind are served from disk; entries that were
-/// just appended are a few hundred KiB.
+/// Bytes of encoded entries kept; parsed they take as much again. Peers that lag further behind are
+/// served from disk; entries that were just appended are a few hundred KiB.
 pub(super) const CACHE_BYTES_MAX: usize = 2 * 1024 * 1024;
 
 /// A run of entries without holes that ends with the last one of the log.

@@ -1,8 +1,9 @@
 //! How far this server's log has got: in memory, and on its disk.
 //!
-//! A leader sends its entries to the others while its own disk still writes them, so that both take the time of one. Until they are
-//! on its disk nothing rests on them here: they are not applied, and nobody is told that they are committed. So what was acknowledged
-//! is on the disks of a majority. A leader that starts again may miss such entries, and must not go on in its old term.
+//! A leader sends its entries to the others while its own disk still writes them, so that both take
+//! the time of one. Until they are on its disk nothing rests on them here: they are not applied,
+//! and nobody is told that they are committed. So what was acknowledged is on the disks of a
+//! majority. A leader that starts again may miss such entries, and must not go on in its old term.
 
 use muster_state::planted::{Bug, is_planted};
 use tokio::sync::watch;

@@ -1,4 +1,5 @@
-//! openraft's log over [`muster_storage`]: says when what is durable, and keeps the newest entries at hand.
+//! openraft's log over [`muster_storage`]: says when what is durable, and keeps the newest entries
+//! at hand.
 
 use std::fmt::Debug;
 use std::ops::{Bound, RangeBounds};
@@ -16,7 +17,8 @@ use super::log_progress::LogProgress;
 use super::machine::Machine;
 use super::types::{Entry, LogId, ServerId, StorageError, TypeConfig, Vote};
 
-/// Bytes of entries in one message to a peer. openraft bounds messages by count only, and a peer refuses large ones.
+/// Bytes of entries in one message to a peer. openraft bounds messages by count only, and a peer
+/// refuses large ones.
 pub const MESSAGE_BYTES_MAX: usize = 1024 * 1024;
 
 /// The log as openraft drives it. Calls come from one task, in order.
@@ -45,11 +47,12 @@ impl<M: Machine> Clone for LogReader<M> {
 }
 
 impl<M: Machine> LogStore<M> {
-    /// Takes over the opened store of server `id`. `saved` says up to which index a snapshot is durable: no entry beyond it is purged.
+    /// Takes over the opened store of server `id`. `saved` says up to which index a snapshot is
+    /// durable: no entry beyond it is purged.
     ///
     /// # Errors
-    /// [`storage::Error::Damaged`] if vote and log contradict each other, for instance because the vote was lost: a server
-    /// that forgot its vote may vote twice.
+    /// [`storage::Error::Damaged`] if vote and log contradict each other, for instance because the
+    /// vote was lost: a server that forgot its vote may vote twice.
     pub async fn open(
         store: Store,
         id: ServerId,
@@ -58,7 +61,8 @@ impl<M: Machine> LogStore<M> {
     ) -> Result<Self, muster_storage::Error> {
         let mut vote = opened.vote.as_deref().map(codec::parse_vote).transpose().map_err(unreadable)?;
         if let Some(own) = vote.as_mut().filter(|vote| vote.leader_id.voted_for == Some(id)) {
-            // It led, or stood for it. openraft would go on leading, and this log may miss what it sent to the others: see `LogProgress`.
+            // It led, or stood for it. openraft would go on leading, and this log may miss what it
+            // sent to the others: see `LogProgress`.
             own.committed = false;
         }
         let committed = opened.committed.as_deref().map(codec::parse_log_id).transpose().map_err(unreadable)?;
@@ -92,7 +96,8 @@ impl<M: Machine> LogStore<M> {
         self.log_progress.clone()
     }
 
-    /// Whether this server leads in the term of that entry: only its leader makes entries of a term.
+    /// Whether this server leads in the term of that entry: only its leader makes entries of a
+    /// term.
     fn leads_in_term_of(&self, entry: LogId) -> bool {
         let vote = self.vote.map(|vote| vote.leader_id);
         vote.is_some_and(|vote| vote.voted_for == Some(self.id) && vote.term == entry.leader_id.term)
@@ -232,7 +237,8 @@ impl<M: Machine> RaftLogStorage<TypeConfig<M>> for LogStore<M> {
     {
         let mut records = Vec::new();
         let mut appended = Vec::new();
-        // What lies at or below the purge point is in the state already; the log may not grow a second beginning there.
+        // What lies at or below the purge point is in the state already; the log may not grow a
+        // second beginning there.
         let begin = self.purged.map_or(0, |purged| purged.index + 1);
         for entry in entries.into_iter().filter(|entry| entry.log_id.index >= begin) {
             let payload = codec::render_entry(&entry);
@@ -247,7 +253,8 @@ impl<M: Machine> RaftLogStorage<TypeConfig<M>> for LogStore<M> {
             return Ok(());
         };
         let newest = newest.log_id;
-        // openraft sends entries out once it is told that they are on the disk. The leader's own may leave before: see `LogProgress`.
+        // openraft sends entries out once it is told that they are on the disk. The leader's own
+        // may leave before: see `LogProgress`.
         let (early, late) = if self.leads_in_term_of(newest) { (Some(callback), None) } else { (None, Some(callback)) };
         let log_progress = self.log_progress.clone();
         // On failure the process ends before this could be called.
@@ -280,8 +287,9 @@ impl<M: Machine> RaftLogStorage<TypeConfig<M>> for LogStore<M> {
         Ok(())
     }
 
-    /// openraft asks for this at once when a leader's snapshot has come, while that is still being saved. Were the log shorter
-    /// before the snapshot is durable, a server that loses power in between could never start again.
+    /// openraft asks for this at once when a leader's snapshot has come, while that is still being
+    /// saved. Were the log shorter before the snapshot is durable, a server that loses power in
+    /// between could never start again.
     async fn purge(&mut self, log_id: LogId) -> Result<(), StorageError> {
         if self.purged >= Some(log_id) {
             return Ok(());

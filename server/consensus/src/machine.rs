@@ -19,8 +19,8 @@ pub struct Applied<R, C> {
 
 /// A deterministic state: equal commands in equal order make equal bytes.
 ///
-/// It is a trait because the tests of consensus run over a small machine of their own, and because `muster-state` may not
-/// know consensus.
+/// It is a trait because the tests of consensus run over a small machine of their own, and because
+/// `muster-state` may not know consensus.
 pub trait Machine: Clone + Default + Send + Sync + 'static {
     /// One command with its input. Its JSON is stored for years: see [`super::codec`].
     type Command: Clone + Serialize + DeserializeOwned + Send + Sync + 'static;
@@ -29,17 +29,19 @@ pub trait Machine: Clone + Default + Send + Sync + 'static {
     /// What a command changed, for watchers.
     type Change: Clone + Ord + Send + Sync + 'static;
 
-    /// Applies one command of the entry at `index`. No clock, no randomness, no I/O: it runs on every server and again at
-    /// every start.
+    /// Applies one command of the entry at `index`. No clock, no randomness, no I/O: it runs on
+    /// every server and again at every start.
     fn apply(&mut self, index: u64, stamp: Stamp, command: Self::Command) -> Applied<Self::Reply, Self::Change>;
 
-    /// The version of the state that a program must know to apply this command: an entry of the log says it.
+    /// The version of the state that a program must know to apply this command: an entry of the log
+    /// says it.
     fn needed(command: &Self::Command) -> Version {
         let _ = command;
         version::FIRST
     }
 
-    /// Whether this program may go on with this state. A command can have taken it to a version that only later programs know.
+    /// Whether this program may go on with this state. A command can have taken it to a version
+    /// that only later programs know.
     ///
     /// # Errors
     /// A sentence that says what to install.
@@ -47,17 +49,19 @@ pub trait Machine: Clone + Default + Send + Sync + 'static {
         Ok(())
     }
 
-    /// The latest time the state has seen; zero at first. It is part of the state, so that it outlives the entry that brought
-    /// it.
+    /// The latest time the state has seen; zero at first. It is part of the state, so that it
+    /// outlives the entry that brought it.
     fn latest(&self) -> Stamp;
 
-    /// Adds the records that these changes concern to the hash by which servers compare their states: equal states add equal bytes. A
-    /// machine that adds nothing is compared by its replies alone.
+    /// Adds the records that these changes concern to the hash by which servers compare their
+    /// states: equal states add equal bytes. A machine that adds nothing is compared by its replies
+    /// alone.
     fn hash_changed(&self, changes: &BTreeSet<Self::Change>, hash: &mut Sha256) {
         let _ = (changes, hash);
     }
 
-    /// Adds a part of the state to that hash, changed or not. Each number is another part, and successive numbers reach all of it.
+    /// Adds a part of the state to that hash, changed or not. Each number is another part, and
+    /// successive numbers reach all of it.
     fn hash_part(&self, part: u64, hash: &mut Sha256) {
         let _ = (part, hash);
     }

@@ -1,4 +1,5 @@
-//! Who belongs to the group: joining, voting, leaving, and handing leadership over. All of it is asked of the leader.
+//! Who belongs to the group: joining, voting, leaving, and handing leadership over. All of it is
+//! asked of the leader.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -62,8 +63,8 @@ pub enum MembershipError {
 }
 
 impl<M: Machine> Consensus<M> {
-    /// Adds a server that receives the log and does not vote. Returns when that is committed, not when the server has caught up;
-    /// does nothing if it is a member already.
+    /// Adds a server that receives the log and does not vote. Returns when that is committed, not
+    /// when the server has caught up; does nothing if it is a member already.
     ///
     /// # Errors
     /// [`MembershipError`].
@@ -84,16 +85,18 @@ impl<M: Machine> Consensus<M> {
             Some(member) if member.peer == peer && leads(self.raft()) => {
                 self.settled(move |members| members.get_node(&id) == Some(&peer)).await
             }
-            // Safe here, though openraft warns of it: on each connection the wire makes sure that it reached that server.
+            // Safe here, though openraft warns of it: on each connection the wire makes sure that
+            // it reached that server.
             Some(_) => self.change(ChangeMembers::SetNodes([(id, peer)].into())).await,
         }
     }
 
-    /// Makes exactly these servers voters, through a joint configuration. Who was a voter and is not any more stays as a learner.
+    /// Makes exactly these servers voters, through a joint configuration. Who was a voter and is
+    /// not any more stays as a learner.
     ///
     /// # Errors
-    /// [`MembershipError`]; after [`MembershipError::TimedOut`] the group may be left in the joint configuration: see
-    /// [`Consensus::finish_joint`].
+    /// [`MembershipError`]; after [`MembershipError::TimedOut`] the group may be left in the joint
+    /// configuration: see [`Consensus::finish_joint`].
     pub async fn change_voters(&self, voters: BTreeSet<ServerId>) -> Result<(), MembershipError> {
         self.change(ChangeMembers::ReplaceAllVoters(voters)).await
     }
@@ -110,8 +113,9 @@ impl<M: Machine> Consensus<M> {
         self.change(ChangeMembers::AddVoterIds(BTreeSet::new())).await
     }
 
-    /// Takes a server out of the group; a voter stops voting first. Does nothing if it is not a member. A leader should hand over
-    /// before it is removed: once it votes no more it steps down, and the rest is asked of the next one.
+    /// Takes a server out of the group; a voter stops voting first. Does nothing if it is not a
+    /// member. A leader should hand over before it is removed: once it votes no more it steps down,
+    /// and the rest is asked of the next one.
     ///
     /// # Errors
     /// [`MembershipError`].
@@ -137,12 +141,14 @@ impl<M: Machine> Consensus<M> {
 
     /// Hands leadership to a voter that has kept up, and returns when it leads.
     ///
-    /// This is a step-down, for the library has no transfer: this leader begins nothing new, stops its heartbeats, waits until
-    /// followers would vote for another one (their lease) and `to` has its whole log, and tells `to` to stand. Commands wait meanwhile, they are not lost. If
-    /// `to` does not win, this server or another one leads again after an election.
+    /// This is a step-down, for the library has no transfer: this leader begins nothing new, stops
+    /// its heartbeats, waits until followers would vote for another one (their lease) and `to` has
+    /// its whole log, and tells `to` to stand. Commands wait meanwhile, they are not lost. If `to`
+    /// does not win, this server or another one leads again after an election.
     ///
     /// # Errors
-    /// [`MembershipError::CannotLead`], [`MembershipError::TimedOut`]; [`MembershipError::NotLeader`] also if a third server won.
+    /// [`MembershipError::CannotLead`], [`MembershipError::TimedOut`];
+    /// [`MembershipError::NotLeader`] also if a third server won.
     pub async fn hand_over_leadership(&self, to: ServerId) -> Result<(), MembershipError> {
         let status = self.status();
         if status.leader == Some(to) {
@@ -156,7 +162,8 @@ impl<M: Machine> Consensus<M> {
             return Err(MembershipError::CannotLead(to));
         };
         let quiet = Quiet::keep(self);
-        // With at most three voters the two of them are a majority, and need nobody whose lease still runs. A heartbeat may be on its way.
+        // With at most three voters the two of them are a majority, and need nobody whose lease
+        // still runs. A heartbeat may be on its way.
         if status.voters().count() > 3 {
             tokio::time::sleep(self.timings().lease + self.timings().heartbeat).await;
         }
@@ -173,7 +180,8 @@ impl<M: Machine> Consensus<M> {
         outcome
     }
 
-    /// Tells `to` to stand, again and again: a leader that was elected a moment ago has a lease as well, and votes for nobody before its end.
+    /// Tells `to` to stand, again and again: a leader that was elected a moment ago has a lease as
+    /// well, and votes for nobody before its end.
     async fn until_another_leads(&self, to: ServerId, peer: &Peer) -> Result<ServerId, MembershipError> {
         let mut metrics = self.raft().metrics();
         loop {
@@ -194,7 +202,8 @@ impl<M: Machine> Consensus<M> {
         }
     }
 
-    /// Waits until the server has all entries of this leader, which takes no more: others vote for nobody who has fewer than they.
+    /// Waits until the server has all entries of this leader, which takes no more: others vote for
+    /// nobody who has fewer than they.
     async fn has_whole_log(&self, id: ServerId) -> bool {
         let mut metrics = self.raft().metrics();
         let has_all = metrics.wait_for(|now| {
@@ -204,8 +213,8 @@ impl<M: Machine> Consensus<M> {
         tokio::time::timeout(CATCH_UP_WITHIN, has_all).await.is_ok_and(|now| now.is_ok())
     }
 
-    /// Hands leadership to whichever voter is best prepared, if this server leads others: a restart then costs no election
-    /// time-out. Tries once, and not for long.
+    /// Hands leadership to whichever voter is best prepared, if this server leads others: a restart
+    /// then costs no election time-out. Tries once, and not for long.
     pub(super) async fn hand_over_to_any(&self) {
         let status = self.status();
         let others = status.members.iter().filter(|(id, member)| **id != status.id && member.voter);
@@ -220,8 +229,9 @@ impl<M: Machine> Consensus<M> {
         }
     }
 
-    /// A group that looks as it was asked to is not there yet while the entry that makes it so may still be lost. And a later leader,
-    /// of whom this server has not heard, may have changed it again: a majority must say that this one leads.
+    /// A group that looks as it was asked to is not there yet while the entry that makes it so may
+    /// still be lost. And a later leader, of whom this server has not heard, may have changed it
+    /// again: a majority must say that this one leads.
     async fn settled(&self, is_so: impl FnOnce(&Membership) -> bool + Send + 'static) -> Result<(), MembershipError> {
         let term = self.status().term;
         let looked = self.raft().with_raft_state(|state| {
@@ -253,7 +263,8 @@ impl<M: Machine> Consensus<M> {
     }
 }
 
-/// A leader that begins nothing and sends no heartbeats, until this is dropped. What it sends renews the lease of followers.
+/// A leader that begins nothing and sends no heartbeats, until this is dropped. What it sends
+/// renews the lease of followers.
 struct Quiet<'a, M: Machine>(&'a Consensus<M>);
 
 impl<'a, M: Machine> Quiet<'a, M> {

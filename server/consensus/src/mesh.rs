@@ -1,4 +1,5 @@
-//! A group of servers in one process, for tests: messages are calls, and any way between two servers can be cut.
+//! A group of servers in one process, for tests: messages are calls, and any way between two
+//! servers can be cut.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -22,7 +23,8 @@ use super::{Consensus, MembershipError, Options, PeerHandle, ProposeError, Sende
 /// Longer than anything takes that a test waits for.
 pub const LONG: Duration = Duration::from_secs(30);
 
-/// Tests share few cores: a pause of a second costs a leader nothing, so who founded a group leads it until a test ends that.
+/// Tests share few cores: a pause of a second costs a leader nothing, so who founded a group leads
+/// it until a test ends that.
 const TIMINGS: Timings = Timings {
     heartbeat: Duration::from_millis(100),
     lease: Duration::from_secs(1),
@@ -89,7 +91,8 @@ impl<M: Machine> Mesh<M> {
         self.ways().deaf.insert(id);
     }
 
-    /// The next leader that the server asks how far it must read names its first entry, and is lost with it.
+    /// The next leader that the server asks how far it must read names its first entry, and is lost
+    /// with it.
     pub fn mislead(&self, id: ServerId) {
         self.ways().misled.insert(id);
     }
@@ -195,7 +198,8 @@ pub fn peer(id: ServerId) -> Peer {
     Peer { address: format!("server-{id}:9446") }
 }
 
-/// Servers of a test that failed still run, and would end the process when their disk goes: its message is worth more.
+/// Servers of a test that failed still run, and would end the process when their disk goes: its
+/// message is worth more.
 impl Drop for Group {
     fn drop(&mut self) {
         if std::thread::panicking() {
@@ -291,7 +295,8 @@ impl Group {
         }
     }
 
-    /// Who leads, by the word of one that runs; waits for it. A leader that nobody reaches does not count.
+    /// Who leads, by the word of one that runs; waits for it. A leader that nobody reaches does not
+    /// count.
     pub async fn leader(&self) -> Consensus<TestMachine> {
         until(|| {
             let leaders = self.servers.iter().filter(|(id, server)| server.status().leader == Some(**id));
@@ -301,7 +306,8 @@ impl Group {
         .await
     }
 
-    /// Asks whoever leads until it is done: leaders change, and changes of the group are made one at a time.
+    /// Asks whoever leads until it is done: leaders change, and changes of the group are made one
+    /// at a time.
     pub async fn ask_leader(&self, ask: impl AsyncFn(&Consensus<TestMachine>) -> Result<(), MembershipError>) {
         loop {
             match ask(&self.leader().await).await {

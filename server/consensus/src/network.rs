@@ -1,4 +1,5 @@
-//! openraft's network over any [`Transport`]: deadlines, back-off, and failures in openraft's words.
+//! openraft's network over any [`Transport`]: deadlines, back-off, and failures in openraft's
+//! words.
 
 use std::collections::BTreeSet;
 use std::error::Error;
@@ -22,20 +23,22 @@ use super::peer_liveness::PeerLiveness;
 use super::transport::{Append, Ballot, SnapshotChunk, Transport, TransportError, in_time};
 use super::types::{LogId, Peer, ServerId, TypeConfig, Vote};
 
-/// Pauses after a peer was not reached, the last one for ever. While it lasts the peer hears nothing, heartbeats neither, so it
-/// stays well below an election time-out.
+/// Pauses after a peer was not reached, the last one for ever. While it lasts the peer hears
+/// nothing, heartbeats neither, so it stays well below an election time-out.
 const BACKOFF_MS: [u64; 4] = [20, 50, 100, 200];
 
-/// A message that timed out with more bytes than this is tried again with half its entries: the link may be too slow for it.
+/// A message that timed out with more bytes than this is tried again with half its entries: the
+/// link may be too slow for it.
 const SLOW_LINK_BYTES: usize = 128 * 1024;
 
-/// How long a follower may be left without word that entries are committed, while others may follow that bring the word along. It is longer
-/// than a client that is alone takes to ask again: its next command would have to wait, since openraft sends no entries to a follower before
-/// this message is answered.
+/// How long a follower may be left without word that entries are committed, while others may follow
+/// that bring the word along. It is longer than a client that is alone takes to ask again: its next
+/// command would have to wait, since openraft sends no entries to a follower before this message is
+/// answered.
 const FOLLOWED_WITHIN: Duration = Duration::from_millis(5);
 
-/// Followers whose commands are in entries that are under way. They are told at once that these are committed: they wait for the
-/// answers. Cheap to clone.
+/// Followers whose commands are in entries that are under way. They are told at once that these are
+/// committed: they wait for the answers. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Expecting(Arc<Mutex<BTreeSet<ServerId>>>);
 
@@ -118,8 +121,9 @@ struct LastAccepted {
     committed: Option<LogId>,
 }
 
-/// How long the news of a higher vote is held back after a message that failed. openraft 0.9.25 ends its way to the peer that names one, and the
-/// whole server if it then wants to send a snapshot there, for it had not taken in yet that the message before failed.
+/// How long the news of a higher vote is held back after a message that failed. openraft 0.9.25
+/// ends its way to the peer that names one, and the whole server if it then wants to send a
+/// snapshot there, for it had not taken in yet that the message before failed.
 const HIGHER_VOTE_AFTER: Duration = Duration::from_millis(50);
 
 type Failed<E> = RPCError<ServerId, Peer, RaftError<ServerId, E>>;
@@ -132,8 +136,8 @@ struct MessageSummary {
 }
 
 impl<M: Machine> Link<M> {
-    /// Waits for the answer a little less long than openraft does, so that openraft hears why there was none. `follows` says whether the
-    /// one who gave that answer follows this server.
+    /// Waits for the answer a little less long than openraft does, so that openraft hears why there
+    /// was none. `follows` says whether the one who gave that answer follows this server.
     async fn deliver<R, E: Error>(
         &self,
         sent: MessageSummary,
@@ -157,7 +161,8 @@ impl<M: Machine> Link<M> {
         }
     }
 
-    /// Whether this message only says that more is committed, and need not be sent, because entries follow that say it too.
+    /// Whether this message only says that more is committed, and need not be sent, because entries
+    /// follow that say it too.
     async fn is_overtaken(&self, rpc: &Append<M>) -> bool {
         let Some(taken) = self.taken.filter(|taken| taken.vote == rpc.vote && taken.last == rpc.prev_log_id) else {
             return false;

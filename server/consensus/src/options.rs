@@ -11,7 +11,8 @@ use super::clock::{Clock, SystemClock};
 use super::error::OpenError;
 use super::types::ServerId;
 
-/// Entries in one message to a peer at most; bytes are bounded by [`super::log_store::MESSAGE_BYTES_MAX`].
+/// Entries in one message to a peer at most; bytes are bounded by
+/// [`super::log_store::MESSAGE_BYTES_MAX`].
 pub const MESSAGE_ENTRIES_MAX: u64 = 64;
 
 /// Bytes of one chunk of a snapshot.
@@ -30,7 +31,8 @@ pub struct Options {
     pub disk: Option<Box<dyn Backend>>,
     /// This machine's clock.
     pub clock: Arc<dyn Clock>,
-    /// Entries between two snapshots, at least one. Each costs one copy of the state; all entries since the last are applied at start.
+    /// Entries between two snapshots, at least one. Each costs one copy of the state; all entries
+    /// since the last are applied at start.
     pub snapshot_every: u64,
     /// How long things take between servers.
     pub timings: Timings,
@@ -53,11 +55,13 @@ impl Options {
 
 /// How long things take between servers. All servers of a group should have the same.
 ///
-/// A follower stands for election when it has heard no leader for `election_max` plus a time between `election_min` and `election_max`
-/// that is drawn anew each time. When the leader's connections have ended, as they do with its process, it stands soon after the `lease`.
+/// A follower stands for election when it has heard no leader for `election_max` plus a time
+/// between `election_min` and `election_max` that is drawn anew each time. When the leader's
+/// connections have ended, as they do with its process, it stands soon after the `lease`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timings {
-    /// Between two heartbeats. openraft gives each `AppendEntries` as long, with entries or without; nine tenths of it are used.
+    /// Between two heartbeats. openraft gives each `AppendEntries` as long, with entries or
+    /// without; nine tenths of it are used.
     pub heartbeat: Duration,
     /// For so long after it has heard a leader a server votes for nobody else.
     pub lease: Duration,
@@ -68,7 +72,8 @@ pub struct Timings {
 }
 
 impl Default for Timings {
-    /// For servers in one place: a stall of half a second (a busy disk, a paused machine) costs no election.
+    /// For servers in one place: a stall of half a second (a busy disk, a paused machine) costs no
+    /// election.
     fn default() -> Self {
         Self {
             heartbeat: Duration::from_millis(100),
@@ -80,7 +85,8 @@ impl Default for Timings {
 }
 
 impl Timings {
-    /// A leader that no majority has answered for so long takes nothing more on: another may lead by then.
+    /// A leader that no majority has answered for so long takes nothing more on: another may lead
+    /// by then.
     pub(super) fn lost_after(self) -> Duration {
         self.election_max + self.election_min
     }
@@ -92,7 +98,8 @@ pub(super) fn config(snapshot_every: u64, timings: Timings) -> Result<Config, Op
     let config = Config {
         cluster_name: "muster".to_owned(),
         heartbeat_interval: millis(timings.heartbeat),
-        // openraft takes the longest time-out for the lease. The shortest is for its own timer, which is off.
+        // openraft takes the longest time-out for the lease. The shortest is for its own timer,
+        // which is off.
         election_timeout_min: millis(timings.lease).saturating_sub(1),
         election_timeout_max: millis(timings.lease),
         install_snapshot_timeout: millis(SNAPSHOT_CHUNK_WITHIN),

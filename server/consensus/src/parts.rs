@@ -1,4 +1,5 @@
-//! What runs beside openraft: the tasks, the queues into them, and the order in which all of it ends.
+//! What runs beside openraft: the tasks, the queues into them, and the order in which all of it
+//! ends.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
@@ -86,7 +87,8 @@ impl Parts {
         ended("the proposer", &mut self.proposer).await;
     }
 
-    /// Stops openraft and what surrounds it. The directory is free for another owner only when nothing writes to it any more.
+    /// Stops openraft and what surrounds it. The directory is free for another owner only when
+    /// nothing writes to it any more.
     pub(super) async fn stop<M: Machine>(self, raft: Raft<M>) {
         let Self { proposer, helpers, disk, closing: _, stopping } = self;
         stopping.store(true, Ordering::Release);
@@ -105,8 +107,8 @@ impl Parts {
     }
 }
 
-/// The parts while they run. Without a shutdown everything ends all the same when this is dropped, only less politely:
-/// openraft's tasks would outlive their handles.
+/// The parts while they run. Without a shutdown everything ends all the same when this is dropped,
+/// only less politely: openraft's tasks would outlive their handles.
 pub(super) struct Running<M: Machine> {
     parts: Mutex<Option<Parts>>,
     raft: Raft<M>,

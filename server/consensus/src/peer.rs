@@ -23,8 +23,9 @@ use super::types::{Raft, ServerId, Vote};
 
 /// The calls of other servers. Cheap to clone; it does not keep consensus running.
 ///
-/// `from` is the sender, as the wire has authenticated it. Who does not belong to the group, as far as this server can know, is
-/// refused: its message is not looked at. Raft's own messages are taken from voters alone.
+/// `from` is the sender, as the wire has authenticated it. Who does not belong to the group, as far
+/// as this server can know, is refused: its message is not looked at. Raft's own messages are taken
+/// from voters alone.
 pub struct PeerHandle<M: Machine> {
     raft: Raft<M>,
     shared: Arc<Shared<M>>,
@@ -112,23 +113,24 @@ impl<M: Machine> PeerHandle<M> {
         }
     }
 
-    /// Takes entries or a heartbeat from a leader. A server that has no log yet takes them from whoever was certified as a voter:
-    /// that is how it learns of its group.
+    /// Takes entries or a heartbeat from a leader. A server that has no log yet takes them from
+    /// whoever was certified as a voter: that is how it learns of its group.
     ///
     /// # Errors
     /// [`PeerError`].
     pub async fn append_entries(&self, from: Sender, rpc: Append<M>) -> Result<Appended, PeerError> {
         self.admit_voter(from, rpc.vote)?;
         refuse_gaps(&rpc)?;
-        // Here and not once it is carried out: a disk of this server's own that stalls is no silence of the leader's.
+        // Here and not once it is carried out: a disk of this server's own that stalls is no
+        // silence of the leader's.
         if rpc.vote >= self.raft.metrics().borrow().vote {
             self.election_events.heard_leader();
         }
         Ok(self.append_queue.append(&self.raft, rpc).await)
     }
 
-    /// A connection from that server has ended, as those of a process that dies do. If it leads, and is not heard again, this server stands
-    /// for election earlier.
+    /// A connection from that server has ended, as those of a process that dies do. If it leads,
+    /// and is not heard again, this server stands for election earlier.
     pub fn disconnected(&self, from: ServerId) {
         if self.raft.metrics().borrow().current_leader == Some(from) {
             self.election_events.leader_disconnected();
@@ -151,7 +153,8 @@ impl<M: Machine> PeerHandle<M> {
         Ok(voted)
     }
 
-    /// Takes a chunk of a leader's snapshot. Chunks come in order; one that does not fit starts the transfer again.
+    /// Takes a chunk of a leader's snapshot. Chunks come in order; one that does not fit starts the
+    /// transfer again.
     ///
     /// # Errors
     /// [`PeerError`].
@@ -177,7 +180,8 @@ impl<M: Machine> PeerHandle<M> {
         Ok(openraft::raft::InstallSnapshotResponse { vote })
     }
 
-    /// Takes commands that another server forwards, if this one leads, and answers when they are applied. It never passes them on.
+    /// Takes commands that another server forwards, if this one leads, and answers when they are
+    /// applied. It never passes them on.
     ///
     /// # Errors
     /// [`PeerError::NotAMember`].
@@ -199,8 +203,8 @@ impl<M: Machine> PeerHandle<M> {
         })
     }
 
-    /// Confirms with a quorum that this server leads, and says up to where a state must have got to hold everything that was
-    /// acknowledged before.
+    /// Confirms with a quorum that this server leads, and says up to where a state must have got to
+    /// hold everything that was acknowledged before.
     ///
     /// # Errors
     /// [`PeerError::NotAMember`].
@@ -209,7 +213,8 @@ impl<M: Machine> PeerHandle<M> {
         Ok(read_index(&self.raft).await)
     }
 
-    /// Stands for election now, if this server votes and the sender is the leader, which hands over. Nobody else has a say in it.
+    /// Stands for election now, if this server votes and the sender is the leader, which hands
+    /// over. Nobody else has a say in it.
     ///
     /// # Errors
     /// [`PeerError::NotAMember`].
@@ -233,8 +238,8 @@ impl<M: Machine> PeerHandle<M> {
         Ok(self.time.shown_ms())
     }
 
-    /// The index of the last entry in this server's log, and its vote: what it says of itself when it starts. At the start both
-    /// are those on disk.
+    /// The index of the last entry in this server's log, and its vote: what it says of itself when
+    /// it starts. At the start both are those on disk.
     ///
     /// # Errors
     /// [`ReadError::Unavailable`] if consensus has stopped.
@@ -244,7 +249,8 @@ impl<M: Machine> PeerHandle<M> {
         Ok((self.raft.metrics().borrow().last_log_index, vote))
     }
 
-    /// Index of the last entry that this server has applied, if `voter` is the only one that votes: then that entry was on its disk.
+    /// Index of the last entry that this server has applied, if `voter` is the only one that votes:
+    /// then that entry was on its disk.
     #[must_use]
     pub fn committed_alone_by(&self, voter: ServerId) -> Option<u64> {
         let metrics = self.raft.metrics();
@@ -267,9 +273,10 @@ impl<M: Machine> PeerHandle<M> {
         group.membership_config.membership().voter_ids().any(|voter| voter != group.id)
     }
 
-    /// Whether the sender votes, and `vote` is its own. Who votes stands in this server's log. But this server may lag behind one
-    /// that was promoted since, and leads; refusing it would leave this one behind for ever. So a voter's certificate counts too,
-    /// unless its server is known to have left: a number is never used twice.
+    /// Whether the sender votes, and `vote` is its own. Who votes stands in this server's log. But
+    /// this server may lag behind one that was promoted since, and leads; refusing it would leave
+    /// this one behind for ever. So a voter's certificate counts too, unless its server is known to
+    /// have left: a number is never used twice.
     fn admit_voter(&self, Sender { id, votes }: Sender, vote: Vote) -> Result<(), PeerError> {
         if vote.leader_id.voted_for != Some(id) {
             return Err(PeerError::NotItsOwn { from: id });
@@ -292,8 +299,9 @@ impl<M: Machine> PeerHandle<M> {
     }
 }
 
-/// openraft takes such entries as they are, and this server's log, which holds no gaps, would end the process. They come from a
-/// server that led until now: its way to this one reads the log once more while what it reads is being purged.
+/// openraft takes such entries as they are, and this server's log, which holds no gaps, would end
+/// the process. They come from a server that led until now: its way to this one reads the log once
+/// more while what it reads is being purged.
 fn refuse_gaps<M: Machine>(rpc: &Append<M>) -> Result<(), PeerError> {
     let first = rpc.prev_log_id.map_or(0, |previous| previous.index + 1);
     let misplaced = (first..).zip(&rpc.entries).find(|(expected, entry)| entry.log_id.index != *expected);

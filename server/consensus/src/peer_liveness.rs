@@ -1,7 +1,9 @@
-//! When each peer followed this server last. openraft tells a leader how far its peers are, but not whether they still are; and of
-//! when a majority answered it tells only what was so when its core turned last, which a disk that hangs keeps from turning.
+//! When each peer followed this server last. openraft tells a leader how far its peers are, but not
+//! whether they still are; and of when a majority answered it tells only what was so when its core
+//! turned last, which a disk that hangs keeps from turning.
 //!
-//! Says in the log when a peer is lost and when it is back: openraft would say it several times a second.
+//! Says in the log when a peer is lost and when it is back: openraft would say it several times a
+//! second.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -89,7 +91,8 @@ impl PeerLiveness {
         self.peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// How long ago that peer answered, nothing for this server itself; `None`: never since this server started.
+    /// How long ago that peer answered, nothing for this server itself; `None`: never since this
+    /// server started.
     pub(super) fn silence(&self, of: ServerId) -> Option<Duration> {
         if of == self.id {
             return Some(Duration::ZERO);
@@ -97,8 +100,8 @@ impl PeerLiveness {
         self.peers().get(&of)?.heard.as_ref().map(Instant::elapsed)
     }
 
-    /// For how long no majority of the voters has answered, or of either set of them while they change; `None`: since this server
-    /// started.
+    /// For how long no majority of the voters has answered, or of either set of them while they
+    /// change; `None`: since this server started.
     pub(super) fn majority_silence(&self, members: &Membership) -> Option<Duration> {
         let silence = |voters: &BTreeSet<ServerId>| {
             let mut silences: Vec<_> = voters.iter().filter_map(|voter| self.silence(*voter)).collect();

@@ -1,5 +1,6 @@
-//! This server's proposals without a reply. Replies come with the log: when an entry is applied, the callers of this server's proposals
-//! in it are answered. So a caller that has its reply can also read what it wrote, on any server.
+//! This server's proposals without a reply. Replies come with the log: when an entry is applied,
+//! the callers of this server's proposals in it are answered. So a caller that has its reply can
+//! also read what it wrote, on any server.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU8, Ordering};
@@ -90,20 +91,22 @@ struct Pending<M: Machine> {
     delivery: Delivery,
 }
 
-/// Who may have a proposal. Once another server may have it, it is only sent again as it is: with other commands under the same number,
-/// replies could go to the wrong callers.
+/// Who may have a proposal. Once another server may have it, it is only sent again as it is: with
+/// other commands under the same number, replies could go to the wrong callers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Delivery {
     /// This server only.
     NotSent,
-    /// It was sent to a leader once. After a second time a refusal says nothing: it may be the answer to the other copy.
+    /// It was sent to a leader once. After a second time a refusal says nothing: it may be the
+    /// answer to the other copy.
     SentOnce,
     /// It may be in a log.
     Unknown,
 }
 
 impl<M: Machine> Pending<M> {
-    /// Prepares it for sending: leaves out commands whose callers gave up. Returns false if none is left.
+    /// Prepares it for sending: leaves out commands whose callers gave up. Returns false if none is
+    /// left.
     fn claim(&mut self) -> bool {
         if self.delivery != Delivery::NotSent {
             return self.callers.iter().any(|caller| !caller.reply.is_closed());
@@ -196,7 +199,8 @@ impl<M: Machine> PendingProposals<M> {
         sequence
     }
 
-    /// Returns the proposal of this number for sending, with its fence; none if it has its reply or no caller waits any more.
+    /// Returns the proposal of this number for sending, with its fence; none if it has its reply or
+    /// no caller waits any more.
     pub(super) fn send(&self, sequence: u64) -> Option<(Option<u64>, Proposal<M>)> {
         let mut proposals = self.proposals();
         let owed = proposals.owed.get_mut(&sequence)?;
@@ -215,7 +219,8 @@ impl<M: Machine> PendingProposals<M> {
         }
     }
 
-    /// Notes that the proposal got into no log of this server. If no other server has it either, its callers may cancel again.
+    /// Notes that the proposal got into no log of this server. If no other server has it either,
+    /// its callers may cancel again.
     pub(super) fn is_in_no_log(&self, sequence: u64) {
         let mut proposals = self.proposals();
         if let Some(owed) = proposals.owed.get_mut(&sequence).filter(|owed| owed.delivery == Delivery::NotSent) {
@@ -232,7 +237,8 @@ impl<M: Machine> PendingProposals<M> {
         }
     }
 
-    /// Answers the callers of a proposal with an error, or with [`ProposeError::TimedOut`] if another server may have it.
+    /// Answers the callers of a proposal with an error, or with [`ProposeError::TimedOut`] if
+    /// another server may have it.
     pub(super) fn refuse(&self, sequence: u64, error: &ProposeError) {
         let owed = self.proposals().owed.remove(&sequence);
         if let Some(owed) = owed {

@@ -1,4 +1,5 @@
-//! The unit of client sessions (Raft dissertation, section 6.3): commands that one server took and proposes together, under a number.
+//! The unit of client sessions (Raft dissertation, section 6.3): commands that one server took and
+//! proposes together, under a number.
 //!
 //! However often a server sends a proposal, the log carries it out once.
 
@@ -10,7 +11,8 @@ use super::error::ProposeError;
 use super::machine::Machine;
 use super::types::ServerId;
 
-/// Proposals of one server that may be without a reply at once. It bounds what the state remembers of each server.
+/// Proposals of one server that may be without a reply at once. It bounds what the state remembers
+/// of each server.
 pub const WINDOW: u64 = 64;
 
 /// Identifies a proposal among all that were ever made.
@@ -31,7 +33,8 @@ pub struct Proposal<M: Machine> {
     /// Its number.
     pub id: ProposalId,
     pub(super) commands: Arc<[M::Command]>,
-    /// What `commands` look like in an entry: their JSON, with commas between. Only `codec` makes it.
+    /// What `commands` look like in an entry: their JSON, with commas between. Only `codec` makes
+    /// it.
     pub(super) json: Arc<str>,
 }
 
@@ -83,7 +86,8 @@ pub(super) enum Outcome<M: Machine> {
     Done(Arc<[M::Reply]>),
     /// Its term is over; nothing was carried out.
     Fenced,
-    /// Nobody waits for it, or its server is no member or has started anew since; nothing was carried out.
+    /// Nobody waits for it, or its server is no member or has started anew since; nothing was
+    /// carried out.
     Dead,
 }
 
@@ -101,7 +105,7 @@ impl<M: Machine> Outcome<M> {
 /// The leader's answer to a proposal that it has carried out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Forwarded {
-    /// The entry by which it is applied at the latest. The replies come with the log: whoever sent the proposal finds them in its
-    /// own state, and so reads what it wrote.
+    /// The entry by which it is applied at the latest. The replies come with the log: whoever sent
+    /// the proposal finds them in its own state, and so reads what it wrote.
     pub index: u64,
 }

@@ -1,4 +1,5 @@
-//! The task through which all commands of this server go: as leader it writes entries, as follower it forwards proposals to the leader.
+//! The task through which all commands of this server go: as leader it writes entries, as follower
+//! it forwards proposals to the leader.
 //!
 //! ```text
 //! local queue ──┐                      ┌── leads:   proposals ──> one entry ──> openraft
@@ -7,8 +8,9 @@
 //!                                      └── nobody leads: everything waits here, and can be given up
 //! ```
 //!
-//! Commands of many callers wait a moment for each other: [`batch_delay`]. A proposal is sent until it has its
-//! reply (see [`super::pending`]) or no caller waits for it. The log carries it out once.
+//! Commands of many callers wait a moment for each other: [`batch_delay`]. A proposal is sent until
+//! it has its reply (see [`super::pending`]) or no caller waits for it. The log carries it out
+//! once.
 
 mod batch_delay;
 mod sending;
@@ -36,10 +38,12 @@ use sending::{EntryEnd, ForwardOutcome, Writing};
 /// Entries under way at once: while one is, the commands for the next gather.
 const ENTRIES_IN_FLIGHT: usize = 1;
 
-/// Proposals under way to the leader at once: enough that one is always there when the leader begins an entry.
+/// Proposals under way to the leader at once: enough that one is always there when the leader
+/// begins an entry.
 const PROPOSALS_IN_FLIGHT: usize = 4;
 
-/// Proposals of other servers that may wait here. They are few: each server has a handful under way.
+/// Proposals of other servers that may wait here. They are few: each server has a handful under
+/// way.
 pub(super) const ARRIVED_MAX: usize = 64;
 
 /// After something was refused: a leader that is just being elected knows it a moment later.
@@ -74,8 +78,8 @@ pub(super) struct Proposer<M: Machine> {
     pub(super) expecting: Expecting,
     pub(super) time: Arc<Timekeeper<M>>,
     pub(super) leadership: watch::Receiver<Option<u64>>,
-    /// Set while leadership is being handed over: nothing new is begun then. What the leader does by itself goes on, for it may be
-    /// the one that hands over.
+    /// Set while leadership is being handed over: nothing new is begun then. What the leader does
+    /// by itself goes on, for it may be the one that hands over.
     pub(super) handing_over: watch::Receiver<bool>,
     pub(super) local: mpsc::Receiver<Waiting<M>>,
     pub(super) arrived: mpsc::Receiver<Arrived<M>>,
@@ -168,7 +172,8 @@ impl<M: Machine> Running<M> {
         self.role == KnownLeader::Nobody || nothing_waits && self.entries.is_empty()
     }
 
-    /// Lets go of commands that were given up while nobody leads: they would take the room of those that are not.
+    /// Lets go of commands that were given up while nobody leads: they would take the room of those
+    /// that are not.
     fn tidy(&mut self) {
         while let Ok(waiting) = self.parts.local.try_recv() {
             self.queued.push_back(waiting);
@@ -176,7 +181,8 @@ impl<M: Machine> Running<M> {
         self.queued.retain(|waiting| !waiting.caller.reply.is_closed());
     }
 
-    /// Takes nothing more from other servers: they would keep this one from ever having answered everything. They try again.
+    /// Takes nothing more from other servers: they would keep this one from ever having answered
+    /// everything. They try again.
     fn close_to_others(&mut self) {
         self.parts.arrived.close();
         while let Some(arrived) = self.held.take().or_else(|| self.parts.arrived.try_recv().ok()) {
@@ -185,7 +191,8 @@ impl<M: Machine> Running<M> {
         }
     }
 
-    /// Sees who leads now. What this server wrote as a leader that it is no more may or may not be in the log.
+    /// Sees who leads now. What this server wrote as a leader that it is no more may or may not be
+    /// in the log.
     fn look_around(&mut self) {
         let role = self.role_now();
         if role != self.role {

@@ -1,7 +1,9 @@
-//! Reads that hold everything acknowledged before them, on any server. All that wait share one round.
+//! Reads that hold everything acknowledged before them, on any server. All that wait share one
+//! round.
 //!
-//! A round asks the leader (which asks a majority whether it still leads) up to where everything acknowledged reaches, and waits
-//! until the state here is there. Who comes while a round runs takes the next one: an earlier answer might be too old for it.
+//! A round asks the leader (which asks a majority whether it still leads) up to where everything
+//! acknowledged reaches, and waits until the state here is there. Who comes while a round runs
+//! takes the next one: an earlier answer might be too old for it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +25,8 @@ const ROUND_WITHIN: Duration = Duration::from_secs(1);
 /// How long this server may take to catch up before the leader is asked again.
 const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(1);
 
-/// After a round that failed: one missed heartbeat, or an election. Twice as long after each further one.
+/// After a round that failed: one missed heartbeat, or an election. Twice as long after each
+/// further one.
 const ROUND_PAUSE: Duration = Duration::from_millis(20);
 
 /// The longest of these pauses: while there is no majority, nobody is helped by more attempts.
@@ -74,8 +77,9 @@ impl<M: Machine> Reads<M> {
             if let Ok(there) = there {
                 return there.map_err(|_| ReadError::Unavailable);
             }
-            // A new leader names its first entry before that is committed. If both are lost, the log may stay shorter for as long as nobody
-            // writes. Each answer is enough for those who waited when it was asked for, so the lowest is.
+            // A new leader names its first entry before that is committed. If both are lost, the
+            // log may stay shorter for as long as nobody writes. Each answer is enough for those
+            // who waited when it was asked for, so the lowest is.
             match self.confirmed().await {
                 Ok(again) => index = index.min(again),
                 Err(ReadError::Unavailable) => return Err(ReadError::Unavailable),
@@ -84,7 +88,8 @@ impl<M: Machine> Reads<M> {
         }
     }
 
-    /// Up to where everything acknowledged reaches, by the word of a leader that a majority has just confirmed.
+    /// Up to where everything acknowledged reaches, by the word of a leader that a majority has
+    /// just confirmed.
     async fn confirmed(&self) -> Result<u64, ReadError> {
         let Some((leader, peer)) = self.other_leader()? else {
             let round = tokio::time::timeout(ROUND_WITHIN, peer::read_index(&self.raft)).await;

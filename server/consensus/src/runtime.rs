@@ -1,5 +1,5 @@
-//! openraft's runtime: tokio, but tasks and chance are those of [`muster_storage::process`], so that a simulation can stop a server as
-//! a whole and repeat an election.
+//! openraft's runtime: tokio, but tasks and chance are those of [`muster_storage::process`], so
+//! that a simulation can stop a server as a whole and repeat an election.
 
 use std::future::Future;
 use std::time::Duration;

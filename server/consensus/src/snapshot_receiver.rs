@@ -1,7 +1,8 @@
 //! A snapshot on its way in: chunks in order, of one leader, within a bound.
 //!
-//! openraft's own receiver writes wherever a chunk says it belongs, and keeps what an earlier, longer transfer of the same name
-//! left behind. This one takes a chunk only where the last one ended.
+//! openraft's own receiver writes wherever a chunk says it belongs, and keeps what an earlier,
+//! longer transfer of the same name left behind. This one takes a chunk only where the last one
+//! ended.
 
 use muster_storage::snapshots::FILE_BYTES_MAX;
 use openraft::SnapshotSegmentId;
@@ -24,8 +25,9 @@ struct PartialSnapshot {
 }
 
 impl SnapshotReceiver {
-    /// Takes a chunk in and gives the whole if it was the last one. A chunk that does not follow on the last one makes the
-    /// sender begin again, and so does one that would make the snapshot larger than can be kept.
+    /// Takes a chunk in and gives the whole if it was the last one. A chunk that does not follow on
+    /// the last one makes the sender begin again, and so does one that would make the snapshot
+    /// larger than can be kept.
     pub(super) fn take_in<M: Machine>(
         &mut self,
         chunk: InstallSnapshotRequest<TypeConfig<M>>,

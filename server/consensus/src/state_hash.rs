@@ -1,10 +1,11 @@
-//! Hashes by which servers compare their replicated states, one for each window of the log: servers with the same log must have the
-//! same hashes.
+//! Hashes by which servers compare their replicated states, one for each window of the log: servers
+//! with the same log must have the same hashes.
 //!
-//! A window is hashed when it ends: the replies of its commands, what they changed, and a part of the state that nobody changed; see
-//! [`Machine::hash_changed`] and [`Machine::hash_part`]. Windows are counted in entries, not in bytes or time, so that every server ends
-//! the same ones. A server that begins within a window, from a snapshot, has no hash of that one. Hashes are never stored. Programs
-//! of two revisions have the same.
+//! A window is hashed when it ends: the replies of its commands, what they changed, and a part of
+//! the state that nobody changed; see [`Machine::hash_changed`] and [`Machine::hash_part`]. Windows
+//! are counted in entries, not in bytes or time, so that every server ends the same ones. A server
+//! that begins within a window, from a snapshot, has no hash of that one. Hashes are never stored.
+//! Programs of two revisions have the same.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -72,7 +73,8 @@ impl<M: Machine> StateHashes<M> {
     /// Notes the reply to a command.
     pub(super) fn answered(&mut self, reply: &impl Serialize) {
         let Some(window) = &mut self.open else { return };
-        // A reply is stored for retries, so it has a JSON; one that has none is the same nothing everywhere.
+        // A reply is stored for retries, so it has a JSON; one that has none is the same nothing
+        // everywhere.
         window.replies.update(serde_json::to_vec(reply).unwrap_or_default());
         window.replies.update([0]);
     }
@@ -103,7 +105,8 @@ mod tests {
     use super::*;
     use crate::machine::test_machine::{TestMachine, Write};
 
-    /// Windows of a server that applies these entries, and whose state is tampered with before one of them.
+    /// Windows of a server that applies these entries, and whose state is tampered with before one
+    /// of them.
     fn windows(entries: std::ops::RangeInclusive<u64>, tampered_before: Option<u64>) -> Vec<Checkpoint> {
         let (mut machine, mut hashes) = (TestMachine::default(), StateHashes::after(entries.start().checked_sub(1)));
         for index in entries {

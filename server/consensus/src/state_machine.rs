@@ -1,6 +1,7 @@
 //! openraft's state machine: applies entries in memory, saves and installs snapshots.
 //!
-//! State is not durable by itself: at start it is rebuilt from the newest whole snapshot and the log after it.
+//! State is not durable by itself: at start it is rebuilt from the newest whole snapshot and the
+//! log after it.
 
 use std::collections::BTreeSet;
 use std::io::Cursor;
@@ -50,7 +51,8 @@ pub struct Current<M: Machine> {
     pub last_applied: Option<LogId>,
     /// The membership as of that entry.
     pub membership: StoredMembership,
-    /// Servers that were members and are none any more, as of that entry. A number is never given to another server.
+    /// Servers that were members and are none any more, as of that entry. A number is never given
+    /// to another server.
     left: BTreeSet<ServerId>,
     sessions: ClientSessions<M>,
     hashes: StateHashes<M>,
@@ -117,7 +119,8 @@ impl<M: Machine> Shared<M> {
         self.current.write().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Applies one entry. Readers get in between entries; watchers and callers hear of it once readers can see it.
+    /// Applies one entry. Readers get in between entries; watchers and callers hear of it once
+    /// readers can see it.
     fn apply(&self, entry: Entry<M>) {
         let index = entry.log_id.index;
         let mut done = Done { changes: Vec::new(), own: Vec::new() };
@@ -216,8 +219,9 @@ pub struct StateMachine<M: Machine> {
 }
 
 impl<M: Machine> StateMachine<M> {
-    /// Loads the newest whole snapshot, or starts empty where nothing was ever purged. Tells `saved` up to which index a snapshot
-    /// is durable, and applies what is on the disk by `log_progress`.
+    /// Loads the newest whole snapshot, or starts empty where nothing was ever purged. Tells
+    /// `saved` up to which index a snapshot is durable, and applies what is on the disk by
+    /// `log_progress`.
     ///
     /// # Errors
     /// [`OpenError`] if the log begins after the best snapshot, or if this program cannot read it.
@@ -292,7 +296,8 @@ impl<M: Machine> RaftStateMachine<TypeConfig<M>> for StateMachine<M> {
         snapshot: Box<Cursor<Vec<u8>>>,
     ) -> Result<(), StorageError> {
         let state = snapshot.into_inner();
-        // Read it before it is saved: a snapshot this program cannot read must not become the newest.
+        // Read it before it is saved: a snapshot this program cannot read must not become the
+        // newest.
         let current = restore(meta, &state).map_err(|error| unsaved(meta, &error))?;
         if !is_planted(Bug::InstalledNotSaved) {
             save(self.snapshots.clone(), meta, state).await;
@@ -335,8 +340,8 @@ impl<M: Machine> RaftSnapshotBuilder<TypeConfig<M>> for SnapshotBuilder<M> {
     }
 }
 
-/// Durable on return: only then may openraft purge the log. A disk that fails ends the process at once; told through openraft
-/// it would end it too, but others would be acknowledged meanwhile.
+/// Durable on return: only then may openraft purge the log. A disk that fails ends the process at
+/// once; told through openraft it would end it too, but others would be acknowledged meanwhile.
 fn save(snapshots: Snapshots, meta: &SnapshotMeta, state: Vec<u8>) -> impl Future<Output = ()> + Send + use<> {
     let index = meta.last_log_id.map_or(0, |id| id.index);
     let snapshot = snapshots::Snapshot { index, meta: codec::render_meta(meta), state };

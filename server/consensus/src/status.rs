@@ -44,8 +44,8 @@ pub struct Status {
     pub snapshot_index: Option<u64>,
     /// Index of the last entry that was purged from its log.
     pub purged_index: Option<u64>,
-    /// Milliseconds since a majority of the voters answered this leader; since this server started, if none has yet. `None` on a server
-    /// that does not lead.
+    /// Milliseconds since a majority of the voters answered this leader; since this server started,
+    /// if none has yet. `None` on a server that does not lead.
     pub quorum_ack_age_ms: Option<u64>,
     /// Members of the group, and whether they vote.
     pub members: BTreeMap<ServerId, Member>,
@@ -82,13 +82,14 @@ pub struct Member {
     pub voter: bool,
     /// Entries it is behind; known to the leader only.
     pub lag_entries: Option<u64>,
-    /// How long ago it answered, milliseconds; known to the leader only, which asks several times a second, and 0 for
-    /// itself. `None` there: not since it began to lead.
+    /// How long ago it answered, milliseconds; known to the leader only, which asks several times a
+    /// second, and 0 for itself. `None` there: not since it began to lead.
     pub silence_ms: Option<u64>,
-    /// By how much its clock is ahead of what a majority of the voters' clocks say, milliseconds; negative: behind. The leader asks
-    /// everybody, others the voters.
+    /// By how much its clock is ahead of what a majority of the voters' clocks say, milliseconds;
+    /// negative: behind. The leader asks everybody, others the voters.
     pub clock_offset_ms: Option<i64>,
-    /// Why it was not reached last, if it was not. The leader speaks to everybody, others to the voters.
+    /// Why it was not reached last, if it was not. The leader speaks to everybody, others to the
+    /// voters.
     pub trouble: Option<String>,
 }
 
@@ -98,8 +99,8 @@ impl Status {
         self.members.iter().filter(|(_, member)| member.voter).map(|(id, _)| *id)
     }
 
-    /// Whether these servers could go on as the only voters: how many of them answered within `within_ms`. Means something
-    /// on the leader only; elsewhere nobody is known to answer.
+    /// Whether these servers could go on as the only voters: how many of them answered within
+    /// `within_ms`. Means something on the leader only; elsewhere nobody is known to answer.
     pub fn margin(&self, voters: &BTreeSet<ServerId>, within_ms: u64) -> Margin {
         let answers = |id: &&ServerId| {
             let silence_ms = self.members.get(id).and_then(|member| member.silence_ms);
@@ -108,8 +109,8 @@ impl Status {
         Margin { answering: voters.iter().filter(answers).count(), needed: voters.len() / 2 + 1 }
     }
 
-    /// Whether a majority of the voters answered the leader within `within_ms`, the leader included. As [`Status::margin`], it means
-    /// something on the leader only.
+    /// Whether a majority of the voters answered the leader within `within_ms`, the leader
+    /// included. As [`Status::margin`], it means something on the leader only.
     pub fn has_majority(&self, within_ms: u64) -> bool {
         self.margin(&self.voters().collect(), within_ms).is_enough()
     }

@@ -1,8 +1,8 @@
-//! The log of a server that does not run, for the day on which a majority is lost for good: read to its end, and made to go on without
-//! the others.
+//! The log of a server that does not run, for the day on which a majority is lost for good: read to
+//! its end, and made to go on without the others.
 //!
-//! All of the log counts, also what this server never heard was committed: the others may have acknowledged it. What they
-//! acknowledged and this server never got is lost.
+//! All of the log counts, also what this server never heard was committed: the others may have
+//! acknowledged it. What they acknowledged and this server never got is lost.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -43,7 +43,8 @@ impl<M: Machine> Stopped<M> {
     /// Reads snapshot and log. Changes nothing of what they say.
     ///
     /// # Errors
-    /// [`OpenError::Settings`] if there is no log, and those of storage: the server runs, or its log is damaged.
+    /// [`OpenError::Settings`] if there is no log, and those of storage: the server runs, or its
+    /// log is damaged.
     pub async fn open(options: Options) -> Result<Self, OpenError> {
         let Options { data_dir, id, clock, .. } = options;
         let no_log =
@@ -84,15 +85,16 @@ impl<M: Machine> Stopped<M> {
         self.shared.read().membership.nodes().map(|(id, peer)| (*id, peer.clone())).collect()
     }
 
-    /// Makes this server the only one of its group, and has `commands` carried out right after. Both are durable on return, or neither
-    /// is there. The next start leads at once.
+    /// Makes this server the only one of its group, and has `commands` carried out right after.
+    /// Both are durable on return, or neither is there. The next start leads at once.
     ///
     /// # Errors
     /// Those of storage.
     pub async fn go_on_alone(&self, commands: Vec<M::Command>) -> Result<(), OpenError> {
         let peer = self.members().remove(&self.id).unwrap_or_default();
         let term = self.last.leader_id.term.max(self.vote.map_or(0, |vote| vote.leader_id.term)) + 1;
-        // A vote for itself in a term of its own: should nothing follow, it is as if it had stood for election once more.
+        // A vote for itself in a term of its own: should nothing follow, it is as if it had stood
+        // for election once more.
         self.store.save_vote(codec::render_vote(&Vote::new(term, self.id))).await?;
         let alone = Membership::new(vec![BTreeSet::from([self.id])], Peers::from([(self.id, peer)]));
         let generation = self.directory.next_generation(self.shared.known_generation(self.id) + 1)?;

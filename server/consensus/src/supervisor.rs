@@ -1,5 +1,5 @@
-//! Watches over openraft: a core that died for any reason ends the process; a log that grew large gets a snapshot; what two
-//! snapshots hold is purged.
+//! Watches over openraft: a core that died for any reason ends the process; a log that grew large
+//! gets a snapshot; what two snapshots hold is purged.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,8 +13,8 @@ use openraft::error::Fatal;
 use super::machine::Machine;
 use super::types::{LogId, Raft};
 
-/// Bytes of entries since the last snapshot that call for one before the count of entries does: entries can be large, and
-/// all of them are read at every start.
+/// Bytes of entries since the last snapshot that call for one before the count of entries does:
+/// entries can be large, and all of them are read at every start.
 const BYTES_BETWEEN_SNAPSHOTS: u64 = 64 * 1024 * 1024;
 
 /// Between two looks. openraft's own metrics would wake this task several times for each entry.
@@ -77,8 +77,8 @@ impl<M: Machine> Supervisor<M> {
         Ok(())
     }
 
-    /// Purges up to the older of the two snapshots that are kept, so that the log always reaches back to it: should the newer
-    /// one turn out damaged, nothing is lost.
+    /// Purges up to the older of the two snapshots that are kept, so that the log always reaches
+    /// back to it: should the newer one turn out damaged, nothing is lost.
     async fn purge(&self) -> Result<(), Fatal<u64>> {
         let snapshots = self.snapshots.clone();
         match process::blocking(move || snapshots.fallback()).await {

@@ -1,7 +1,9 @@
-//! What consensus asks of a wire between servers: typed messages, a deadline each, and one closed list of failures.
+//! What consensus asks of a wire between servers: typed messages, a deadline each, and one closed
+//! list of failures.
 //!
-//! The wire authenticates both ends and carries bytes; what arrives is handed to a [`super::PeerHandle`], which knows who
-//! belongs to the group. Nothing in here knows how the bytes travel.
+//! The wire authenticates both ends and carries bytes; what arrives is handed to a
+//! [`super::PeerHandle`], which knows who belongs to the group. Nothing in here knows how the bytes
+//! travel.
 
 use std::time::Duration;
 
@@ -44,13 +46,15 @@ pub enum TransportError {
         /// Entries that would probably fit, at least one.
         entries_hint: u64,
     },
-    /// The other end did not take the message: it does not know the sender, or is not who was meant. A sentence.
+    /// The other end did not take the message: it does not know the sender, or is not who was
+    /// meant. A sentence.
     #[error("it refused: {0}")]
     Refused(String),
 }
 
-/// Takes the answer to entries, unless it names a higher vote and comes from a server that was not certified as a voter. Such a vote
-/// makes a leader step down. Whoever knows of one without having a vote heard it from a voter, and so will the leader.
+/// Takes the answer to entries, unless it names a higher vote and comes from a server that was not
+/// certified as a voter. Such a vote makes a leader step down. Whoever knows of one without having
+/// a vote heard it from a voter, and so will the leader.
 ///
 /// # Errors
 /// [`TransportError::Refused`] instead of such an answer.
@@ -78,11 +82,12 @@ fn unbelieved() -> TransportError {
 
 /// A way to all peers. Each call stands for itself and may run beside others to the same peer.
 ///
-/// Each method sends one message to server `to`, reached at `peer`, and waits for its answer at most for `within`. The outer
-/// result is the wire's, the inner one is the answer. Dropping a future gives the message up.
+/// Each method sends one message to server `to`, reached at `peer`, and waits for its answer at
+/// most for `within`. The outer result is the wire's, the inner one is the answer. Dropping a
+/// future gives the message up.
 ///
-/// An implementation must make sure, on each connection, that the server at the other end is `to`, and pass answers through
-/// [`believe_appended`] and [`believe_installed`].
+/// An implementation must make sure, on each connection, that the server at the other end is `to`,
+/// and pass answers through [`believe_appended`] and [`believe_installed`].
 #[async_trait::async_trait]
 pub trait Transport<M: Machine>: Send + Sync + 'static {
     /// Waits until messages can leave this server. Until then it does not stand for election.
@@ -100,7 +105,8 @@ pub trait Transport<M: Machine>: Send + Sync + 'static {
     /// Asks for a vote.
     async fn vote(&self, to: ServerId, peer: &Peer, rpc: Ballot, within: Duration) -> Result<Voted, TransportError>;
 
-    /// Sends one chunk of a snapshot. Its size is bounded by [`super::options::SNAPSHOT_CHUNK_BYTES`].
+    /// Sends one chunk of a snapshot. Its size is bounded by
+    /// [`super::options::SNAPSHOT_CHUNK_BYTES`].
     async fn install_snapshot(
         &self,
         to: ServerId,
@@ -118,7 +124,8 @@ pub trait Transport<M: Machine>: Send + Sync + 'static {
         within: Duration,
     ) -> Result<Result<Forwarded, ForwardError>, TransportError>;
 
-    /// Asks the leader for an index that holds everything acknowledged so far; the leader confirms with a quorum.
+    /// Asks the leader for an index that holds everything acknowledged so far; the leader confirms
+    /// with a quorum.
     async fn read_index(
         &self,
         to: ServerId,
@@ -133,7 +140,8 @@ pub trait Transport<M: Machine>: Send + Sync + 'static {
     async fn read_clock(&self, to: ServerId, peer: &Peer, within: Duration) -> Result<u64, TransportError>;
 }
 
-/// The answer, or [`TransportError::TimedOut`] when there is none in time: what waits here must go on whatever the wire does.
+/// The answer, or [`TransportError::TimedOut`] when there is none in time: what waits here must go
+/// on whatever the wire does.
 pub(super) async fn in_time<T>(
     within: Duration,
     answer: impl Future<Output = Result<T, TransportError>>,

@@ -17,7 +17,8 @@ use super::machine::Machine;
 use super::proposal::ProposalHeader;
 use super::runtime::Runtime;
 
-/// A server's number in the Raft group. It is never used twice: a server that lost its disk comes back under a new one.
+/// A server's number in the Raft group. It is never used twice: a server that lost its disk comes
+/// back under a new one.
 pub type ServerId = u64;
 
 /// Where a server of the group is reached.
@@ -108,7 +109,8 @@ impl<M: Machine> Batch<M> {
         &self.json
     }
 
-    /// Notes that the batch is in this server's log: from now on it may commit, whatever openraft says to the proposer.
+    /// Notes that the batch is in this server's log: from now on it may commit, whatever openraft
+    /// says to the proposer.
     pub(super) fn note_appended(&self) {
         self.appended.store(true, Ordering::Release);
     }

@@ -63,7 +63,8 @@ impl CertificateKey {
         &self.0
     }
 
-    /// The key as 64 lower-case hex digits. There is no `Display`, so that nobody prints one by accident.
+    /// The key as 64 lower-case hex digits. There is no `Display`, so that nobody prints one by
+    /// accident.
     pub fn expose(&self) -> SecretText {
         SecretText::from(hex::encode(self.0))
     }

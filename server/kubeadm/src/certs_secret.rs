@@ -1,8 +1,10 @@
-//! `kubeadm-certs`: the Secret by which control planes get the cluster's CAs, encrypted under the certificate key.
+//! `kubeadm-certs`: the Secret by which control planes get the cluster's CAs, encrypted under the
+//! certificate key.
 //!
-//! Every value is AES-256-GCM with the 12-byte nonce in front and no associated data, as kubeadm does it. Because of
-//! that last point the values can be swapped between names by whoever may write the Secret; that is stock kubeadm's
-//! limit and the reason for delivering the files directly where it matters.
+//! Every value is AES-256-GCM with the 12-byte nonce in front and no associated data, as kubeadm
+//! does it. Because of that last point the values can be swapped between names by whoever may write
+//! the Secret; that is stock kubeadm's limit and the reason for delivering the files directly where
+//! it matters.
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
 use base64::Engine as _;
@@ -32,7 +34,8 @@ pub enum EtcdTopology {
 pub struct SharedFile {
     /// Its name in the Secret's data.
     pub data_key: &'static str,
-    /// Its path below the certificates' folder; for external etcd the cluster's configuration names the path.
+    /// Its path below the certificates' folder; for external etcd the cluster's configuration names
+    /// the path.
     pub path: Option<&'static str>,
 }
 
@@ -77,7 +80,8 @@ impl EtcdTopology {
     }
 }
 
-/// Plain files by data key. An empty or absent file means "not stored": that is how the key of an external CA is left out.
+/// Plain files by data key. An empty or absent file means "not stored": that is how the key of an
+/// external CA is left out.
 pub type Files = BTreeMap<String, Zeroizing<Vec<u8>>>;
 
 /// The bootstrap token Secret whose deletion deletes `kubeadm-certs`.

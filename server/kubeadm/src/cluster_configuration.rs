@@ -1,4 +1,5 @@
-//! What a cluster that kubeadm made says of itself: `ClusterConfiguration`, as it stands in its ConfigMap `kubeadm-config`.
+//! What a cluster that kubeadm made says of itself: `ClusterConfiguration`, as it stands in its
+//! ConfigMap `kubeadm-config`.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,8 @@ pub const CONFIG_MAP: &str = "kubeadm-config";
 /// Its entry.
 pub const KEY: &str = "ClusterConfiguration";
 
-/// The part of it that joins depend on. Fields are named as kubeadm names them; what is not there is empty.
+/// The part of it that joins depend on. Fields are named as kubeadm names them; what is not there
+/// is empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ClusterConfiguration {
@@ -33,7 +35,8 @@ pub struct ClusterConfiguration {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Etcd {
-    /// Outside of the cluster: kubeadm's `ExternalEtcd` as it is. Null where each control plane has a member.
+    /// Outside of the cluster: kubeadm's `ExternalEtcd` as it is. Null where each control plane has
+    /// a member.
     pub external: serde_json::Value,
 }
 

@@ -1,4 +1,5 @@
-//! What kubeadm and Kubernetes would refuse of a cluster's spec, said before any of its machines exists.
+//! What kubeadm and Kubernetes would refuse of a cluster's spec, said before any of its machines
+//! exists.
 
 use muster_cluster::{
     Certificates, ClusterSpec, Pool, Role,
@@ -12,8 +13,9 @@ use crate::{
     version::KubernetesVersion,
 };
 
-/// All that is wrong with a spec, whoever reads it first: those of [`ClusterSpec::faults`], and those that depend on the version.
-/// Of one with secrets only those are told, because other faults quote values.
+/// All that is wrong with a spec, whoever reads it first: those of [`ClusterSpec::faults`], and
+/// those that depend on the version. Of one with secrets only those are told, because other faults
+/// quote values.
 #[must_use]
 pub fn faults(spec: &ClusterSpec) -> Vec<Fault> {
     let secrets = spec_secrets::faults(spec);
@@ -35,7 +37,8 @@ pub fn faults(spec: &ClusterSpec) -> Vec<Fault> {
     faults.0
 }
 
-/// Checks `vMAJOR.MINOR.PATCH`, as Kubernetes releases are named, and that Muster can render for it.
+/// Checks `vMAJOR.MINOR.PATCH`, as Kubernetes releases are named, and that Muster can render for
+/// it.
 ///
 /// # Errors
 /// A sentence that says what is wrong with it.
@@ -56,7 +59,8 @@ pub fn check_endpoint(endpoint: &str) -> Result<(), String> {
 
 fn check_pool(spec: &ClusterSpec, pool: &Pool, field: &str, faults: &mut Faults) {
     for (key, value) in &pool.labels {
-        // Labels go to the kubelet's command line, separated by commas: what is no label there would be several.
+        // Labels go to the kubelet's command line, separated by commas: what is no label there
+        // would be several.
         if !labels::is_key(key) || !labels::is_value(value) {
             faults.add(&format!("{field}.labels"), format!("{key:?}: {value:?} is no Kubernetes label"));
         } else if !spec.is_linked() && !labels::kubelet_may_set(key) {

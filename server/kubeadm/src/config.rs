@@ -1,11 +1,13 @@
 //! kubeadm's configuration files, rendered for the version that will read them.
 //!
-//! Everything is first put together in the shapes of the newest API (`v1beta4`), the cluster file's own fields are
-//! checked against a schema of known names and merged in, and the result is taken down to the target's shapes. What
-//! Muster owns (discovery, tokens, keys, names) cannot be set in the cluster file.
+//! Everything is first put together in the shapes of the newest API (`v1beta4`), the cluster file's
+//! own fields are checked against a schema of known names and merged in, and the result is taken
+//! down to the target's shapes. What Muster owns (discovery, tokens, keys, names) cannot be set in
+//! the cluster file.
 //!
-//! `inputs` says what is needed, `schema` is the data about kubeadm's types, `extra` checks a cluster file's fields,
-//! `merge` puts the two trees together, `init` and `join` make the files, `document` writes YAML.
+//! `inputs` says what is needed, `schema` is the data about kubeadm's types, `extra` checks a
+//! cluster file's fields, `merge` puts the two trees together, `init` and `join` make the files,
+//! `document` writes YAML.
 
 mod document;
 mod extra;
@@ -38,9 +40,9 @@ pub struct Rendered {
     pub file: SecretText,
     /// The same with every token and key of ours replaced, for people to read.
     pub masked: String,
-    /// The phases to skip: Muster's and the cluster file's. They are in the file too where its API knows the field
-    /// (not in `v1beta2`), but a `--skip-phases` flag *replaces* the file's list, so whoever gives the flag must add
-    /// these to it.
+    /// The phases to skip: Muster's and the cluster file's. They are in the file too where its API
+    /// knows the field (not in `v1beta2`), but a `--skip-phases` flag *replaces* the file's list,
+    /// so whoever gives the flag must add these to it.
     pub skip_phases: Vec<String>,
 }
 
@@ -80,7 +82,8 @@ pub enum ConfigError {
         /// How many were given.
         found: usize,
     },
-    /// kubeadm fills in what is left empty: both usages, and its default group, which may read `kubeadm-certs`.
+    /// kubeadm fills in what is left empty: both usages, and its default group, which may read
+    /// `kubeadm-certs`.
     #[error(
         "bootstrap token {id} needs the usage authentication and a group; kubeadm init would add its default group"
     )]

@@ -1,8 +1,9 @@
-//! Kubeconfigs by which a joining machine finds its cluster: the file that Muster gives to a node, and the public
-//! `cluster-info`.
+//! Kubeconfigs by which a joining machine finds its cluster: the file that Muster gives to a node,
+//! and the public `cluster-info`.
 //!
-//! They are written out by hand instead of through a YAML serialiser: `cluster-info` is signed byte for byte, and
-//! every value in them is base64, an endpoint or a token, none of which needs quoting beyond what is shown.
+//! They are written out by hand instead of through a YAML serialiser: `cluster-info` is signed byte
+//! for byte, and every value in them is base64, an endpoint or a token, none of which needs quoting
+//! beyond what is shown.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -15,7 +16,8 @@ use super::token::BootstrapToken;
 pub const CLUSTER_INFO: &str = "cluster-info";
 /// The namespace of the ConfigMap `cluster-info`.
 pub const CLUSTER_INFO_NAMESPACE: &str = "kube-public";
-/// kubeadm's binding by which everybody may read it (kubeadm cmd/phases/bootstraptoken/clusterinfo).
+/// kubeadm's binding by which everybody may read it (kubeadm
+/// cmd/phases/bootstraptoken/clusterinfo).
 pub const CLUSTER_INFO_BINDING: &str = "kubeadm:bootstrap-signer-clusterinfo";
 /// Which of its data is signed.
 pub const CLUSTER_INFO_KEY: &str = "kubeconfig";
@@ -30,8 +32,8 @@ pub struct Discovery<'a> {
 }
 
 impl Discovery<'_> {
-    /// A discovery file with the token as credential: works with anonymous requests turned off, and needs no
-    /// `tlsBootstrapToken` beside it.
+    /// A discovery file with the token as credential: works with anonymous requests turned off, and
+    /// needs no `tlsBootstrapToken` beside it.
     pub fn file_with_token(&self, token: &BootstrapToken) -> SecretText {
         SecretText::from(format!(
             "apiVersion: v1\nkind: Config\n{}  name: cluster\n\
@@ -43,9 +45,10 @@ impl Discovery<'_> {
         ))
     }
 
-    /// The kubeconfig of the `cluster-info` ConfigMap, byte for byte as kubeadm 1.36 writes it. It is a discovery file without credentials,
-    /// too: kubeadm takes one without contexts, and refuses a context without a user. The join must bring a `tlsBootstrapToken`, and the
-    /// API server must answer anonymous requests (403 is enough, 401 is not).
+    /// The kubeconfig of the `cluster-info` ConfigMap, byte for byte as kubeadm 1.36 writes it. It
+    /// is a discovery file without credentials, too: kubeadm takes one without contexts, and
+    /// refuses a context without a user. The join must bring a `tlsBootstrapToken`, and the API
+    /// server must answer anonymous requests (403 is enough, 401 is not).
     pub fn cluster_info(&self) -> String {
         format!(
             "apiVersion: v1\n{}  name: \"\"\ncontexts: null\ncurrent-context: \"\"\nkind: Config\nusers: null\n",
@@ -62,7 +65,8 @@ impl Discovery<'_> {
     }
 }
 
-/// The endpoint that the kubeconfig in `cluster-info` names, with its port; `None` if it names none.
+/// The endpoint that the kubeconfig in `cluster-info` names, with its port; `None` if it names
+/// none.
 #[must_use]
 pub fn endpoint_of(kubeconfig: &str) -> Option<String> {
     let options = serde_saphyr::options! { with_snippet: false };

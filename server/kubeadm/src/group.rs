@@ -7,7 +7,8 @@ const PREFIX: &str = "system:bootstrappers:";
 /// Characters allowed after the prefix.
 const REST_MAX: usize = 256;
 
-/// The group that kubeadm gives its own tokens: it may read `kubeadm-certs` and is approved automatically.
+/// The group that kubeadm gives its own tokens: it may read `kubeadm-certs` and is approved
+/// automatically.
 pub const KUBEADM_DEFAULT: &str = "system:bootstrappers:kubeadm:default-node-token";
 
 /// A group name that the API server accepts: `\Asystem:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]\z`.
@@ -50,8 +51,8 @@ impl BootstrapGroup {
         }
     }
 
-    /// The group of Muster's own tokens, `system:bootstrappers:muster:<cluster>:<role>`. It may do exactly what
-    /// `rbac` binds it to.
+    /// The group of Muster's own tokens, `system:bootstrappers:muster:<cluster>:<role>`. It may do
+    /// exactly what `rbac` binds it to.
     pub fn of_muster(cluster: &str, role: Role) -> Result<Self, GroupError> {
         Self::parse(&format!("{PREFIX}muster:{cluster}:{}", role.name()))
     }

@@ -43,7 +43,8 @@ pub enum By<'a> {
 pub enum Trust<'a> {
     /// By pin.
     Pins(&'a [Pin]),
-    /// Not at all: whoever answers at the endpoint is believed. Only where an operator has written it out.
+    /// Not at all: whoever answers at the endpoint is believed. Only where an operator has written
+    /// it out.
     Unverified,
 }
 
@@ -54,8 +55,9 @@ pub struct Https<'a> {
     pub url: &'a str,
     /// The root certificate in PEM that the machine's own trust store does not have.
     pub root: Option<&'a str>,
-    /// The token stands in the URL's user part, and the file that comes has it too. kubeadm is a Go program: it sends the user part as
-    /// an `Authorization` header and leaves the password out of its errors, while a path would stand in the logs of every proxy.
+    /// The token stands in the URL's user part, and the file that comes has it too. kubeadm is a Go
+    /// program: it sends the user part as an `Authorization` header and leaves the password out of
+    /// its errors, while a path would stand in the logs of every proxy.
     pub embedded: bool,
 }
 
@@ -99,8 +101,8 @@ impl JoinCommand<'_> {
         Ok(line)
     }
 
-    /// kubeadm verifies who serves the file with the machine's own trust store and nothing else. Go adds the file that
-    /// `SSL_CERT_FILE` names; it is made for this one call, in any POSIX shell.
+    /// kubeadm verifies who serves the file with the machine's own trust store and nothing else. Go
+    /// adds the file that `SSL_CERT_FILE` names; it is made for this one call, in any POSIX shell.
     fn by_https(&self, https: Https<'_>) -> String {
         let trusted = https.root.map(|root| {
             let root = STANDARD.encode(root);

@@ -1,7 +1,8 @@
-//! The signature of `cluster-info` with a bootstrap token: a JWS in compact form with its payload detached.
+//! The signature of `cluster-info` with a bootstrap token: a JWS in compact form with its payload
+//! detached.
 //!
-//! A joining kubeadm recomputes the signature and compares the two texts, so every byte of the header must be what
-//! go-jose writes. The key is the token's *secret* alone.
+//! A joining kubeadm recomputes the signature and compares the two texts, so every byte of the
+//! header must be what go-jose writes. The key is the token's *secret* alone.
 
 use aws_lc_rs::hmac;
 use base64::Engine as _;
@@ -19,7 +20,8 @@ pub fn sign_detached(content: &str, token: &BootstrapToken) -> String {
     format!("{header}..{}", URL_SAFE_NO_PAD.encode(signature))
 }
 
-/// Whether `signature` is what `sign_detached` gives; takes the same time for every wrong one of the right length.
+/// Whether `signature` is what `sign_detached` gives; takes the same time for every wrong one of
+/// the right length.
 pub fn verify_detached(signature: &str, content: &str, token: &BootstrapToken) -> bool {
     let expected = sign_detached(content, token);
     expected.as_bytes().ct_eq(signature.as_bytes()).into()

@@ -1,4 +1,5 @@
-//! A cluster's spec from what people have: the file that they gave to `kubeadm init` or `kubeadm join`.
+//! A cluster's spec from what people have: the file that they gave to `kubeadm init` or
+//! `kubeadm join`.
 
 use muster_cluster::{Certificates, ClusterSpec, KubeadmFields, NamedNode, NodeName, Pool, Role};
 use serde_json::Value;
@@ -15,7 +16,8 @@ use crate::{
 pub struct FromKubeadm {
     /// The cluster, with a pool for each role.
     pub spec: ClusterSpec,
-    /// What was left out, each field with the reason. Nothing of what stood there: tokens and keys are among it.
+    /// What was left out, each field with the reason. Nothing of what stood there: tokens and keys
+    /// are among it.
     pub left_out: Vec<String>,
 }
 
@@ -158,7 +160,8 @@ fn fitting(mut fields: KubeadmFields, version: &KubernetesVersion, left_out: &mu
     fields
 }
 
-/// Removes what stands at a path such as `etcd.local.extraArgs.name`, or the nearest that it stands in.
+/// Removes what stands at a path such as `etcd.local.extraArgs.name`, or the nearest that it stands
+/// in.
 fn remove(tree: &mut Value, path: &str) {
     let mut pointer = format!("/{}", path.replace(['.', '['], "/").replace(']', ""));
     while let Some((parent, name)) = pointer.rsplit_once('/') {

@@ -1,8 +1,9 @@
-//! Labels of Nodes: what is one, and which a kubelet may set on its own Node; the others must be set by somebody else.
+//! Labels of Nodes: what is one, and which a kubelet may set on its own Node; the others must be
+//! set by somebody else.
 //!
-//! The rules are those of the kubelet's `--node-labels` and of the admission plugin NodeRestriction (kubernetes
-//! `staging/src/k8s.io/kubelet/pkg/apis/well_known_labels.go`): outside of the namespaces of Kubernetes any label, inside of them
-//! the well-known ones and two namespaces.
+//! The rules are those of the kubelet's `--node-labels` and of the admission plugin NodeRestriction
+//! (kubernetes `staging/src/k8s.io/kubelet/pkg/apis/well_known_labels.go`): outside of the
+//! namespaces of Kubernetes any label, inside of them the well-known ones and two namespaces.
 
 /// Labels in the namespaces of Kubernetes that a kubelet may set.
 const WELL_KNOWN: [&str; 11] = [

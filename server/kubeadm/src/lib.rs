@@ -1,10 +1,14 @@
-//! What stock kubeadm reads and writes, as pure functions: no I/O, no clock (time is passed in), and randomness
-//! only in functions called `generate…`. What can be known to be wrong before kubeadm runs is refused here, with the
-//! path and the reason, so that no machine boots into a configuration that cannot work.
+//! What stock kubeadm reads and writes, as pure functions: no I/O, no clock (time is passed in),
+//! and randomness only in functions called `generate…`. What can be known to be wrong before
+//! kubeadm runs is refused here, with the path and the reason, so that no machine boots into a
+//! configuration that cannot work.
 //!
-//! In reading order: the small values (`token`, `group`, `certificate_key`, `pin`, `endpoint`, `version`, `labels`), the objects
-//! made of them (`token_secret`, `certs_secret`, `discovery`, `jws`, `rbac`, `link_rbac`), the configuration files (`config`, `cluster_spec`,
-//! `spec_secrets` and `subnets` for what an operator may write, `cluster_configuration` for what a cluster has of its own), the way back from a file that people have (`kubeadm_file`), and the plain line for machines without an agent (`join_command`).
+//! In reading order: the small values (`token`, `group`, `certificate_key`, `pin`, `endpoint`,
+//! `version`, `labels`), the objects made of them (`token_secret`, `certs_secret`, `discovery`,
+//! `jws`, `rbac`, `link_rbac`), the configuration files (`config`, `cluster_spec`, `spec_secrets`
+//! and `subnets` for what an operator may write, `cluster_configuration` for what a cluster has of
+//! its own), the way back from a file that people have (`kubeadm_file`), and the plain line for
+//! machines without an agent (`join_command`).
 //!
 //! Deliberately absent: running kubeadm (the agent does that), and talking to an API server.
 

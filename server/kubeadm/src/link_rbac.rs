@@ -1,11 +1,13 @@
-//! What the leader's link may do in a cluster, as manifests: the rights of one group, to which the leader's own short-lived
-//! certificates belong.
+//! What the leader's link may do in a cluster, as manifests: the rights of one group, to which the
+//! leader's own short-lived certificates belong.
 //!
-//! It may look at Nodes and patch them, look at certificate requests and approve those of kubelets, read `kubeadm-config`, and of
-//! `kube-public` read `cluster-info` alone, to see which tokens are signed, and take away everybody's right to read it. Of Secrets it can see none.
-//! Bootstrap tokens and `kubeadm-certs` it makes, replaces and deletes by name; since RBAC limits neither `create` nor names that are
-//! not known beforehand, an admission policy holds it to bootstrap tokens of this cluster's own groups, to tokens that are good for
-//! nothing, and to that one Secret. Where the API server has no such policies a custodian makes them, and the link may touch no Secret.
+//! It may look at Nodes and patch them, look at certificate requests and approve those of kubelets,
+//! read `kubeadm-config`, and of `kube-public` read `cluster-info` alone, to see which tokens are
+//! signed, and take away everybody's right to read it. Of Secrets it can see none. Bootstrap tokens
+//! and `kubeadm-certs` it makes, replaces and deletes by name; since RBAC limits neither `create`
+//! nor names that are not known beforehand, an admission policy holds it to bootstrap tokens of
+//! this cluster's own groups, to tokens that are good for nothing, and to that one Secret. Where
+//! the API server has no such policies a custodian makes them, and the link may touch no Secret.
 
 use std::str::FromStr;
 
@@ -103,8 +105,8 @@ impl Subject {
     }
 }
 
-/// The objects for a cluster of that name, to be applied after `kubeadm init`; without `secrets` the link has no rights on any, as
-/// where its API server can't hold it to its own.
+/// The objects for a cluster of that name, to be applied after `kubeadm init`; without `secrets`
+/// the link has no rights on any, as where its API server can't hold it to its own.
 ///
 /// # Errors
 /// If the name of the cluster makes no group.
@@ -112,7 +114,8 @@ pub fn objects(cluster: &str, secrets: bool) -> Result<Vec<Value>, GroupError> {
     objects_of(cluster, secrets, &Subject::of_link())
 }
 
-/// The same for the user of a kubeconfig, who may besides look whether the bindings of Muster's bootstrap groups are there.
+/// The same for the user of a kubeconfig, who may besides look whether the bindings of Muster's
+/// bootstrap groups are there.
 ///
 /// # Errors
 /// If the name of the cluster makes no group.
@@ -203,7 +206,8 @@ fn binding(kind: &str, role: &str, metadata: Value, subject: &Subject) -> Value 
     })
 }
 
-/// An API server shows `data` to a policy as text in base64 or as bytes, depending on its version: both are allowed for.
+/// An API server shows `data` to a policy as text in base64 or as bytes, depending on its version:
+/// both are allowed for.
 fn policy(cluster: &str, subject: &Subject) -> Result<Value, GroupError> {
     let mut groups = Vec::new();
     for role in [Role::Worker, Role::ControlPlane] {

@@ -1,5 +1,5 @@
-//! CA pins: `sha256:` and the lower-case hex of SHA-256 over a certificate's SubjectPublicKeyInfo in DER. A CA that is
-//! issued again with the same key keeps its pin.
+//! CA pins: `sha256:` and the lower-case hex of SHA-256 over a certificate's SubjectPublicKeyInfo
+//! in DER. A CA that is issued again with the same key keeps its pin.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use muster_trust::Pin;
@@ -42,14 +42,16 @@ pub enum PinError {
     },
 }
 
-/// PEM blocks that hold certificates, but not as kubeadm reads them (RFC 7468; `openssl x509 -trustout`).
+/// PEM blocks that hold certificates, but not as kubeadm reads them (RFC 7468;
+/// `openssl x509 -trustout`).
 const OTHER_FORMS: [(&str, &str, &str); 3] = [
     ("TRUSTED CERTIFICATE", "OpenSSL's own form of a certificate", "openssl x509 -in FILE"),
     ("PKCS7", "a PKCS #7 bundle", "openssl pkcs7 -print_certs -in FILE"),
     ("CMS", "a CMS bundle", "openssl pkcs7 -print_certs -in FILE"),
 ];
 
-/// The pins of the authorities in a file that people have at hand: PEM certificates, or a kubeconfig with its authorities inside.
+/// The pins of the authorities in a file that people have at hand: PEM certificates, or a
+/// kubeconfig with its authorities inside.
 ///
 /// # Errors
 /// As [`pins_of_pem`], with a word about what the file is.
@@ -87,8 +89,8 @@ fn authorities_of_kubeconfig(text: &str) -> Vec<u8> {
     authorities.join(&b'\n')
 }
 
-/// The pins of all certificates in PEM text, in file order. Text around the blocks and CRLF line ends are accepted,
-/// other blocks are passed over, as kubeadm does.
+/// The pins of all certificates in PEM text, in file order. Text around the blocks and CRLF line
+/// ends are accepted, other blocks are passed over, as kubeadm does.
 pub fn pins_of_pem(text: &[u8]) -> Result<Vec<Pin>, PinError> {
     let mut pins = Vec::new();
     let mut key_seen = false;

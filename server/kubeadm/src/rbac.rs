@@ -1,9 +1,10 @@
 //! What Muster's bootstrap groups may do in a cluster, as manifests.
 //!
-//! A node's token authenticates as `system:bootstrappers:muster:<cluster>:<role>`. That group gets exactly what a join
-//! needs: it may post its certificate request, look up its own Node's name and read two ConfigMaps. A worker's group
-//! can neither read `kubeadm-certs` nor is its request approved by the cluster itself; kubeadm's default group can do
-//! and is both, which is why Muster does not use it for nodes.
+//! A node's token authenticates as `system:bootstrappers:muster:<cluster>:<role>`. That group gets
+//! exactly what a join needs: it may post its certificate request, look up its own Node's name and
+//! read two ConfigMaps. A worker's group can neither read `kubeadm-certs` nor is its request
+//! approved by the cluster itself; kubeadm's default group can do and is both, which is why Muster
+//! does not use it for nodes.
 //!
 //! The Roles bound here are made by `kubeadm init`.
 
@@ -21,8 +22,8 @@ const AUTO_APPROVAL: &str = "system:certificates.k8s.io:certificatesigningreques
 /// Who approves the certificate requests of joining nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CsrApproval {
-    /// The cluster, at once, for any node name that a token's holder asks for. Needed where Muster has no connection
-    /// to the cluster and no custodian approves.
+    /// The cluster, at once, for any node name that a token's holder asks for. Needed where Muster
+    /// has no connection to the cluster and no custodian approves.
     Automatic,
     /// Muster or a person, one by one.
     Explicit,
@@ -46,8 +47,9 @@ pub fn bindings(cluster: &str, role: Role, approval: CsrApproval) -> Result<Vec<
     Ok(bindings)
 }
 
-/// All that the groups of one cluster need: the bindings of workers, and where control planes can be added theirs, with the Role by which
-/// they read `kubeadm-certs`: kubeadm makes it only when it uploads that Secret itself.
+/// All that the groups of one cluster need: the bindings of workers, and where control planes can
+/// be added theirs, with the Role by which they read `kubeadm-certs`: kubeadm makes it only when it
+/// uploads that Secret itself.
 ///
 /// # Errors
 /// If the name of the cluster makes no group.
@@ -62,14 +64,16 @@ pub fn rights(cluster: &str, control_planes: bool, approval: CsrApproval) -> Res
 
 const AUTO_APPROVAL_NAME: &str = "node-autoapprove";
 
-/// kubeadm's own auto-approval bindings (kubeadm cmd/phases/bootstraptoken/node): of the first certificate of any token of its default
-/// group, and of renewals. To be deleted where approval is explicit.
+/// kubeadm's own auto-approval bindings (kubeadm cmd/phases/bootstraptoken/node): of the first
+/// certificate of any token of its default group, and of renewals. To be deleted where approval is
+/// explicit.
 pub const KUBEADMS_APPROVALS: [&str; 2] = ["kubeadm:node-autoapprove-bootstrap", RENEWALS];
 
 const RENEWALS: &str = "kubeadm:node-autoapprove-certificate-rotation";
 const RENEWALS_ROLE: &str = "system:certificates.k8s.io:certificatesigningrequests:selfnodeclient";
 
-/// kubeadm's binding by which a cluster approves the renewals of its kubelets' client certificates itself.
+/// kubeadm's binding by which a cluster approves the renewals of its kubelets' client certificates
+/// itself.
 #[must_use]
 pub fn renewals_binding() -> Value {
     json!({
@@ -87,7 +91,8 @@ pub fn renewals_command() -> String {
     format!("kubectl create clusterrolebinding {RENEWALS} --clusterrole={RENEWALS_ROLE} --group=system:nodes")
 }
 
-/// The Role by which `kubeadm-certs` is read, as kubeadm makes it when it uploads that Secret (kubeadm cmd/phases/copycerts).
+/// The Role by which `kubeadm-certs` is read, as kubeadm makes it when it uploads that Secret
+/// (kubeadm cmd/phases/copycerts).
 fn certificates_role() -> Value {
     json!({
         "apiVersion": format!("{API_GROUP}/v1"),

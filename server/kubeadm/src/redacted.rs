@@ -42,7 +42,8 @@ impl Drop for SecretManifest {
     }
 }
 
-/// Wipes every text in a tree. The nesting is that of manifests made here, so the recursion is shallow.
+/// Wipes every text in a tree. The nesting is that of manifests made here, so the recursion is
+/// shallow.
 fn wipe(value: &mut Value) {
     match value {
         Value::String(text) => text.zeroize(),

@@ -1,7 +1,9 @@
-//! Secrets that somebody wrote into a cluster's spec, which is not sealed and which every operator may read.
+//! Secrets that somebody wrote into a cluster's spec, which is not sealed and which every operator
+//! may read.
 //!
-//! They are known by their form anywhere, and in kubeadm's fields also by what they are called. The rules are narrower than those of
-//! `muster support`: what is hidden there by mistake costs nothing, what is refused here by mistake keeps a cluster from being made.
+//! They are known by their form anywhere, and in kubeadm's fields also by what they are called. The
+//! rules are narrower than those of `muster support`: what is hidden there by mistake costs
+//! nothing, what is refused here by mistake keeps a cluster from being made.
 
 use std::sync::LazyLock;
 
@@ -13,7 +15,8 @@ use serde_json::Value;
 pub const PROBLEM: &str = "this looks like a secret, and a cluster file is stored in the clear and shown to every operator: take it out; \
     put it into a file on the machines and name that (a flag that takes a file, with extraVolumes; or patches.directory)";
 
-/// How the names of secrets end, without case and signs. `token-auth-file` and `tokenTTL` end otherwise.
+/// How the names of secrets end, without case and signs. `token-auth-file` and `tokenTTL` end
+/// otherwise.
 const NAMES: [&str; 13] = [
     "password",
     "passwd",
@@ -44,7 +47,8 @@ static FORMS: LazyLock<Regex> = LazyLock::new(|| {
     ])
 });
 
-/// Values that are no secret whatever they are called: nothing, a switch, a file, a variable, the kinds of etcd's `auth-token`.
+/// Values that are no secret whatever they are called: nothing, a switch, a file, a variable, the
+/// kinds of etcd's `auth-token`.
 static HARMLESS: LazyLock<Regex> = LazyLock::new(|| {
     any_of(&[
         "^$",
@@ -115,7 +119,8 @@ impl Search<'_> {
                 FORMS.is_match(text) || (self.by_name && inside.chain([(name, text.as_str())]).any(is_called_secret))
             }
             Value::Number(number) => self.by_name && is_called_secret((name, &number.to_string())),
-            // `{name: …, value: …}` is kubeadm's form of a flag or a variable. A key would be told as part of a path.
+            // `{name: …, value: …}` is kubeadm's form of a flag or a variable. A key would be told
+            // as part of a path.
             Value::Object(fields) => {
                 value["name"].as_str().is_some_and(|name| self.is_secret(name, &value["value"]))
                     || fields.keys().any(|key| FORMS.is_match(key))

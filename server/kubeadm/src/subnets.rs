@@ -97,7 +97,8 @@ fn problem_of_services(subnet: &Subnet<'_>) -> Option<String> {
     }
 }
 
-/// Each node gets a part of the pods' subnet, /24 or /64 unless a flag of the controller manager says otherwise.
+/// Each node gets a part of the pods' subnet, /24 or /64 unless a flag of the controller manager
+/// says otherwise.
 fn problem_of_pods(subnet: &Subnet<'_>, fields: &KubeadmFields) -> Option<String> {
     let Subnet { text, is_ipv6, prefix } = *subnet;
     if subnet.bits() < POD_BITS_MIN {

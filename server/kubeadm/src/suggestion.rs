@@ -1,6 +1,8 @@
-//! "Did you mean …": the known word nearest to a misspelt one, for settings files and cluster files alike.
+//! "Did you mean …": the known word nearest to a misspelt one, for settings files and cluster files
+//! alike.
 
-/// Of `known`, the word that `word` was most likely meant to be; `None` if nothing is close. Case, `-` and `_` are ignored.
+/// Of `known`, the word that `word` was most likely meant to be; `None` if nothing is close. Case,
+/// `-` and `_` are ignored.
 pub fn suggestion<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let fold = |text: &str| text.to_ascii_lowercase().replace(['-', '_'], "");
     let word = fold(word);

@@ -131,8 +131,8 @@ fn first_foreign_symbol(text: &str) -> Option<usize> {
     text.chars().position(|c| !(c.is_ascii_lowercase() || c.is_ascii_digit())).map(|index| index + 1)
 }
 
-/// Appends `count` random symbols. Bytes of 252 and above are drawn again: 256 is no multiple of 36, and taking the
-/// remainder of every byte would make four symbols likelier than the rest.
+/// Appends `count` random symbols. Bytes of 252 and above are drawn again: 256 is no multiple of
+/// 36, and taking the remainder of every byte would make four symbols likelier than the rest.
 fn generate_symbols(count: usize, text: &mut String) -> Result<(), EntropyError> {
     const FAIR: u8 = (256 / SYMBOLS.len() * SYMBOLS.len()) as u8;
     let mut pool = Zeroizing::new([0u8; 32]);
@@ -202,8 +202,8 @@ mod tests {
             *counts.entry(c).or_default() += 1;
         }
         assert_eq!(counts.len(), 36);
-        // 10,000 expected, standard deviation about 99: six of them are never seen by chance. Without the redraw the
-        // first four symbols would come out at 11,250.
+        // 10,000 expected, standard deviation about 99: six of them are never seen by chance.
+        // Without the redraw the first four symbols would come out at 11,250.
         for (symbol, count) in counts {
             assert!((9_400..=10_600).contains(&count), "{symbol}: {count}");
         }

@@ -1,4 +1,5 @@
-//! The Secret that makes a bootstrap token known to a cluster: `bootstrap-token-<id>` in `kube-system`.
+//! The Secret that makes a bootstrap token known to a cluster: `bootstrap-token-<id>` in
+//! `kube-system`.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -15,8 +16,8 @@ pub const NAMESPACE: &str = "kube-system";
 /// What a token may be used for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Usages {
-    /// The bootstrap signer signs `cluster-info` with it: needed for discovery by token, and each such token adds a
-    /// signature to `cluster-info`.
+    /// The bootstrap signer signs `cluster-info` with it: needed for discovery by token, and each
+    /// such token adds a signature to `cluster-info`.
     pub signing: bool,
     /// The API server accepts it as a bearer token: needed for the TLS bootstrap.
     pub authentication: bool,
@@ -25,7 +26,8 @@ pub struct Usages {
 impl Usages {
     /// kubeadm's default.
     pub const BOTH: Self = Self { signing: true, authentication: true };
-    /// Muster's default for a node's own token: discovery is by file, so nothing needs to be signed.
+    /// Muster's default for a node's own token: discovery is by file, so nothing needs to be
+    /// signed.
     pub const AUTHENTICATION: Self = Self { signing: false, authentication: true };
     /// No use at all: the owner of `kubeadm-certs`, whose expiry ends that Secret.
     pub const NONE: Self = Self { signing: false, authentication: false };
@@ -96,7 +98,8 @@ pub fn object_name(token_id: &str) -> String {
     format!("bootstrap-token-{token_id}")
 }
 
-/// `2026-11-23T02:40:23Z`: what kubeadm writes. The token cleaner parses RFC 3339, fractions would be noise.
+/// `2026-11-23T02:40:23Z`: what kubeadm writes. The token cleaner parses RFC 3339, fractions would
+/// be noise.
 fn rfc3339_seconds(time: Timestamp) -> String {
     time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
 }

@@ -1,4 +1,5 @@
-//! Kubernetes versions: which are supported, which configuration API they read, and which may be mixed.
+//! Kubernetes versions: which are supported, which configuration API they read, and which may be
+//! mixed.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -7,7 +8,8 @@ use std::fmt;
 pub const OLDEST_MINOR: u32 = 20;
 /// The newest minor version whose kubeadm was read.
 pub const NEWEST_MINOR: u32 = 36;
-/// The minor versions on which Muster has formed clusters: the rows of the table in docs/lab.md, as a test compares.
+/// The minor versions on which Muster has formed clusters: the rows of the table in docs/lab.md, as
+/// a test compares.
 pub const TRIED_MINORS: &[u32] = &[29, 30, 31, 32, 33, 34, 36];
 /// How many minor versions a kubelet may be older than kubeadm.
 const KUBELET_SKEW: u32 = 3;
@@ -81,12 +83,14 @@ pub enum SkewError {
 }
 
 impl KubernetesVersion {
-    /// Parses `v1.36.2`; the `v` may be missing, a pre-release (`-rc.1`) is kept, build metadata (`+k0s`) is dropped.
+    /// Parses `v1.36.2`; the `v` may be missing, a pre-release (`-rc.1`) is kept, build metadata
+    /// (`+k0s`) is dropped.
     pub fn parse(text: &str) -> Result<Self, VersionError> {
         parse_parts(text).ok_or_else(|| VersionError::Form(text.to_owned()))
     }
 
-    /// Parses a cluster's version and refuses what Muster cannot render for. A minor version that was not tried is accepted with a warning.
+    /// Parses a cluster's version and refuses what Muster cannot render for. A minor version that
+    /// was not tried is accepted with a warning.
     pub fn parse_supported(text: &str) -> Result<(Self, Option<VersionWarning>), VersionError> {
         let version = Self::parse(text)?;
         if version.minor < OLDEST_MINOR {
@@ -176,8 +180,9 @@ impl Ord for KubernetesVersion {
     }
 }
 
-/// An identifier of a pre-release in comparable form: numbers come before words, and compare as numbers. A number too
-/// large for 64 bits compares as a word, and the text breaks ties, so that the order agrees with equality.
+/// An identifier of a pre-release in comparable form: numbers come before words, and compare as
+/// numbers. A number too large for 64 bits compares as a word, and the text breaks ties, so that
+/// the order agrees with equality.
 fn identifier(text: &str) -> (bool, u64, &str) {
     match text.parse() {
         Ok(number) => (false, number, text),
@@ -216,8 +221,8 @@ impl ConfigApi {
     }
 }
 
-/// Refuses a machine whose versions do not go with the cluster's; gives what is worth a warning otherwise. Only minor
-/// versions count, as in Kubernetes' own policy.
+/// Refuses a machine whose versions do not go with the cluster's; gives what is worth a warning
+/// otherwise. Only minor versions count, as in Kubernetes' own policy.
 pub fn check_skew(
     control_plane: &KubernetesVersion,
     kubeadm: &KubernetesVersion,

@@ -1,5 +1,6 @@
-//! The audit log outside of its fleet: one record of JSON in each line, with the SHA-256 of the line before, and a last line that a voter has
-//! signed. Nobody but whoever has the fleet's authorities can change, remove, add or move a line without being noticed.
+//! The audit log outside of its fleet: one record of JSON in each line, with the SHA-256 of the
+//! line before, and a last line that a voter has signed. Nobody but whoever has the fleet's
+//! authorities can change, remove, add or move a line without being noticed.
 
 use std::io::{self, BufRead};
 use std::time::Duration;
@@ -29,7 +30,8 @@ pub struct SignedHead {
     pub signed_ms: u64,
     /// The voter's certificates, DER, its own first.
     chain: Vec<Bytes>,
-    /// ECDSA P-256 with SHA-256 (ASN.1) over `muster/audit-head/v1`, a zero, and the fields above but `chain` as a JSON list.
+    /// ECDSA P-256 with SHA-256 (ASN.1) over `muster/audit-head/v1`, a zero, and the fields above
+    /// but `chain` as a JSON list.
     signature: Bytes,
 }
 

@@ -1,7 +1,9 @@
-//! Keys and certificates: what Muster makes, seals before it is stored, and gives to nobody but an operator's backup.
+//! Keys and certificates: what Muster makes, seals before it is stored, and gives to nobody but an
+//! operator's backup.
 //!
-//! [`pki`] makes and checks certificates, [`seal`] encrypts every secret before it enters the log, [`backup`] writes all of a fleet into one
-//! file that only the operator's key opens, and [`audit`] checks a copy of the audit log.
+//! [`pki`] makes and checks certificates, [`seal`] encrypts every secret before it enters the log,
+//! [`backup`] writes all of a fleet into one file that only the operator's key opens, and [`audit`]
+//! checks a copy of the audit log.
 //!
 //! Deliberately absent: who may see a secret, sockets, and storing anything.
 

@@ -1,11 +1,13 @@
 //! Certificates that Muster makes, checks and takes over.
 //!
-//! In reading order: the fleet's own authorities (`fleet`, their public half in `anchors`) and what they issue (`issue`,
-//! `request`), the PKI of a Kubernetes cluster made before any machine exists (`cluster`), and one that is brought in
-//! (`import`, and `kubeconfig` for the way to its API). Time is always a parameter, in milliseconds since 1970; keys leave only as secrets, to be sealed by the
-//! caller.
+//! In reading order: the fleet's own authorities (`fleet`, their public half in `anchors`) and what
+//! they issue (`issue`, `request`), the PKI of a Kubernetes cluster made before any machine exists
+//! (`cluster`), and one that is brought in (`import`, and `kubeconfig` for the way to its API).
+//! Time is always a parameter, in milliseconds since 1970; keys leave only as secrets, to be sealed
+//! by the caller.
 //!
-//! Deliberately absent: verifying peers (`muster-trust` does that for both ends) and storing anything.
+//! Deliberately absent: verifying peers (`muster-trust` does that for both ends) and storing
+//! anything.
 
 mod anchors;
 mod certificate;

@@ -1,11 +1,12 @@
 //! Encryption of every secret before it enters the Raft log.
 //!
-//! In reading order: what a secret is in memory (`secret`), where the key of a server comes from (`key_source`, `seal_key`),
-//! how the fleet's data keys and a server's own secrets are kept under it (`wrapping`, `data_key`) and data keys given to
-//! another voter (`handover`), in which form the state holds either (`stored`), and how secrets are sealed with them
-//! (`sealer`).
+//! In reading order: what a secret is in memory (`secret`), where the key of a server comes from
+//! (`key_source`, `seal_key`), how the fleet's data keys and a server's own secrets are kept under
+//! it (`wrapping`, `data_key`) and data keys given to another voter (`handover`), in which form the
+//! state holds either (`stored`), and how secrets are sealed with them (`sealer`).
 //!
-//! Deliberately absent: who may see a secret. That is decided in the log, before anything here is called.
+//! Deliberately absent: who may see a secret. That is decided in the log, before anything here is
+//! called.
 
 mod aead;
 mod data_key;

@@ -166,7 +166,8 @@ async fn replicas_with_the_same_state_go_on() {
     group.end().await;
 }
 
-/// The part of the sample in which server 1's record lies comes round once in 64 windows, so it is touched here.
+/// The part of the sample in which server 1's record lies comes round once in 64 windows, so it is
+/// touched here.
 async fn goes_another_way_and_is_stopped(wrong_leads: bool) {
     let group = mk_group(3).await;
     let leader = until(|| {

@@ -1,4 +1,5 @@
-//! Who may call what. Default is deny: a path without a row is refused, and a test fails for an RPC without a row.
+//! Who may call what. Default is deny: a path without a row is refused, and a test fails for an RPC
+//! without a row.
 
 use muster_state::record::OperatorRole;
 

@@ -1,4 +1,5 @@
-//! Journey C: what operators do and see. Every call is parsed, handed on and rendered; one file per group of calls.
+//! Journey C: what operators do and see. Every call is parsed, handed on and rendered; one file per
+//! group of calls.
 
 mod approval;
 mod audit;

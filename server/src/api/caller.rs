@@ -48,8 +48,8 @@ pub fn address<T>(request: &Request<T>) -> Option<IpAddr> {
     Some(request.extensions().get::<Connection>()?.remote.ip())
 }
 
-/// The listener has verified the role already; asked again here so that a service mounted on the wrong listener
-/// answers nobody.
+/// The listener has verified the role already; asked again here so that a service mounted on the
+/// wrong listener answers nobody.
 fn peer<T>(request: &Request<T>, role: Role) -> Result<&Peer, Status> {
     let peer = request.extensions().get::<Connection>().and_then(|connection| connection.peer.as_ref());
     peer.filter(|peer| peer.spiffe.role() == role)

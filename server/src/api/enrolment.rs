@@ -1,5 +1,5 @@
-//! Journey A: an unknown machine proves who it is and receives a certificate. A server that wants to join does so in
-//! [`server`].
+//! Journey A: an unknown machine proves who it is and receives a certificate. A server that wants
+//! to join does so in [`server`].
 
 mod server;
 mod strangers;
@@ -33,7 +33,8 @@ use crate::{
 
 /// A machine signs within a second; a minute covers the slowest.
 const PROOF_TIMEOUT: Duration = Duration::from_secs(60);
-/// A pending machine holds its stream this long, then comes again: bounds what a forgotten queue costs.
+/// A pending machine holds its stream this long, then comes again: bounds what a forgotten queue
+/// costs.
 const PENDING_TIMEOUT: Duration = Duration::from_secs(3600);
 /// Messages of one conversation: challenge, a few times pending, the decision.
 const ANSWERS: usize = 4;
@@ -180,7 +181,8 @@ async fn conversation(
     Ok(issued(server, &enrolled.node, certificate))
 }
 
-/// Waits until whoever waits for an operator may be let in; an error if the conversation ends before.
+/// Waits until whoever waits for an operator may be let in; an error if the conversation ends
+/// before.
 async fn until_news<A>(
     server: &Server,
     answers: &mpsc::Sender<A>,
@@ -197,7 +199,8 @@ async fn until_news<A>(
     }
 }
 
-/// Hello, challenge, proof: how every conversation here begins. Whatever is sent after that is thrown away, with `asked`.
+/// Hello, challenge, proof: how every conversation here begins. Whatever is sent after that is
+/// thrown away, with `asked`.
 async fn prove<A>(
     server: &Server,
     mut asked: Streaming<EnrolRequest>,

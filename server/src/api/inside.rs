@@ -1,4 +1,5 @@
-//! Operators who call from inside of this process, on whose behalf a browser asked: the same services, behind the same checks.
+//! Operators who call from inside of this process, on whose behalf a browser asked: the same
+//! services, behind the same checks.
 
 use std::io;
 
@@ -31,8 +32,8 @@ impl Inside {
         Self { routes, runtime: Handle::current() }
     }
 
-    /// A way for whoever has proved to be that operator. It ends and opens like a connection from outside: with the operator's certificate, and
-    /// with a revocation.
+    /// A way for whoever has proved to be that operator. It ends and opens like a connection from
+    /// outside: with the operator's certificate, and with a revocation.
     #[must_use]
     pub fn channel(&self, operator: &Peer) -> Channel {
         let (inside, operator) = (self.clone(), operator.clone());

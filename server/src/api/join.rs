@@ -23,8 +23,8 @@ use crate::{
     peers::backend::{CertificateAsk, Renewal, SignError},
 };
 
-/// Messages to one agent that wait for its connection. Instructions are built from the latest state when there is
-/// room, so a slow reader gets the latest and never a growing queue.
+/// Messages to one agent that wait for its connection. Instructions are built from the latest state
+/// when there is room, so a slow reader gets the latest and never a growing queue.
 const TO_AGENT: usize = 8;
 /// An agent says who it is with its first packet; a slow line needs seconds.
 const HELLO_WITHIN: Duration = Duration::from_secs(30);
@@ -56,7 +56,8 @@ impl JoinService for Join {
         let (server, instance) = (self.server.clone(), hello.instance);
         let line = stream::NodeStream { server, node, session, out: to_agent, instance };
         let (began, begun) = oneshot::channel();
-        // Apart from this call, which ends when the caller goes: what is recorded as begun is recorded as ended too.
+        // Apart from this call, which ends when the caller goes: what is recorded as begun is
+        // recorded as ended too.
         tokio::spawn(stream::run(line, hello, from_agent, began));
         begun.await.map_err(|_| Status::internal("the stream ended before it began"))??;
         Ok(Response::new(Box::pin(ReceiverStream::new(stream).map(|message| *message))))
@@ -73,7 +74,8 @@ impl JoinService for Join {
     }
 }
 
-/// To a node that was removed or has another key, it is its certificate that is not accepted: only then does its agent prove itself anew.
+/// To a node that was removed or has another key, it is its certificate that is not accepted: only
+/// then does its agent prove itself anew.
 fn of_identity(error: SignError) -> Status {
     match error {
         SignError::Refused(Refusal::NotFound { .. }) => {

@@ -1,4 +1,5 @@
-//! TCP to TLS to gRPC, with a limit on everything an unknown peer can make us hold, and for how long.
+//! TCP to TLS to gRPC, with a limit on everything an unknown peer can make us hold, and for how
+//! long.
 //!
 //! A connection arrives, which ends within seconds: it is silent, or shakes hands, and counts
 //! against its own network alone. It takes a turn of the handshakes once it has said all that a
@@ -6,45 +7,47 @@
 //! keeps nobody waiting. Once the handshake is done, and with it the certificate was seen, it takes
 //! one of the listener's places. It keeps that for as long as it has calls under way.
 
+mod accepted;
 mod idle;
 
 use std::{
     io,
-    net::{Ipv4Addr, SocketAddr},
-    pin::{Pin, pin},
+    net::SocketAddr,
+    pin::pin,
     sync::{
         Arc, Mutex, PoisonError,
         atomic::{AtomicBool, Ordering},
     },
-    task::{Context, Poll},
     time::{Duration, Instant},
 };
 
 use muster_trust::{Peer, Role};
 use rustls::{AlertDescription, ServerConfig, server::Acceptor as FirstMessage};
 use tokio::{
-    io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf, join},
+    io::{AsyncReadExt as _, join},
     net::{TcpListener, TcpStream},
     sync::{Semaphore, mpsc},
     time::{sleep, timeout},
 };
 use tokio_rustls::{LazyConfigAcceptor, StartHandshake, server::TlsStream};
 use tokio_stream::wrappers::ReceiverStream;
-use tokio_util::sync::{CancellationToken, DropGuard, WaitForCancellationFutureOwned};
-use tonic::transport::server::Connected;
+use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
+pub use self::accepted::Accepted;
 pub(crate) use self::idle::Call;
 use self::idle::{Calls, Patience};
 use crate::web::{
     metrics::{self, AuthenticationFailure},
-    places::{ConnectionSlot, ConnectionSlots},
+    places::ConnectionSlots,
 };
 
-/// Connections of one listener that arrive: each may leave a message of the handshake unfinished, which is kept meanwhile.
+/// Connections of one listener that arrive: each may leave a message of the handshake unfinished,
+/// which is kept meanwhile.
 pub(crate) const ARRIVING_MAX: usize = 6_144;
 /// Those of them that are kept for networks with few: it takes 128 more networks to fill them.
 const ARRIVING_RESERVE: usize = 1_024;
-/// The same from one network. A site of thousands may come back at the same moment from behind one address.
+/// The same from one network. A site of thousands may come back at the same moment from behind one
+/// address.
 const ARRIVING_PER_NETWORK_MAX: usize = 4_096;
 /// For a client's first message, which it sends as soon as it is connected, and then for the rest
 /// of the handshake: ten round trips of a bad line fit into each.
@@ -54,7 +57,8 @@ const STEP_WITHIN: Duration = Duration::from_secs(5);
 pub(crate) const FIRST_MESSAGE_MAX: u64 = 8 * 1024;
 /// Handshakes that this server works on.
 const HANDSHAKES_MAX: usize = 1_024;
-/// The same from one network; its others wait, and nobody else does. A thousand a second get through.
+/// The same from one network; its others wait, and nobody else does. A thousand a second get
+/// through.
 const HANDSHAKES_PER_NETWORK_MAX: usize = 64;
 /// A handshake gives its turn back after this: our part of it takes a millisecond, and what it
 /// waits for then is the other end. More connections than may arrive from one network in
@@ -62,13 +66,15 @@ const HANDSHAKES_PER_NETWORK_MAX: usize = 64;
 const TURN: Duration = Duration::from_millis(50);
 /// How long whoever has spoken waits for its handshake. Clients give up after ten seconds.
 const TURN_WITHIN: Duration = Duration::from_secs(10);
-/// How often one listener says that others do not take this server's dates. They try again and again.
+/// How often one listener says that others do not take this server's dates. They try again and
+/// again.
 const SAY_EVERY: Duration = Duration::from_secs(60);
 /// Calls that are under way when their connection must end are answered within this, or not at all.
 const LAST_ANSWERS_WITHIN: Duration = Duration::from_secs(1);
 /// What an answer that is ready takes to the socket.
 const SENT_WITHIN: Duration = Duration::from_millis(20);
-/// Connections of one node. It needs two; those that a bad line has left behind end within half a minute.
+/// Connections of one node. It needs two; those that a bad line has left behind end within half a
+/// minute.
 pub(crate) const PER_NODE_MAX: usize = 32;
 /// Accepted connections that tonic has not taken yet.
 const ACCEPTED_QUEUE: usize = 64;
@@ -78,9 +84,11 @@ const ACCEPTED_QUEUE: usize = 64;
 pub struct Limits {
     /// Connections in all.
     pub connections: usize,
-    /// Connections from one network: an IPv4 address, behind which a rack may stand, or a /64 of IPv6.
+    /// Connections from one network: an IPv4 address, behind which a rack may stand, or a /64 of
+    /// IPv6.
     pub per_network: usize,
-    /// How long a connection may have no call under way; `None` where callers keep it for the next one.
+    /// How long a connection may have no call under way; `None` where callers keep it for the next
+    /// one.
     pub idle: Option<Duration>,
 }
 
@@ -103,7 +111,8 @@ impl Connection {
         Self { remote, peer, calls: Calls::none_yet(), over: CancellationToken::new(), is_watched: Arc::default() }
     }
 
-    /// Ends the connection, and with it all its streams, about a second after `reason` is there at the latest. Only the first reason counts.
+    /// Ends the connection, and with it all its streams, about a second after `reason` is there at
+    /// the latest. Only the first reason counts.
     pub(crate) fn ends_with(&self, reason: impl Future<Output = ()> + Send + 'static) {
         if self.is_watched.swap(true, Ordering::Relaxed) {
             return;
@@ -111,7 +120,8 @@ impl Connection {
         let (over, calls) = (self.over.clone(), self.calls.clone());
         tokio::spawn(async move {
             if over.run_until_cancelled(reason).await.is_some() {
-                // The call by which somebody took his own rights away was carried out: its answer leaves first.
+                // The call by which somebody took his own rights away was carried out: its answer
+                // leaves first.
                 let _ = timeout(LAST_ANSWERS_WITHIN, calls.until_none()).await;
                 sleep(SENT_WITHIN).await;
                 over.cancel();
@@ -130,8 +140,8 @@ impl Connection {
     }
 }
 
-/// Accepts on `listener` until shutdown and hands verified connections to tonic. Its services must be behind
-/// [`super::middleware::guard`] if there is a limit on idle connections.
+/// Accepts on `listener` until shutdown and hands verified connections to tonic. Its services must
+/// be behind [`super::middleware::guard`] if there is a limit on idle connections.
 pub fn accept(
     listener: TcpListener,
     tls: Arc<ServerConfig>,
@@ -205,7 +215,8 @@ struct Acceptor {
     dates: Seldom,
 }
 
-/// When something was said last that can be said several times a second for days. Held for a comparison.
+/// When something was said last that can be said several times a second for days. Held for a
+/// comparison.
 #[derive(Default)]
 struct Seldom(Mutex<Option<Instant>>);
 
@@ -237,13 +248,13 @@ impl Acceptor {
             tracing::debug!(%remote, "refused a connection: the limit of connections is reached");
             return None;
         };
-        let _of_node = match peer.as_ref().filter(|peer| peer.spiffe.role() == Role::Node) {
+        let of_node = match peer.as_ref().filter(|peer| peer.spiffe.role() == Role::Node) {
             Some(node) => Some(self.of_nodes.take_for(node.spiffe.id().to_owned())?),
             None => None,
         };
         let connection = Connection::new(remote, peer);
         let patience = self.idle.map(|within| Patience::new(connection.calls.clone(), within));
-        Some(Accepted { patience, _place: Some(place), _of_node, ..Accepted::new(stream, connection) })
+        Some(Accepted::new(stream, connection).limited(patience, place, of_node))
     }
 
     async fn shake_hands<T>(
@@ -302,85 +313,11 @@ fn failed(remote: SocketAddr, err: &io::Error) {
     metrics::authentication_failed(AuthenticationFailure::Handshake);
 }
 
-/// The other end found that this server's certificate is over, or not valid yet: it ends the handshake with the same word for both.
+/// The other end found that this server's certificate is over, or not valid yet: it ends the
+/// handshake with the same word for both.
 fn is_about_dates(error: &io::Error) -> bool {
     let tls = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
     matches!(tls, Some(rustls::Error::AlertReceived(AlertDescription::CertificateExpired)))
-}
-
-/// A connection whose handshake is done, or that needs none.
-pub struct Accepted<S = TlsStream<TcpStream>> {
-    stream: S,
-    connection: Connection,
-    patience: Option<Patience>,
-    /// When it must end, if somebody may say so.
-    over: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
-    _gone: DropGuard,
-    _place: Option<ConnectionSlot>,
-    _of_node: Option<ConnectionSlot<(), String>>,
-}
-
-impl<S: Unpin> Accepted<S> {
-    fn new(stream: S, connection: Connection) -> Self {
-        let is_operators = connection.peer.as_ref().is_some_and(|peer| peer.spiffe.role() == Role::Operator);
-        let over = is_operators.then(|| Box::pin(connection.over.clone().cancelled_owned()));
-        let _gone = connection.over.clone().drop_guard();
-        Self { stream, connection, patience: None, over, _gone, _place: None, _of_node: None }
-    }
-
-    /// A connection from inside of this process: who calls was proved before.
-    pub(super) fn from_inside(stream: S, caller: Peer) -> Self {
-        Self::new(stream, Connection::new(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)), Some(caller)))
-    }
-
-    /// The stream, unless it has been idle for too long, or must end.
-    fn live(&mut self, cx: &mut Context<'_>) -> io::Result<Pin<&mut S>> {
-        let is_over = self.connection.over.is_cancelled();
-        if self.over.as_mut().is_some_and(|over| is_over || over.as_mut().poll(cx).is_ready()) {
-            return Err(io::Error::new(io::ErrorKind::ConnectionAborted, "the operator was revoked"));
-        }
-        if let Some(patience) = &mut self.patience {
-            patience.check(cx)?;
-        }
-        Ok(Pin::new(&mut self.stream))
-    }
-}
-
-impl<S: Unpin> Connected for Accepted<S> {
-    type ConnectInfo = Connection;
-    fn connect_info(&self) -> Connection {
-        self.connection.clone()
-    }
-}
-
-impl<S: AsyncRead + Unpin> AsyncRead for Accepted<S> {
-    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        self.live(cx)?.poll_read(cx, buf)
-    }
-}
-
-impl<S: AsyncWrite + Unpin> AsyncWrite for Accepted<S> {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        self.live(cx)?.poll_write(cx, buf)
-    }
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bufs: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        self.live(cx)?.poll_write_vectored(cx, bufs)
-    }
-    /// Not for operators: h2 then sends the headers, up to 1 KiB of an answer and its end in one record instead of two, and wakes the client
-    /// once. Each frame of a longer answer costs a small record more.
-    fn is_write_vectored(&self) -> bool {
-        self.over.is_none() && self.stream.is_write_vectored()
-    }
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.live(cx)?.poll_flush(cx)
-    }
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(cx)
-    }
 }
 
 #[cfg(test)]

@@ -23,22 +23,27 @@ use super::{
 };
 use crate::operations::Server;
 
-/// URLs of the operators' listeners of all voters, separated by commas. So a command line learns of servers that joined.
+/// URLs of the operators' listeners of all voters, separated by commas. So a command line learns of
+/// servers that joined.
 pub const SERVERS: &str = "muster-servers";
-/// The fleet's id, a slash, and the numbers of removed servers, separated by commas. So a command line refuses those, as agents do.
+/// The fleet's id, a slash, and the numbers of removed servers, separated by commas. So a command
+/// line refuses those, as agents do.
 pub const REMOVED: &str = "muster-removed-servers";
-/// For how long no majority has confirmed what this server has, milliseconds. Only there if that is longer than a fail-over takes: then an
-/// answer may show the past.
+/// For how long no majority has confirmed what this server has, milliseconds. Only there if that is
+/// longer than a fail-over takes: then an answer may show the past.
 pub const UNCONFIRMED: &str = "muster-unconfirmed-ms";
 /// Longest list of URLs in a header: 64 servers have 3 KiB, and a client takes 16 KiB of headers.
 const SERVERS_BYTES_MAX: usize = 8 * 1024;
-/// The one call that is answered from what a server has while it comes up: without it nobody could ask one that was started again without a
-/// majority whom it waits for. If it asks for more than that, it says itself that nobody leads.
+/// The one call that is answered from what a server has while it comes up: without it nobody could
+/// ask one that was started again without a majority whom it waits for. If it asks for more than
+/// that, it says itself that nobody leads.
 const LIST: &str = "/muster.admin.v1.AdminService/ListServers";
-/// How long a call waits for the server to serve: longer than a start among others takes, shorter than a client's patience.
+/// How long a call waits for the server to serve: longer than a start among others takes, shorter
+/// than a client's patience.
 const SERVES_WITHIN: Duration = Duration::from_secs(4);
 
-/// The services of a listener, which answer only what the table allows there, and whose calls keep their connection open.
+/// The services of a listener, which answer only what the table allows there, and whose calls keep
+/// their connection open.
 pub fn guard(routes: Routes, listener: Listener) -> Routes {
     let refusals = RefusedCalls::default();
     let pass = move |request: Request, next: Next| {
@@ -56,8 +61,8 @@ pub fn guard(routes: Routes, listener: Listener) -> Routes {
     routes.into_axum_router().layer(from_fn(pass)).into()
 }
 
-/// The same for operators: each call is checked for the caller's role, and answers have headers about the fleet. Until `serves` is cancelled
-/// most calls wait.
+/// The same for operators: each call is checked for the caller's role, and answers have headers
+/// about the fleet. Until `serves` is cancelled most calls wait.
 pub fn guard_operators(routes: Routes, server: Server, serves: CancellationToken) -> Routes {
     let (server, refusals) = (Arc::new(server), RefusedCalls::default());
     // One layer for all: each layer has a copy of those behind it made for each call.
@@ -81,7 +86,8 @@ pub fn guard_operators(routes: Routes, server: Server, serves: CancellationToken
     routes.into_axum_router().layer(from_fn(pass)).into()
 }
 
-/// Why the call is refused, if it is. Operators are who the fleet says, in each call: a certificate alone says who somebody was.
+/// Why the call is refused, if it is. Operators are who the fleet says, in each call: a certificate
+/// alone says who somebody was.
 fn check_operator(server: &Arc<Server>, request: &Request) -> Option<Status> {
     let needed = role_for(request.uri().path());
     let connection = request.extensions().get::<Connection>();

@@ -21,15 +21,17 @@ use super::middleware::guard;
 use crate::peers::{ServerId, service::Caller};
 use crate::web::grpc::GrpcMetrics;
 
-/// A handful of servers with two connections each, some of them dialled anew before the old one is known to be gone. Several
-/// may stand behind one address. They keep connections for the next call.
+/// A handful of servers with two connections each, some of them dialled anew before the old one is
+/// known to be gone. Several may stand behind one address. They keep connections for the next call.
 pub(crate) const PEERS: Limits = Limits { connections: 256, per_network: 128, idle: None };
 /// Calls of one connection: heartbeats, and relays with thousands of agents.
 const STREAMS_PER_CONNECTION: u32 = 256;
-/// What may be under way to us unasked, per call and per connection: a message of entries without a pause.
+/// What may be under way to us unasked, per call and per connection: a message of entries without a
+/// pause.
 const WINDOW_BYTES: u32 = 2 * 1024 * 1024;
 const CONNECTION_WINDOW_BYTES: u32 = 8 * 1024 * 1024;
-/// Calls that a peer gave up while this server was stalled are reset all at once: ten a second for a minute.
+/// Calls that a peer gave up while this server was stalled are reset all at once: ten a second for
+/// a minute.
 const RESETS_MAX: usize = 600;
 /// Bytes of headers: ours are small.
 const HEADERS_MAX: u32 = 8 * 1024;
@@ -37,8 +39,8 @@ const HEADERS_MAX: u32 = 8 * 1024;
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Serves peers that `servers` admits by that clock with what [`crate::peers::service::service`] made; `disconnected` hears whose connections
-/// end. The future ends when the listener has drained.
+/// Serves peers that `servers` admits by that clock with what [`crate::peers::service::service`]
+/// made; `disconnected` hears whose connections end. The future ends when the listener has drained.
 ///
 /// # Errors
 /// If the identity can't be used.

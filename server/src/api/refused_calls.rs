@@ -1,6 +1,8 @@
-//! Who was refused which call, in the server's log. Not in events or the audit log: whoever may do nothing must not write to those.
+//! Who was refused which call, in the server's log. Not in events or the audit log: whoever may do
+//! nothing must not write to those.
 //!
-//! Absent on purpose: callers without a certificate. They have no name, and there is no end to them.
+//! Absent on purpose: callers without a certificate. They have no name, and there is no end to
+//! them.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -16,7 +18,8 @@ use super::{access::call_at, listener::Connection};
 
 /// Repeats are counted for this long: a machine that is locked asks every few seconds, for days.
 const WINDOW: Duration = Duration::from_secs(600);
-/// Pairs of key and call that are told apart in one window. One key makes some sixty at most, so it hides nobody else.
+/// Pairs of key and call that are told apart in one window. One key makes some sixty at most, so it
+/// hides nobody else.
 const PAIRS_MAX: usize = 1024;
 /// Characters of a reason, which may repeat what the caller sent.
 const REASON_MAX: usize = 200;
@@ -35,7 +38,8 @@ impl Attempt {
 pub(super) struct RefusedCalls(Arc<Mutex<Counts>>);
 
 impl RefusedCalls {
-    /// Logs the attempt if the answer with these headers denies it, whichever check or service has decided so.
+    /// Logs the attempt if the answer with these headers denies it, whichever check or service has
+    /// decided so.
     pub(super) fn note(&self, Attempt(connection, uri): &Attempt, answer: &HeaderMap) {
         let is_denial = |status: &Status| matches!(status.code(), Code::PermissionDenied | Code::Unauthenticated);
         let Some(status) = Status::from_header_map(answer).filter(is_denial) else { return };

@@ -1,4 +1,5 @@
-//! The certificate that this server shows: remembered with its identity, and issued anew by a voter for itself.
+//! The certificate that this server shows: remembered with its identity, and issued anew by a voter
+//! for itself.
 
 use std::{
     collections::BTreeMap,
@@ -26,7 +27,8 @@ use crate::{
     operations::Server,
 };
 
-/// How often a server that can't sign looks whether its certificate wants renewing: far more often than needed, at no cost.
+/// How often a server that can't sign looks whether its certificate wants renewing: far more often
+/// than needed, at no cost.
 const RENEW_PAUSE: Duration = Duration::from_secs(600);
 /// The same once it has run out: until then other servers do not speak to this one.
 const OVERDUE_PAUSE: Duration = Duration::from_secs(5);
@@ -56,7 +58,8 @@ impl Own {
         let marker = Marker::of(membership);
         let path = marker::path(config);
         if let Err(err) = marker.write(&path) {
-            // It only guards against a mistake; a file system that can't hold it is no reason not to serve.
+            // It only guards against a mistake; a file system that can't hold it is no reason not
+            // to serve.
             tracing::warn!(path = %path.display(), err = %err, "the marker of this host was not written");
         }
         let identity = Mutex::new(identity);
@@ -92,8 +95,9 @@ impl Own {
         Arc::clone(&self.0.cell)
     }
 
-    /// Issues a new certificate for the same key, shows it from now on and remembers it. While the present one is good its dates stay: a
-    /// machine that has only booted may have a wrong clock, and others would not take a certificate of tomorrow.
+    /// Issues a new certificate for the same key, shows it from now on and remembers it. While the
+    /// present one is good its dates stay: a machine that has only booted may have a wrong clock,
+    /// and others would not take a certificate of tomorrow.
     ///
     /// # Errors
     /// If it can't be signed or remembered; the old one is shown on.
@@ -109,7 +113,8 @@ impl Own {
         self.adopt(|membership| membership.chain = chain)
     }
 
-    /// Whether others see a voter's certificate that these authorities have issued, in the first two thirds of its life.
+    /// Whether others see a voter's certificate that these authorities have issued, in the first
+    /// two thirds of its life.
     pub(super) fn is_good(&self, pki: &FleetPki, now_ms: u64) -> bool {
         let (peer, above) = (self.0.cell.peer(), pki.above(Role::Server));
         let leads_up = self.membership().is_ok_and(|membership| membership.chain().get(1..) == Some(above.as_slice()));
@@ -148,8 +153,9 @@ impl Own {
         self.change(|membership| membership.servers = servers)
     }
 
-    /// Has a server that can't sign get another certificate at two thirds of the present one's life, when that has run out, or when the fleet
-    /// has other authorities. It needs no other server to speak to this one, so it may begin first.
+    /// Has a server that can't sign get another certificate at two thirds of the present one's
+    /// life, when that has run out, or when the fleet has other authorities. It needs no other
+    /// server to speak to this one, so it may begin first.
     pub(super) async fn renew(self, server: Server) {
         loop {
             let (peer, now_ms) = (self.0.cell.peer(), server.ledger.clock_ms());
@@ -173,8 +179,8 @@ impl Own {
         }
     }
 
-    /// A server that can't sign asks the others, in the conversation with which it joined: it works with a certificate that has
-    /// run out, too.
+    /// A server that can't sign asks the others, in the conversation with which it joined: it works
+    /// with a certificate that has run out, too.
     async fn ask_for_another(&self, server: &Server) -> anyhow::Result<()> {
         let applicant = Applicant {
             pin: server.anchors.get().pin()?,
@@ -246,7 +252,8 @@ fn certify(
     Ok(pki.certify(&key.request()?, &terms, now_ms)?.chain)
 }
 
-/// What this server is called: by all, and where discovery files are served with this certificate, by machines without an agent.
+/// What this server is called: by all, and where discovery files are served with this certificate,
+/// by machines without an agent.
 fn names(config: &Config) -> Vec<String> {
     let mut names = vec![config.server.advertised_host()];
     let discovery = config.discovery.authority(&config.server).filter(|_| config.discovery.files().is_none());

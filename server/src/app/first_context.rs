@@ -21,9 +21,11 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 
 use crate::{identity::keys::IdentityKey, operations::Server};
 
-/// What a command line on this host needs to reach this fleet as an operator. A certificate is made when one is needed. Whoever is root on a
-/// voter's host may always command the fleet, and the fleet's events tell of it; to exchange the key, remove its file. An operator who was revoked
-/// stays so until somebody on this host asks for another key, by an empty file in the place of the old one.
+/// What a command line on this host needs to reach this fleet as an operator. A certificate is made
+/// when one is needed. Whoever is root on a voter's host may always command the fleet, and the
+/// fleet's events tell of it; to exchange the key, remove its file. An operator who was revoked
+/// stays so until somebody on this host asks for another key, by an empty file in the place of the
+/// old one.
 pub struct FirstContext<'a> {
     server: &'a Server,
     /// The operator's name and key, once they are written.
@@ -36,9 +38,10 @@ impl<'a> FirstContext<'a> {
         server.keys().is_ok().then_some(Self { server, written: Mutex::default() })
     }
 
-    /// Writes certificate, key (0600) and a context named `name` that points to them, by paths that still hold when the folder is
-    /// copied. One that is there already learns the servers as they are now, and gets another certificate for its key in good time; one of
-    /// another fleet, or with other credentials, is left alone.
+    /// Writes certificate, key (0600) and a context named `name` that points to them, by paths that
+    /// still hold when the folder is copied. One that is there already learns the servers as they
+    /// are now, and gets another certificate for its key in good time; one of another fleet, or
+    /// with other credentials, is left alone.
     ///
     /// # Errors
     /// If the name is taken, or the disk refuses.
@@ -74,7 +77,8 @@ impl<'a> FirstContext<'a> {
         self.certify(&folder.join(certificate), &folder.join(key))
     }
 
-    /// Tells the fleet of the operator that was written, if it does not know that key yet. One that was revoked stays so.
+    /// Tells the fleet of the operator that was written, if it does not know that key yet. One that
+    /// was revoked stays so.
     pub(super) async fn add_operator(&self) {
         let written = self.written.lock().unwrap_or_else(PoisonError::into_inner).clone();
         // Somebody else's credentials are kept valid, and no more.
@@ -109,7 +113,8 @@ impl<'a> FirstContext<'a> {
     /// Sees to it that the certificate is valid for a third of its life at least.
     fn certify(&self, certificate: &Path, key: &Path) -> anyhow::Result<()> {
         let (pki, now_ms) = (&self.server.keys()?.pki, self.server.ledger.clock_ms());
-        // What another fleet certified is of no use, nor is its key: the fleet was restored, under the same pin and a new id.
+        // What another fleet certified is of no use, nor is its key: the fleet was restored, under
+        // the same pin and a new id.
         let present = read(certificate).filter(|peer| peer.spiffe.fleet() == self.server.fleet.as_str());
         // Nor is what this host had when its server was another one, which was removed.
         let present = present.filter(|peer| !self.is_of_removed(peer.spiffe.id()));

@@ -1,5 +1,5 @@
-//! What a running server takes over from the state without a restart: the fleet's keys when it becomes a voter or a new epoch
-//! begins, the other servers' addresses, and its own removal.
+//! What a running server takes over from the state without a restart: the fleet's keys when it
+//! becomes a voter or a new epoch begins, the other servers' addresses, and its own removal.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -12,7 +12,8 @@ use crate::{identity::KnownServer, operations::Server};
 
 /// How often a removal is looked at without a change: the group changes after the state.
 const TICK: Duration = Duration::from_secs(1);
-/// A removed voter stays until the group goes on without it. Without a leader for so long, it has: nobody speaks to it.
+/// A removed voter stays until the group goes on without it. Without a leader for so long, it has:
+/// nobody speaks to it.
 const ALONE_AFTER: Duration = Duration::from_secs(10);
 
 /// Runs until it is dropped, or the server was removed.
@@ -36,7 +37,8 @@ pub(super) async fn run(server: Server, own: Own, id: u64, stop_reason: StopReas
     }
 }
 
-/// For ever: for a server that waits for the others. They may be waiting for its clock to be put right, and its certificate with it.
+/// For ever: for a server that waits for the others. They may be waiting for its clock to be put
+/// right, and its certificate with it.
 pub(super) async fn keep_certificate(server: &Server, own: &Own) {
     loop {
         tokio::time::sleep(TICK).await;
@@ -44,8 +46,9 @@ pub(super) async fn keep_certificate(server: &Server, own: &Own) {
     }
 }
 
-/// Opens what the state holds for this server, if that is more than what is open. With its keys a server signs for itself, as a voter: the
-/// leader gives it the vote once it shows that certificate.
+/// Opens what the state holds for this server, if that is more than what is open. With its keys a
+/// server signs for itself, as a voter: the leader gives it the vote once it shows that
+/// certificate.
 pub(super) fn take_keys(server: &Server, own: &Own) {
     let Some(fleet) = server.ledger.read(|state| state.fleet.clone()) else { return };
     server.follow_authorities();

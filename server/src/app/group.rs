@@ -1,4 +1,5 @@
-//! This server among the others: its log, opened over the wire between servers, and the announcement of its start.
+//! This server among the others: its log, opened over the wire between servers, and the
+//! announcement of its start.
 
 use std::sync::Arc;
 
@@ -52,8 +53,9 @@ pub(super) async fn open(config: &Config, id: u64) -> anyhow::Result<Group> {
 }
 
 impl Group {
-    /// Listens to the other servers and announces this start to them. Returns when this server may take part: if there are other voters,
-    /// when one of them has accepted it. The others are asked until each has answered.
+    /// Listens to the other servers and announces this start to them. Returns when this server may
+    /// take part: if there are other voters, when one of them has accepted it. The others are asked
+    /// until each has answered.
     ///
     /// # Errors
     /// A sentence with what to do, if a peer knows that this server must not take part.
@@ -118,7 +120,8 @@ impl Group {
         Ok(())
     }
 
-    /// Ends the log, and listens to other servers until then: the one to which leadership is handed over needs this one's vote.
+    /// Ends the log, and listens to other servers until then: the one to which leadership is handed
+    /// over needs this one's vote.
     pub(super) async fn shutdown(&self) {
         self.consensus.shutdown().await;
         self.hangs_up.cancel();

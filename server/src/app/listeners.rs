@@ -35,19 +35,21 @@ use crate::{
 
 /// Unknown machines. Racks behind one address boot at once, and may wait for an operator for hours.
 const ENROLMENT: Limits = Limits { connections: 16_000, per_network: 2_048, idle: Some(IDLE_MAX) };
-/// Nodes hold one connection each; a renewal overlaps. A site of 4,000 may stand behind one address, and no single
-/// address can take all places.
+/// Nodes hold one connection each; a renewal overlaps. A site of 4,000 may stand behind one
+/// address, and no single address can take all places.
 const NODES: Limits = Limits { connections: 24_000, per_network: 8_000, idle: Some(IDLE_MAX) };
 /// People and pipelines.
 const OPERATORS: Limits = Limits { connections: 512, per_network: 256, idle: Some(IDLE_MAX) };
-/// Machines without an agent, which fetch one file each, within seconds. A rack may stand behind one address.
+/// Machines without an agent, which fetch one file each, within seconds. A rack may stand behind
+/// one address.
 const DISCOVERY: Limits = Limits { connections: 4_096, per_network: 512, idle: None };
 /// Operators' browsers, each with a handful of connections; a site may stand behind one address.
 const BROWSERS: Limits = Limits { connections: 512, per_network: 128, idle: None };
-/// How long a connection may have no call under way. Clients connect when they have something to ask; agents and watches keep a call
-/// under way for as long as they like.
+/// How long a connection may have no call under way. Clients connect when they have something to
+/// ask; agents and watches keep a call under way for as long as they like.
 const IDLE_MAX: Duration = Duration::from_secs(15);
-/// Messages from unknown machines: the largest facts and CSR that the state takes are 24 KiB, signatures and keys less than one.
+/// Messages from unknown machines: the largest facts and CSR that the state takes are 24 KiB,
+/// signatures and keys less than one.
 const FROM_STRANGERS_MAX: usize = 32 * 1024;
 /// Messages from agents: a CSR, facts and a page of log lines fit many times.
 const FROM_AGENTS_MAX: usize = 256 * 1024;
@@ -55,8 +57,8 @@ const FROM_AGENTS_MAX: usize = 256 * 1024;
 const FROM_OPERATORS_MAX: usize = 4 * 1024 * 1024;
 /// Messages to agents: an instruction with its payloads; tonic's own default is no limit.
 const TO_AGENTS_MAX: usize = 16 * 1024 * 1024;
-/// Messages to operators: a list of ten thousand nodes with their facts and steps is about 30 MiB, and the command line
-/// takes as much as this.
+/// Messages to operators: a list of ten thousand nodes with their facts and steps is about 30 MiB,
+/// and the command line takes as much as this.
 const TO_OPERATORS_MAX: usize = 64 * 1024 * 1024;
 /// A peer that vanished without a word is noticed within keep-alive interval and time-out.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
@@ -67,7 +69,8 @@ const OPERATORS_CALLS: u32 = 32;
 const MACHINES_CALLS: u32 = 2;
 /// The same of an unknown machine: one conversation.
 const STRANGERS_CALLS: u32 = 1;
-/// What a machine may send before it is read, per call and per connection. Ten thousand of them may all be hostile.
+/// What a machine may send before it is read, per call and per connection. Ten thousand of them may
+/// all be hostile.
 const MACHINES_WINDOW_BYTES: u32 = 64 * 1024;
 /// Bytes of headers: ours are small.
 const HEADERS_MAX: u32 = 8 * 1024;
@@ -101,7 +104,8 @@ pub(super) struct Listen<'a> {
 }
 
 impl Listen<'_> {
-    /// Starts the listener for operators, who get little before `serves` is cancelled; the future ends when it has drained.
+    /// Starts the listener for operators, who get little before `serves` is cancelled; the future
+    /// ends when it has drained.
     pub(super) fn to_operators(
         &self,
         socket: TcpListener,
@@ -117,7 +121,8 @@ impl Listen<'_> {
         middleware::guard_operators(Routes::new(admin), self.server.clone(), serves.clone())
     }
 
-    /// Starts the listener for operators' browsers, whose calls wait like those of [`Listen::to_operators`]; the future ends when it has drained.
+    /// Starts the listener for operators' browsers, whose calls wait like those of
+    /// [`Listen::to_operators`]; the future ends when it has drained.
     pub(super) fn to_browsers(
         &self,
         socket: TcpListener,

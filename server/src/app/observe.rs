@@ -16,10 +16,12 @@ use crate::{
 
 /// How often everything is looked at.
 const EVERY: Duration = Duration::from_secs(1);
-/// Applied may trail committed by this much on a busy server; more means that its answers lie in the past.
+/// Applied may trail committed by this much on a busy server; more means that its answers lie in
+/// the past.
 const LAG_MAX: u64 = 1_000;
 
-/// Certificates are valid from five minutes before they are made: a clock that is further behind refuses new ones.
+/// Certificates are valid from five minutes before they are made: a clock that is further behind
+/// refuses new ones.
 const CLOCK_OFF_MAX_MS: u64 = 4 * 60 * 1000;
 
 /// How far a start has come, as health and metrics see it.
@@ -95,7 +97,8 @@ pub(super) async fn run(stage: Stage, sessions: Sessions, reporter: HealthReport
     }
 }
 
-/// What must be well for this server to be sent work. `silence`: for how long no majority has been heard of.
+/// What must be well for this server to be sent work. `silence`: for how long no majority has been
+/// heard of.
 fn checks(status: Option<&Status>, sealed: Option<String>, serves: bool, silence: Option<Duration>) -> Vec<Check> {
     let Some(status) = status else {
         return vec![Check::new("seal", sealed), Check::new("log", Some("not open yet".to_owned()))];
@@ -131,7 +134,8 @@ fn certificate(shown: &Peer, now_ms: u64) -> Check {
     Check::new("certificate", run_out)
 }
 
-/// Whoever is sent to a server with a wrong clock is refused for the dates of certificates that are good.
+/// Whoever is sent to a server with a wrong clock is refused for the dates of certificates that are
+/// good.
 fn clock(status: &Status, now_ms: u64) -> Check {
     let offset_ms = status.members.get(&status.id).and_then(|own| own.clock_offset_ms).unwrap_or(0);
     let wrong = (offset_ms.unsigned_abs() > CLOCK_OFF_MAX_MS).then(|| {

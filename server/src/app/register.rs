@@ -1,5 +1,5 @@
-//! Each start tells the fleet of itself: where this server is reached, its keys, its version, and how often its data directory
-//! was opened. The founder comes into the list of servers so.
+//! Each start tells the fleet of itself: where this server is reached, its keys, its version, and
+//! how often its data directory was opened. The founder comes into the list of servers so.
 
 use std::time::Duration;
 

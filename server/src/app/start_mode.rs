@@ -1,4 +1,5 @@
-//! What kind of start this is, from what lies in and beside the data directory. Decides and refuses; changes nothing.
+//! What kind of start this is, from what lies in and beside the data directory. Decides and
+//! refuses; changes nothing.
 
 use std::{num::NonZeroU64, path::Path};
 
@@ -71,7 +72,8 @@ fn decide(
             "{data_dir} holds a request to join a fleet that was not granted yet: run the same `muster server join …` again, and \
              `muster serve` when it has ended well"
         ),
-        // Under this very number it had a log before. A marker of another number is of an earlier life of this host.
+        // Under this very number it had a log before. A marker of another number is of an earlier
+        // life of this host.
         (Some(identity), false, Some(marker)) if identity.membership().is_some_and(|own| marker.names(own)) => {
             bail!("{data_dir} has an identity but no log any more. {}", gone(&marker, places))
         }
@@ -86,7 +88,8 @@ fn decide(
     }
 }
 
-/// A server that forgot what it acknowledged must not come back under its number, nor found another fleet by mistake.
+/// A server that forgot what it acknowledged must not come back under its number, nor found another
+/// fleet by mistake.
 fn gone(was: &Marker, DataPaths { data_dir, marker }: DataPaths<'_>) -> String {
     let (server, data_dir, marker) = (was.server, data_dir.display(), marker.display());
     format!(

@@ -1,12 +1,14 @@
-//! Which threads run what, and why they have to end. The log and the other servers have the program's own one, all other work has these.
+//! Which threads run what, and why they have to end. The log and the other servers have the
+//! program's own one, all other work has these.
 
 use tokio::{
     runtime::{Builder, EnterGuard, Runtime},
     sync::watch,
 };
 
-/// The threads for clients and for all that this server does by itself. A thousand TLS handshakes at once, or the plan for ten
-/// thousand machines, keep them busy for seconds, and delay no heartbeat.
+/// The threads for clients and for all that this server does by itself. A thousand TLS handshakes
+/// at once, or the plan for ten thousand machines, keep them busy for seconds, and delay no
+/// heartbeat.
 pub(super) struct WorkThreads(Option<Runtime>);
 
 impl WorkThreads {

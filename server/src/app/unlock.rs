@@ -1,4 +1,5 @@
-//! The private halves of this server: opened with its seal key, or made by a first start. Nothing is served before.
+//! The private halves of this server: opened with its seal key, or made by a first start. Nothing
+//! is served before.
 
 use std::time::Duration;
 
@@ -22,7 +23,8 @@ pub(super) struct Unlocked {
     pub(super) private: Private,
 }
 
-/// Waits for the seal key. A missing or wrong one leaves the server sealed: it says so, changes nothing, and looks again.
+/// Waits for the seal key. A missing or wrong one leaves the server sealed: it says so, changes
+/// nothing, and looks again.
 ///
 /// # Errors
 /// What looking again would not mend.
@@ -83,7 +85,8 @@ fn unlock(
     }
 }
 
-/// Opens the private halves. If that takes the seal key from before, they are kept under the present one from here on.
+/// Opens the private halves. If that takes the seal key from before, they are kept under the
+/// present one from here on.
 fn open(config: &Config, identity: &mut Identity, key: SealKey) -> anyhow::Result<Private> {
     let Some(before) = seal_key::before(config)? else { return Ok(identity.open(key)?) };
     match identity.open(key) {

@@ -24,7 +24,8 @@ const RESEAL_EVERY: Duration = Duration::from_secs(2);
 /// Between two attempts to save a snapshot, which may have failed because of a full disk.
 const SNAPSHOT_EVERY: Duration = Duration::from_secs(30);
 
-/// Has authorities of clusters whose machines are still to come stay valid until then, on the leader.
+/// Has authorities of clusters whose machines are still to come stay valid until then, on the
+/// leader.
 pub(super) async fn authorities(server: Server) {
     let lead = async |server: Server| {
         loop {
@@ -37,8 +38,8 @@ pub(super) async fn authorities(server: Server) {
     server.ledger.while_leading(|ledger| lead(Server { ledger, ..server.clone() })).await;
 }
 
-/// Tells the log and the fleet of processes that say they are a server which runs already: machines that were copied, with their disk. They
-/// are refused; an operator should know of them.
+/// Tells the log and the fleet of processes that say they are a server which runs already: machines
+/// that were copied, with their disk. They are refused; an operator should know of them.
 pub(super) async fn copies(ledger: Ledger, mut seen: mpsc::Receiver<(u64, Peer)>) {
     while let Some((server, Peer { address })) = seen.recv().await {
         tracing::error!(
@@ -54,8 +55,9 @@ pub(super) async fn copies(ledger: Ledger, mut seen: mpsc::Receiver<(u64, Peer)>
     }
 }
 
-/// Looks whether a majority of the voters answers the leader, so that health and answers to operators can say when none does. A leader that
-/// was cut off does not notice by itself, and a server that follows it even less.
+/// Looks whether a majority of the voters answers the leader, so that health and answers to
+/// operators can say when none does. A leader that was cut off does not notice by itself, and a
+/// server that follows it even less.
 pub(super) async fn majority(server: Server) {
     loop {
         let moment = Instant::now();
@@ -66,8 +68,8 @@ pub(super) async fn majority(server: Server) {
     }
 }
 
-/// Saves a snapshot as soon as another version of the state is in force. The program after the next need not know the one before, which it would
-/// meet in the log otherwise.
+/// Saves a snapshot as soon as another version of the state is in force. The program after the next
+/// need not know the one before, which it would meet in the log otherwise.
 pub(super) async fn version(server: Server) {
     let mut watch = server.ledger.watch(|change| *change == Change::Fleet);
     // Not what is in force now: this server may have stopped before that was saved.
@@ -90,8 +92,9 @@ pub(super) async fn version(server: Server) {
     }
 }
 
-/// After the seal key of this server was changed: puts what the state holds under the one before under the present one, and says so when it is
-/// done. Nothing on a server whose settings name no key from before.
+/// After the seal key of this server was changed: puts what the state holds under the one before
+/// under the present one, and says so when it is done. Nothing on a server whose settings name no
+/// key from before.
 pub(super) async fn reseal(server: Server) {
     while server.keyring.own().before.is_some() {
         match reseal_secrets::replace_copies(&server).await {

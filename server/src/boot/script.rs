@@ -1,4 +1,5 @@
-//! The iPXE script for a machine that asks. What it asks with stands in the script, so only what iPXE takes literally is let through.
+//! The iPXE script for a machine that asks. What it asks with stands in the script, so only what
+//! iPXE takes literally is let through.
 
 use muster_common::boot::ipxe;
 use serde::Deserialize;

@@ -1,5 +1,5 @@
-//! Pure planning: from state, time and who is attached to what should be proposed. Running a plan twice is harmless:
-//! every command checks again when it is applied.
+//! Pure planning: from state, time and who is attached to what should be proposed. Running a plan
+//! twice is harmless: every command checks again when it is applied.
 
 mod init;
 mod join;
@@ -34,7 +34,8 @@ pub enum Planned {
     EndTask(CompleteTask),
     /// End what time has ended.
     Sweep(Sweep),
-    /// Mint a bootstrap token for a node. Minting needs randomness and the sealer, so it is not a command.
+    /// Mint a bootstrap token for a node. Minting needs randomness and the sealer, so it is not a
+    /// command.
     Mint {
         /// The cluster.
         cluster: ClusterId,

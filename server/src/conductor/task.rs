@@ -23,8 +23,8 @@ const TICK: Duration = Duration::from_secs(1);
 const SILENCE_MAX_MS: u64 = 5_000;
 /// Changes come in bursts (a thousand hellos); one look covers those of this long.
 const SETTLE: Duration = Duration::from_millis(5);
-/// A look is at every node, and applying waits for it: with ten thousand it takes milliseconds. It may have this share of the
-/// time, one part in so many.
+/// A look is at every node, and applying waits for it: with ten thousand it takes milliseconds. It
+/// may have this share of the time, one part in so many.
 const LOOKS_SHARE: u32 = 10;
 
 /// Plans and proposes, in each term in which this server leads.
@@ -58,7 +58,8 @@ async fn conduct(server: &Server, sweeps: bool) -> Duration {
         plan(View { state, now_ms, attached: &attached, sweeps })
     });
     let looked = began.elapsed();
-    // Together, so that the batcher folds them into one entry; each command checks for itself. They end with the term.
+    // Together, so that the batcher folds them into one entry; each command checks for itself. They
+    // end with the term.
     let mut tasks = JoinSet::new();
     for planned in planned {
         let server = server.clone();

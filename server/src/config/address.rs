@@ -1,4 +1,5 @@
-//! Hosts and addresses as settings have them: what is written down is checked, and what is not is found.
+//! Hosts and addresses as settings have them: what is written down is checked, and what is not is
+//! found.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
@@ -40,8 +41,8 @@ pub(super) fn loopback(listen: IpAddr) -> IpAddr {
     if listen.is_ipv4() { IpAddr::V4(Ipv4Addr::LOCALHOST) } else { IpAddr::V6(std::net::Ipv6Addr::LOCALHOST) }
 }
 
-/// The address of the default route. Connecting a UDP socket sends nothing; it only makes the kernel choose one. The
-/// targets are from the ranges for documentation.
+/// The address of the default route. Connecting a UDP socket sends nothing; it only makes the
+/// kernel choose one. The targets are from the ranges for documentation.
 pub(super) fn outward_address(listen: IpAddr) -> Option<IpAddr> {
     let target = if listen.is_ipv4() { "192.0.2.1:9" } else { "[2001:db8::1]:9" };
     let socket = std::net::UdpSocket::bind(SocketAddr::new(listen, 0)).ok()?;

@@ -12,7 +12,8 @@ use super::{Server, authority, check_authority};
 pub struct Https {
     /// Where it is served; 0 lets the kernel choose, which only tests want.
     pub port: Option<u16>,
-    /// `HOST:PORT` by which others reach it, of a load balancer for instance; without it, this server's own.
+    /// `HOST:PORT` by which others reach it, of a load balancer for instance; without it, this
+    /// server's own.
     pub url: Option<String>,
     /// A certificate that others trust, in PEM, the leaf first.
     pub certificate: Option<PathBuf>,

@@ -96,7 +96,8 @@ fn is_known(section: &str, key: &str) -> bool {
     keys_of(section).contains(&key)
 }
 
-/// In the same section first; then a key of that very name in another section, which is how it is most often misplaced.
+/// In the same section first; then a key of that very name in another section, which is how it is
+/// most often misplaced.
 fn nearest(section: &str, key: &str) -> Option<String> {
     if let Some(found) = suggestion(key, keys_of(section)) {
         return Some(joined(section, found));

@@ -1,4 +1,5 @@
-//! How a token is shown. The files are fetched in `kubernetes/tests/discovering.rs`, with a cluster behind.
+//! How a token is shown. The files are fetched in `kubernetes/tests/discovering.rs`, with a cluster
+//! behind.
 
 use super::token;
 

@@ -1,5 +1,5 @@
-//! The audit log on this server's disk: all of it. As with events, a value holds some records that follow each other, under the sequence of
-//! the last one.
+//! The audit log on this server's disk: all of it. As with events, a value holds some records that
+//! follow each other, under the sequence of the last one.
 
 use std::io;
 

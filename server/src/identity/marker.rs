@@ -1,5 +1,5 @@
-//! A word beside the seal key on which server this host is. It outlives the data directory, so that a host whose data is gone
-//! does not come back as a blank server under its old number.
+//! A word beside the seal key on which server this host is. It outlives the data directory, so that
+//! a host whose data is gone does not come back as a blank server under its old number.
 
 use std::{
     fmt, fs,
@@ -29,7 +29,8 @@ impl fmt::Display for Marker {
     }
 }
 
-/// Where the marker of this configuration lies: beside, not in, the data directory, whatever the kind of seal key.
+/// Where the marker of this configuration lies: beside, not in, the data directory, whatever the
+/// kind of seal key.
 pub fn path(config: &Config) -> PathBuf {
     let with_default_seal = Config { seal: crate::config::Seal::default(), ..config.clone() };
     with_default_seal.seal_path().with_file_name(FILE)
@@ -46,7 +47,8 @@ impl Marker {
         (self.server, &self.fleet) == (membership.server, &membership.fleet)
     }
 
-    /// Reads the marker; `None` if there is none, or none that can be understood: it only ever adds a refusal.
+    /// Reads the marker; `None` if there is none, or none that can be understood: it only ever adds
+    /// a refusal.
     pub fn read(path: &Path) -> Option<Self> {
         let bytes = fs::read(path).ok().filter(|bytes| bytes.len() <= BYTES_MAX)?;
         let text = std::str::from_utf8(&bytes).ok()?;

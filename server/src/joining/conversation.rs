@@ -29,11 +29,13 @@ use crate::{
 
 /// Version of the conversation.
 const PROTOCOL: u32 = 2;
-/// Other listeners want a certificate, which a host that joins does not have, and refuse it after the handshake.
+/// Other listeners want a certificate, which a host that joins does not have, and refuse it after
+/// the handshake.
 const HUNG_UP: &str = "it ended the connection at once: is this the port for enrolment, 9443 unless it was changed?";
 /// A server that is up answers within milliseconds, one behind a bad line within seconds.
 const DIAL_WITHIN: Duration = Duration::from_secs(10);
-/// An idle stream is asked for a sign of life, so that a server that died is noticed while an operator decides.
+/// An idle stream is asked for a sign of life, so that a server that died is noticed while an
+/// operator decides.
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
 const KEEP_ALIVE_WITHIN: Duration = Duration::from_secs(10);
 /// Hello and proof; nothing else is ever said.
@@ -191,7 +193,8 @@ impl Applicant<'_> {
         Ok(Proof { statement, signature, token })
     }
 
-    /// What is checked before it is kept: of the fleet that asked, under the pin, and a server's certificate for the own key.
+    /// What is checked before it is kept: of the fleet that asked, under the pin, and a server's
+    /// certificate for the own key.
     fn accept(&self, admitted: ServerAdmitted, asked: &str) -> Result<Membership, JoinError> {
         let root = CertificateDer::from(admitted.fleet_root.clone());
         if admitted.fleet != asked || Pin::of_certificate(&root).ok() != Some(self.pin) {
@@ -222,7 +225,8 @@ impl Applicant<'_> {
     }
 
     async fn connect(&self, url: &Uri) -> Result<Channel, JoinError> {
-        // A relay can't sign, and would choose which servers this one knows and what its operator reads.
+        // A relay can't sign, and would choose which servers this one knows and what its operator
+        // reads.
         let verifier = ServerVerifier::new(Anchor::Pin(self.pin)).voters_only();
         let tls = client_config_with(verifier, None).map_err(|err| JoinError::Own(err.into()))?;
         let failed = |error: &(dyn StdError + 'static)| match VerifyError::find(error) {

@@ -1,5 +1,6 @@
-//! What lies in the data directory of a host that asks to join: nothing yet, its own earlier request, or the data of a server. A second
-//! machine that was installed and started like the first has founded a fleet of its own; whoever types here must learn that, and how to leave it.
+//! What lies in the data directory of a host that asks to join: nothing yet, its own earlier
+//! request, or the data of a server. A second machine that was installed and started like the first
+//! has founded a fleet of its own; whoever types here must learn that, and how to leave it.
 
 use std::{fs, path::Path};
 
@@ -35,8 +36,8 @@ pub(super) fn has_server(config: &Config) -> anyhow::Result<bool> {
     Ok(DataDirectory::was_used(data_dir) || identity.membership().is_some_and(joined))
 }
 
-/// Ends well if there is room for a new server, or for one whose request goes on. With `give_up` a fleet that this machine founded and
-/// nobody used is deleted.
+/// Ends well if there is room for a new server, or for one whose request goes on. With `give_up` a
+/// fleet that this machine founded and nobody used is deleted.
 ///
 /// # Errors
 /// A [`Failure`] that says what is in the way, and what to do.
@@ -60,7 +61,8 @@ pub(super) async fn make(config: &Config, joins: Pin, give_up: bool) -> anyhow::
     Err(Failure::new(Exit::Conflict, why).with_next(config.start_command()).into())
 }
 
-/// This machine is a server: of the fleet that it is to join, of one that it founded, or of another one.
+/// This machine is a server: of the fleet that it is to join, of one that it founded, or of another
+/// one.
 async fn leave(config: &Config, identity: &Identity, joins: Pin, give_up: bool) -> anyhow::Result<()> {
     let (data_dir, membership) = (&config.server.data_dir, identity.membership());
     let id = membership.map_or(FOUNDER, |membership| membership.server);
@@ -148,8 +150,8 @@ impl LogSummary {
     }
 }
 
-/// Empties the data directory. The marker beside the seal key stays until the new server starts, so that nothing founds a fleet here
-/// meanwhile.
+/// Empties the data directory. The marker beside the seal key stays until the new server starts, so
+/// that nothing founds a fleet here meanwhile.
 fn clear(data_dir: &Path) -> anyhow::Result<()> {
     let _owned = DataDirectory::open(data_dir)?;
     let context = || format!("{} can't be emptied", data_dir.display());

@@ -21,8 +21,8 @@ pub(super) async fn answer<T>(what: &str, asked: impl Future<Output = kube::Resu
     }
 }
 
-/// A call of its own, with a body and what that is, and its answer as it came: either may hold a secret, so both are wiped, and
-/// neither is quoted where it can't be read.
+/// A call of its own, with a body and what that is, and its answer as it came: either may hold a
+/// secret, so both are wiped, and neither is quoted where it can't be read.
 pub(super) async fn raw(
     client: &Client,
     method: Method,

@@ -1,5 +1,6 @@
-//! `kubeadm-certs`: uploaded while control planes need it, its life extended while they wait, deleted when the join window has ended.
-//! One key per window: a window ends in the log, with a new key, before anything is deleted.
+//! `kubeadm-certs`: uploaded while control planes need it, its life extended while they wait,
+//! deleted when the join window has ended. One key per window: a window ends in the log, with a new
+//! key, before anything is deleted.
 
 use std::{convert::Infallible, time::Duration};
 

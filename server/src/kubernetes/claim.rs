@@ -1,5 +1,5 @@
-//! A certificate request of a cluster as the rules want to see it: who made it, and what its PKCS#10 asks for. Nothing here
-//! decides.
+//! A certificate request of a cluster as the rules want to see it: who made it, and what its
+//! PKCS#10 asks for. Nothing here decides.
 
 use k8s_openapi::api::certificates::v1::CertificateSigningRequest;
 use muster_state::{Digest, csr::CsrClaim};

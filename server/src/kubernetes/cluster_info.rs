@@ -1,4 +1,5 @@
-//! Whether everybody may read `kube-public/cluster-info`: looked at as everybody would, and closed where the cluster file says so.
+//! Whether everybody may read `kube-public/cluster-info`: looked at as everybody would, and closed
+//! where the cluster file says so.
 
 use std::{convert::Infallible, time::Duration};
 
@@ -16,8 +17,8 @@ use crate::operations::Server;
 
 /// Somebody may open it again: looked at this often.
 const TICK: Duration = Duration::from_secs(600);
-/// After the binding was deleted it is looked for so many times, so far apart, whether everybody still may: ten seconds in all. If so, another
-/// binding opens it.
+/// After the binding was deleted it is looked for so many times, so far apart, whether everybody
+/// still may: ten seconds in all. If so, another binding opens it.
 const LAGS: usize = 20;
 const LAG: Duration = Duration::from_millis(500);
 
@@ -50,7 +51,8 @@ pub(super) async fn keep(
         tell(server, id, public).await?;
         tokio::select! {
             () = tokio::time::sleep(TICK) => {}
-            // What could not be closed, because another binding opens it as well, is not tried without end.
+            // What could not be closed, because another binding opens it as well, is not tried
+            // without end.
             asked = until_asked(server, id), if public && !closes => asked?,
         }
     }

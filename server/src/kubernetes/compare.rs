@@ -1,5 +1,6 @@
-//! Whether the cluster has the tokens that the records say it has, and has got rid of those that have ended. No Secret is read for
-//! that: whether one is there is what a deletion that is only tried says.
+//! Whether the cluster has the tokens that the records say it has, and has got rid of those that
+//! have ended. No Secret is read for that: whether one is there is what a deletion that is only
+//! tried says.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -28,9 +29,11 @@ const ROUND: Duration = Duration::from_secs(10 * 60);
 const PART: usize = 50;
 /// So that ten thousand tokens are looked at within four minutes, with 50 calls a second.
 const PAUSE: Duration = Duration::from_secs(1);
-/// An ended token is looked for once more after this: what the leader before sent last has arrived by then, or is given up.
+/// An ended token is looked for once more after this: what the leader before sent last has arrived
+/// by then, or is given up.
 const SETTLED_MS: u64 = 15 * 1000;
-/// And no later than this, so that each is asked about once or twice. What has run out is deleted by the cluster itself anyway.
+/// And no later than this, so that each is asked about once or twice. What has run out is deleted
+/// by the cluster itself anyway.
 const LATELY_MS: u64 = 60 * 60 * 1000;
 
 /// Compares at once and every ten minutes, until something goes wrong.

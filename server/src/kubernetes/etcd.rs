@@ -1,10 +1,13 @@
-//! The leader's look at the etcd of each linked cluster whose etcd authority's key is here (so not at an external one).
+//! The leader's look at the etcd of each linked cluster whose etcd authority's key is here (so not
+//! at an external one).
 //!
-//! Over etcd's own API, with a certificate of an hour from that authority (`client`). What is seen goes into the log first; what is
-//! decided there about members is done after, against a look that is younger than the decision: members have random ids that never
-//! come again, so a removal that is late or done twice finds nothing to remove. This room names no `kube`.
+//! Over etcd's own API, with a certificate of an hour from that authority (`client`). What is seen
+//! goes into the log first; what is decided there about members is done after, against a look that
+//! is younger than the decision: members have random ids that never come again, so a removal that
+//! is late or done twice finds nothing to remove. This room names no `kube`.
 //!
-//! Absent on purpose: adding and promoting members, which kubeadm does; decisions, which are the state's.
+//! Absent on purpose: adding and promoting members, which kubeadm does; decisions, which are the
+//! state's.
 
 mod client;
 #[cfg(test)]
@@ -43,7 +46,8 @@ const FAILURES_TOLD: u32 = 2;
 const REMOVAL_PATIENCE_MS: u64 = 5 * 60 * 1000;
 /// Addresses that are tried.
 const TARGETS_MAX: usize = 16;
-/// Addresses of one machine that are tried: it may claim hundreds, and the one it advertises is among the first.
+/// Addresses of one machine that are tried: it may claim hundreds, and the one it advertises is
+/// among the first.
 const PER_MACHINE: usize = 3;
 /// Where etcd listens for clients: kubeadm's default.
 const CLIENT_PORT: u16 = 2379;
@@ -178,7 +182,8 @@ impl Watcher {
         let pause = if self.server.ledger.read(|state| is_busy(state, &self.id)) { BUSY } else { QUIET };
         tokio::select! {
             () = tokio::time::sleep(pause - LEAST) => {}
-            // One that says no more is as good as silence: the leader's term ends with it, and this with the term.
+            // One that says no more is as good as silence: the leader's term ends with it, and this
+            // with the term.
             Ok(()) = watch.changed() => {}
         }
     }
@@ -205,9 +210,9 @@ fn connect(server: &Server, cluster: &Cluster) -> anyhow::Result<Client> {
     client.ok_or_else(|| anyhow::anyhow!("etcd's authority or the certificate can't be used"))
 }
 
-/// Members as they were last seen, healthy ones first; then the machines of control planes that have joined, the server of its
-/// kubeconfig, and whoever holds the endpoint. All of it only says where to look: who answers there must show a certificate of etcd's
-/// authority for that address.
+/// Members as they were last seen, healthy ones first; then the machines of control planes that
+/// have joined, the server of its kubeconfig, and whoever holds the endpoint. All of it only says
+/// where to look: who answers there must show a certificate of etcd's authority for that address.
 fn targets(state: &State, cluster: &Cluster) -> Vec<Target> {
     let mut members: Vec<_> = cluster.etcd.iter().flat_map(|view| &view.members).collect();
     members.sort_by_key(|watched| !watched.healthy);

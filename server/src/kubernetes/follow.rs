@@ -1,4 +1,5 @@
-//! Everything of one kind, and then every change of it: list, watch, and list again when the API server has forgotten.
+//! Everything of one kind, and then every change of it: list, watch, and list again when the API
+//! server has forgotten.
 
 use std::{
     convert::Infallible,
@@ -47,7 +48,8 @@ pub(super) trait Follower<K> {
     /// Does what is to be done about it before the next is told.
     fn told(&mut self, told: ObjectEvent<K>) -> impl Future<Output = Result<(), Trouble>> + Send;
 
-    /// How long after the last look at what time brings the next one is due; `None` while time brings nothing.
+    /// How long after the last look at what time brings the next one is due; `None` while time
+    /// brings nothing.
     fn looks_after(&self) -> Option<Duration> {
         None
     }
@@ -195,7 +197,8 @@ where
                 WatchEvent::Error(status) => return Err(kube::Error::Api(status).into()),
             }
         }
-        // It has ended in good order, which it does every few minutes; one that always ends at once is not asked at once.
+        // It has ended in good order, which it does every few minutes; one that always ends at once
+        // is not asked at once.
         pace.wait(None).await;
     }
 }

@@ -22,9 +22,11 @@ use super::{
 };
 use crate::operations::{Server, link_identity};
 
-/// Who shows a certificate of an hour connects anew with a fresh one after this: two thirds of its life.
+/// Who shows a certificate of an hour connects anew with a fresh one after this: two thirds of its
+/// life.
 pub(super) const RENEW_AFTER: Duration = Duration::from_millis(muster_secrets::pki::LINK_LIFETIME_MS / 3 * 2);
-/// How often the API server is asked whether it is there; a connection that is silently dead is noticed by this.
+/// How often the API server is asked whether it is there; a connection that is silently dead is
+/// noticed by this.
 const HEARTBEAT: Duration = Duration::from_secs(10);
 /// Addresses that are tried besides the endpoint.
 const OTHERS_MAX: usize = 8;
@@ -141,8 +143,9 @@ fn connect(server: &Server, cluster: &Cluster) -> Result<(Client, Client), Troub
     Ok((transport::client(targets, authority, Some(identity))?, everybody))
 }
 
-/// The endpoint, then the server of its kubeconfig, then the control planes that have joined. What a machine claims of its addresses
-/// only says where to look: who answers there must show a certificate of the cluster's authority for that address.
+/// The endpoint, then the server of its kubeconfig, then the control planes that have joined. What
+/// a machine claims of its addresses only says where to look: who answers there must show a
+/// certificate of the cluster's authority for that address.
 fn targets(state: &State, cluster: &Cluster) -> Vec<Target> {
     let target = |text: &String| text.parse().ok().map(|endpoint: Endpoint| Target::of(&endpoint));
     let endpoint = target(&cluster.spec.kubernetes.endpoint);

@@ -1,5 +1,5 @@
-//! What Nodes say, into the log: only what Muster's own nodes are concerned by, and only what is new. And labels that no kubelet may
-//! set on itself.
+//! What Nodes say, into the log: only what Muster's own nodes are concerned by, and only what is
+//! new. And labels that no kubelet may set on itself.
 
 use std::{collections::BTreeMap, convert::Infallible};
 
@@ -71,7 +71,8 @@ impl Nodes<'_> {
     fn lacks(&self, node: &Node) -> Option<(String, BTreeMap<String, String>)> {
         let name = name(node)?;
         let wanted = self.ledger.read(|state| {
-            // One that has not been told to join is not the machine that has this name in the cluster.
+            // One that has not been told to join is not the machine that has this name in the
+            // cluster.
             let record = state.node_named(self.cluster, &name).filter(|record| !record.steps.is_empty())?;
             let cluster = state.clusters.get(self.cluster)?;
             Some(cluster.spec.pool(&record.placement()?.pool)?.labels.clone())
@@ -95,9 +96,10 @@ async fn set(api: &Api<Node>, name: &str, labels: &BTreeMap<String, String>) -> 
     }
 }
 
-/// Looks whether the cluster has a Node of the name of a machine that is about to join: the watch tells of those that were there before
-/// the machine was known only when something about them changes. An answer may be older than what the watch has told meanwhile, so
-/// that whoever found a name taken has to look again.
+/// Looks whether the cluster has a Node of the name of a machine that is about to join: the watch
+/// tells of those that were there before the machine was known only when something about them
+/// changes. An answer may be older than what the watch has told meanwhile, so that whoever found a
+/// name taken has to look again.
 pub(super) async fn look(client: &Client, ledger: &Ledger, cluster: &ClusterId, id: &NodeId) -> Result<(), Trouble> {
     let name = ledger.read(|state| state.nodes.get(id)?.placement().map(|place| place.name.clone()));
     let Some(name) = name else { return Ok(()) };

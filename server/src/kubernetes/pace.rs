@@ -1,5 +1,5 @@
-//! How long to wait before the next try: half a second, doubling up to half a minute, each with chance in it, so that the links to
-//! a hundred clusters do not come back all at once.
+//! How long to wait before the next try: half a second, doubling up to half a minute, each with
+//! chance in it, so that the links to a hundred clusters do not come back all at once.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,5 @@
-//! Certificate requests: each is decided upon in the log, and then approved or denied at the version that was looked at.
+//! Certificate requests: each is decided upon in the log, and then approved or denied at the
+//! version that was looked at.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -33,10 +34,12 @@ use crate::{
     ledger::{Ledger, ProposeError},
 };
 
-/// Requests that wait for a person, remembered so that each is told once per link; more are told again.
+/// Requests that wait for a person, remembered so that each is told once per link; more are told
+/// again.
 const WAITING_MAX: usize = 1_000;
 
-/// Held requests are looked at this often: they wait for time, for their machines and for their tokens.
+/// Held requests are looked at this often: they wait for time, for their machines and for their
+/// tokens.
 const HELD_LOOK: Duration = Duration::from_millis(500);
 
 /// A token that has been known to be gone for so long is forgotten by all API servers.
@@ -63,8 +66,8 @@ struct Requests<'a> {
     waiting: BTreeSet<String>,
     /// Requests that are held, by uid: one for each machine that joins, and each printed line.
     held: BTreeMap<String, HeldRequest>,
-    /// Since when it is known here that their tokens are gone, by uid and by a clock that nobody sets: servers may differ in what
-    /// time it is.
+    /// Since when it is known here that their tokens are gone, by uid and by a clock that nobody
+    /// sets: servers may differ in what time it is.
     fading: BTreeMap<String, Instant>,
 }
 
@@ -134,8 +137,8 @@ enum Round {
 }
 
 impl Requests<'_> {
-    /// What has been held for long enough is approved only after everything that is there by now was decided upon: a watch may be
-    /// late with the second request of a token.
+    /// What has been held for long enough is approved only after everything that is there by now
+    /// was decided upon: a watch may be late with the second request of a token.
     async fn settle_ripe(&mut self, ripe: BTreeSet<String>) -> Result<(), Trouble> {
         let (all, _) = list(self.api).await?;
         let is_ripe = |request: &CertificateSigningRequest| request.uid().is_some_and(|uid| ripe.contains(&uid));
@@ -222,7 +225,8 @@ fn is_settled(request: &CertificateSigningRequest) -> bool {
     })
 }
 
-/// Says so to the cluster, unless the request is another by now: then a change follows, and is looked at anew.
+/// Says so to the cluster, unless the request is another by now: then a change follows, and is
+/// looked at anew.
 async fn conclude(
     api: &Api<CertificateSigningRequest>,
     mut request: CertificateSigningRequest,

@@ -1,5 +1,6 @@
-//! The rights of Muster's bootstrap groups in a cluster that was brought in. In one that Muster made, the first control plane has
-//! installed them. Nothing else is installed: what the link itself may do, its kubeconfig brings.
+//! The rights of Muster's bootstrap groups in a cluster that was brought in. In one that Muster
+//! made, the first control plane has installed them. Nothing else is installed: what the link
+//! itself may do, its kubeconfig brings.
 
 use http::Method;
 use kube::Client;
@@ -29,7 +30,8 @@ fn wanted(cluster: &Cluster) -> Result<Vec<Value>, Trouble> {
         .map_err(|err| Trouble::down(LinkCondition::Failing, err.to_string()))
 }
 
-/// Makes those bindings that are not there, or not as they must be. Nothing is written where all are.
+/// Makes those bindings that are not there, or not as they must be. Nothing is written where all
+/// are.
 pub(super) async fn install(client: &Client, cluster: &Cluster) -> Result<(), Trouble> {
     for binding in wanted(cluster)? {
         let path = path(&binding);
@@ -44,7 +46,8 @@ pub(super) async fn install(client: &Client, cluster: &Cluster) -> Result<(), Tr
             continue;
         }
         match put(client, &path, &binding).await {
-            // kubeadm makes that Role too, with its own upload of kubeadm-certs: who may neither look nor write can't know, and need not.
+            // kubeadm makes that Role too, with its own upload of kubeadm-certs: who may neither
+            // look nor write can't know, and need not.
             Err(trouble) if trouble.is_forbidden() && binding["kind"] == "Role" => {}
             outcome => outcome.map_err(|trouble| explained(trouble, cluster, &binding))?,
         }

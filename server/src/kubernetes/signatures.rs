@@ -1,5 +1,6 @@
-//! Whether tokens that are to be discovered with are signed: a kubeadm that finds no signature of its token in `cluster-info` says
-//! nothing for five minutes. The controller manager's bootstrap signer signs; here is only looked.
+//! Whether tokens that are to be discovered with are signed: a kubeadm that finds no signature of
+//! its token in `cluster-info` says nothing for five minutes. The controller manager's bootstrap
+//! signer signs; here is only looked.
 
 use std::{
     collections::BTreeMap,
@@ -30,7 +31,8 @@ const LOOK: Duration = Duration::from_millis(300);
 /// Between two looks for those that are overdue.
 const LOOK_AGAIN: Duration = Duration::from_secs(5);
 
-/// Tokens whose Secret was made and whose signature has not been seen. No more than the state has tokens, which is bounded.
+/// Tokens whose Secret was made and whose signature has not been seen. No more than the state has
+/// tokens, which is bounded.
 #[derive(Default)]
 pub(super) struct Unsigned {
     waiting: BTreeMap<TokenId, Waiting>,
@@ -73,14 +75,16 @@ impl Unsigned {
         Some(self.looked.map_or(Duration::ZERO, |looked| pause.saturating_sub(looked.elapsed())))
     }
 
-    /// Looks, if it is time to: gives the tokens that are signed, and has the log say which are overdue.
+    /// Looks, if it is time to: gives the tokens that are signed, and has the log say which are
+    /// overdue.
     pub(super) async fn look(
         &mut self,
         client: &Client,
         server: &Server,
         cluster: &ClusterId,
     ) -> Result<Vec<TokenId>, Trouble> {
-        // One that was ended meanwhile is deleted; one that ran out, and its Secret with it, is made again.
+        // One that was ended meanwhile is deleted; one that ran out, and its Secret with it, is
+        // made again.
         let now_ms = server.ledger.now_ms();
         server.ledger.read(|state| {
             self.waiting.retain(|id, _| {

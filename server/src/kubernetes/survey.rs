@@ -1,4 +1,5 @@
-//! A look at a cluster that is about to be brought in: does its API let the kubeconfig's user in, and what does it say of itself.
+//! A look at a cluster that is about to be brought in: does its API let the kubeconfig's user in,
+//! and what does it say of itself.
 
 use kube::Client;
 use muster_kubeadm::{
@@ -17,7 +18,8 @@ use super::{
 };
 use crate::operations::{Server, link_identity};
 
-/// What the cluster says of itself; `None` if the kubeconfig's user may not read it, or kubeadm has not made the cluster.
+/// What the cluster says of itself; `None` if the kubeconfig's user may not read it, or kubeadm has
+/// not made the cluster.
 ///
 /// # Errors
 /// A sentence on why its API could not be spoken to.

@@ -1,4 +1,5 @@
-//! Holds a link to each linked cluster, on the leader only and for its term only, as the conductor plans.
+//! Holds a link to each linked cluster, on the leader only and for its term only, as the conductor
+//! plans.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -46,8 +47,9 @@ async fn hold(server: Server, id: ClusterId) {
     tokio::join!(link::keep(server.clone(), id.clone()), etcd::keep(server, id));
 }
 
-/// Clusters that are linked and have an API server that knows the link's group, or the user of their kubeconfig: until the first
-/// control plane of one that Muster makes has joined, and installed its rights, there is nothing to reach.
+/// Clusters that are linked and have an API server that knows the link's group, or the user of
+/// their kubeconfig: until the first control plane of one that Muster makes has joined, and
+/// installed its rights, there is nothing to reach.
 fn linked(state: &State) -> Vec<ClusterId> {
     let is_up = |cluster: &&Cluster| {
         cluster.link.is_some() || cluster.is_linked_from_outside() || state.custodian(&cluster.id).is_some()

@@ -1,4 +1,5 @@
-//! Links against an API server double that speaks real TLS, and against real Kubernetes where there is one.
+//! Links against an API server double that speaks real TLS, and against real Kubernetes where there
+//! is one.
 
 mod comparing;
 mod discovering;

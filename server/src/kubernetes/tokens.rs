@@ -1,5 +1,5 @@
-//! Bootstrap tokens as Secrets: made when a node is ready for its own, deleted when it has joined. Muster sees no Secret; it knows
-//! the names of its own.
+//! Bootstrap tokens as Secrets: made when a node is ready for its own, deleted when it has joined.
+//! Muster sees no Secret; it knows the names of its own.
 
 use std::{
     convert::Infallible,
@@ -94,7 +94,8 @@ async fn differ(server: &Server, cluster: &ClusterId, id: &TokenId, word: TokenD
     Ok(server.ledger.propose(CompareTokens { cluster: cluster.clone(), tokens }).await?)
 }
 
-/// Makes some Secrets. Those that need no signature are there then; the others are once they are signed.
+/// Makes some Secrets. Those that need no signature are there then; the others are once they are
+/// signed.
 async fn make(
     client: &Client,
     server: &Server,
@@ -181,8 +182,8 @@ fn object(
     object.map_err(|err| Trouble::down(LinkCondition::Failing, format!("bootstrap token {id}: {err:#}")))
 }
 
-/// Creates the Secret; one of that name that is there already is an earlier try of the same, and is replaced. If the cluster
-/// does not let the link replace it, it is somebody else's: a conflict.
+/// Creates the Secret; one of that name that is there already is an earlier try of the same, and is
+/// replaced. If the cluster does not let the link replace it, it is somebody else's: a conflict.
 async fn put(client: &Client, id: &TokenId, body: Zeroizing<Vec<u8>>) -> Result<(), Trouble> {
     match call(client, Method::POST, &secrets::all(), body.clone()).await {
         Err(Trouble::Conflict) => match call(client, Method::PUT, &one(id), body).await {

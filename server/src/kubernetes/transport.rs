@@ -1,4 +1,5 @@
-//! TLS to a cluster's API server: its own authority is the only anchor, and the first address that answers is taken.
+//! TLS to a cluster's API server: its own authority is the only anchor, and the first address that
+//! answers is taken.
 
 use std::{
     future::Future,
@@ -73,8 +74,8 @@ impl Target {
     }
 }
 
-/// A client for the API server at the first of these targets that answers as one of the cluster. Without an identity it asks as
-/// anybody may.
+/// A client for the API server at the first of these targets that answers as one of the cluster.
+/// Without an identity it asks as anybody may.
 ///
 /// # Errors
 /// If what is known of the cluster can't be used; nothing is connected yet.
@@ -113,8 +114,8 @@ fn bearer(shown: Option<&LinkCredential>) -> Result<Option<HeaderValue>, Invalid
     Ok(Some(value))
 }
 
-/// TLS with a cluster's own authority as the only anchor, mutual if there is an identity; `None` if either can't be read. The key is
-/// wiped.
+/// TLS with a cluster's own authority as the only anchor, mutual if there is an identity; `None` if
+/// either can't be read. The key is wiped.
 pub(super) fn tls(authority: &str, identity: Option<TlsIdentity>, protocol: &[u8]) -> Option<ClientConfig> {
     let mut roots = RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(authority.as_bytes()) {

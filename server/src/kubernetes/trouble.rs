@@ -1,4 +1,5 @@
-//! What goes wrong with a link, in words of a closed list, and whether it may be tried again at once.
+//! What goes wrong with a link, in words of a closed list, and whether it may be tried again at
+//! once.
 
 use std::{error::Error, time::Duration};
 
@@ -35,7 +36,8 @@ pub(super) enum Trouble {
     /// The certificate runs out soon: connect anew.
     #[error("the link is renewed")]
     Renewal,
-    /// The log did not take what had to be decided: this server does not lead any more, or there is no majority.
+    /// The log did not take what had to be decided: this server does not lead any more, or there is
+    /// no majority.
     #[error("the log did not take a decision: {0}")]
     Undecided(String),
 }

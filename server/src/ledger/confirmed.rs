@@ -1,4 +1,5 @@
-//! How old the state here may be: when a majority was last known to stand behind the leader that this server follows.
+//! How old the state here may be: when a majority was last known to stand behind the leader that
+//! this server follows.
 
 use std::{
     sync::{Arc, Mutex, PoisonError},
@@ -21,15 +22,17 @@ impl Ledger {
         *last = last.max(Some(moment));
     }
 
-    /// How old the state here may be, if that is worth a word: how long no majority has been heard of, once that is longer than a
-    /// fail-over takes. [`Duration::MAX`] if there never was one since this server started.
+    /// How old the state here may be, if that is worth a word: how long no majority has been heard
+    /// of, once that is longer than a fail-over takes. [`Duration::MAX`] if there never was one
+    /// since this server started.
     #[must_use]
     pub fn unconfirmed_for(&self) -> Option<Duration> {
         let last = *self.confirmed.0.lock().unwrap_or_else(PoisonError::into_inner);
         Some(last.map_or(Duration::MAX, |last| last.elapsed())).filter(|age| *age > READ_WITHIN)
     }
 
-    /// Has a majority confirm that the state here is up to date. One that has been silent for a while is not waited for long.
+    /// Has a majority confirm that the state here is up to date. One that has been silent for a
+    /// while is not waited for long.
     ///
     /// # Errors
     /// [`ReadError`].

@@ -1,5 +1,6 @@
-//! Wakes exactly those who wait for a node, or for a change of the fleet's own records: ten thousand streams must not wake because one
-//! node got further, so nobody who waits for so little hears of each change himself.
+//! Wakes exactly those who wait for a node, or for a change of the fleet's own records: ten
+//! thousand streams must not wake because one node got further, so nobody who waits for so little
+//! hears of each change himself.
 
 use std::{
     collections::BTreeMap,
@@ -103,12 +104,14 @@ pub struct NodeWatch {
 }
 
 impl NodeWatch {
-    /// Waits until the node may have changed since the last time. Several changes may be told as one.
+    /// Waits until the node may have changed since the last time. Several changes may be told as
+    /// one.
     ///
     /// # Errors
     /// [`Stopped`].
     pub async fn changed(&mut self) -> Result<(), Stopped> {
-        // A stopping server says so before it wakes everybody, and whoever begins to wait after that looks here first.
+        // A stopping server says so before it wakes everybody, and whoever begins to wait after
+        // that looks here first.
         if !self.watches.lock().stopped {
             self.woken.notified().await;
         }

@@ -1,5 +1,6 @@
-//! One flat JSON object per event: `timestamp`, `level`, `target`, `message`, then the fields of the event and of the spans
-//! around it, the innermost winning, with names in lowerCamelCase as Kubernetes' own logs have them.
+//! One flat JSON object per event: `timestamp`, `level`, `target`, `message`, then the fields of
+//! the event and of the spans around it, the innermost winning, with names in lowerCamelCase as
+//! Kubernetes' own logs have them.
 
 use std::fmt;
 use std::io::Write as _;

@@ -1,5 +1,5 @@
-//! Pure planning: from what the state wants and what the group is, to what the leader should do next. A plan holds at most one
-//! change of the group; after it is made, one plans again.
+//! Pure planning: from what the state wants and what the group is, to what the leader should do
+//! next. A plan holds at most one change of the group; after it is made, one plans again.
 
 use std::collections::BTreeSet;
 
@@ -60,7 +60,8 @@ pub struct View<'a> {
     pub status: &'a Status,
     /// Learners that have kept up for as long as it takes to be trusted with a vote.
     pub kept_up: &'a BTreeSet<u64>,
-    /// Servers that were seen to show a voter's certificate: without it, whoever lags behind would not take them for one.
+    /// Servers that were seen to show a voter's certificate: without it, whoever lags behind would
+    /// not take them for one.
     pub certified: &'a BTreeSet<u64>,
     /// This server has the data keys.
     pub has_keys: bool,
@@ -76,7 +77,8 @@ pub fn plan(view: View<'_>) -> Vec<Step> {
     keys.into_iter().chain(view.change()).chain(epoch.or_else(|| view.rotation())).collect()
 }
 
-/// Servers that lack nothing for their vote but to be seen with a voter's certificate, and where they are reached.
+/// Servers that lack nothing for their vote but to be seen with a voter's certificate, and where
+/// they are reached.
 #[must_use]
 pub fn unseen(view: View<'_>) -> Vec<(u64, String)> {
     let address = |id: &u64| view.status.members.get(id).map(|member| member.peer.address.clone());
@@ -85,7 +87,8 @@ pub fn unseen(view: View<'_>) -> Vec<(u64, String)> {
 }
 
 impl View<'_> {
-    /// The one change of the group that comes next. Leaving goes before joining: who was removed should not see more than it must.
+    /// The one change of the group that comes next. Leaving goes before joining: who was removed
+    /// should not see more than it must.
     fn change(self) -> Option<Step> {
         if self.status.joint {
             return Some(Step::FinishJoint);
@@ -129,8 +132,9 @@ impl View<'_> {
         missing.next().map(|(record, _)| Step::AddLearner { server: record.id, address: record.address.clone() })
     }
 
-    /// First the keys and the certificate that a server makes with them, then the vote: a voter that could open nothing might be the
-    /// only one left. All that are ready at once, so that one voter becomes three without being two on the way.
+    /// First the keys and the certificate that a server makes with them, then the vote: a voter
+    /// that could open nothing might be the only one left. All that are ready at once, so that one
+    /// voter becomes three without being two on the way.
     fn promotion(self) -> Option<Step> {
         let ready: Vec<u64> = self.trusted().filter(|id| self.certified.contains(id)).collect();
         let voters: BTreeSet<u64> = self.status.voters().chain(ready.iter().copied()).collect();
@@ -149,14 +153,16 @@ impl View<'_> {
         if self.has_keys { lacking.next() } else { None }
     }
 
-    /// Only after everybody who has to leave has left, and never by a leader that has to leave: it would know the new key.
+    /// Only after everybody who has to leave has left, and never by a leader that has to leave: it
+    /// would know the new key.
     fn is_epoch_next(self) -> bool {
         let is_full = self.state.fleet.as_ref().is_none_or(|fleet| fleet.epochs.len() >= limits::EPOCHS_MAX);
         let have_left = !self.status.members.keys().any(|id| self.is_leaving(*id));
         self.has_keys && have_left && !is_full && self.state.is_epoch_due() && !self.state.epoch_holders().is_empty()
     }
 
-    /// What an older data key still needs, oldest first. One by one, so that a new key that is due goes before.
+    /// What an older data key still needs, oldest first. One by one, so that a new key that is due
+    /// goes before.
     fn rotation(self) -> Option<Step> {
         let fleet = self.state.fleet.as_ref().filter(|_| self.has_keys)?;
         let oldest = fleet.epochs.keys().next().copied().filter(|oldest| *oldest < fleet.epoch)?;
@@ -188,8 +194,8 @@ impl View<'_> {
         self.status.members.get(&id).is_some_and(|member| member.voter)
     }
 
-    /// It was removed, so recently that it is remembered or not. A member that has no record may be the founder, which has a data
-    /// key and has not registered yet.
+    /// It was removed, so recently that it is remembered or not. A member that has no record may be
+    /// the founder, which has a data key and has not registered yet.
     fn is_leaving(self, id: u64) -> bool {
         match self.state.servers.get(&id) {
             Some(record) => record.standing.is_removed(),

@@ -1,5 +1,5 @@
-//! Runs the plan, in each term in which this server leads: after every change of a server, and several times a second for what
-//! Raft alone knows.
+//! Runs the plan, in each term in which this server leads: after every change of a server, and
+//! several times a second for what Raft alone knows.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -20,8 +20,8 @@ const TICK: Duration = Duration::from_millis(250);
 /// Pause after a step that failed: a change that is under way, a peer that does not answer.
 const AFTER_FAILURE: Duration = Duration::from_secs(3);
 
-/// Brings the group to what the state wants, in each term in which this server leads. A learner gets its vote after it has kept up for
-/// `promote_after`.
+/// Brings the group to what the state wants, in each term in which this server leads. A learner
+/// gets its vote after it has kept up for `promote_after`.
 pub async fn run(server: Server, promote_after: Duration) {
     server.ledger.while_leading(|ledger| lead(Server { ledger, ..server.clone() }, promote_after)).await;
 }
@@ -54,7 +54,8 @@ async fn lead(server: Server, promote_after: Duration) {
     }
 }
 
-/// Whether all was done. What goes wrong is said when it is not what was `told` last: it may go wrong every few seconds for days.
+/// Whether all was done. What goes wrong is said when it is not what was `told` last: it may go
+/// wrong every few seconds for days.
 async fn carry_out(server: &Server, steps: Vec<Step>, told: &mut String) -> bool {
     for step in steps {
         if let Err(error) = take(server, &step).await {

@@ -1,7 +1,9 @@
-//! `muster storage lead-alone`: after a majority is lost for good, the survivor becomes the only server of its fleet.
+//! `muster storage lead-alone`: after a majority is lost for good, the survivor becomes the only
+//! server of its fleet.
 //!
-//! The fleet stays the same one: its id, its keys and all certificates go on being valid. The others are removed as by
-//! `muster server remove --force`, so whoever of them comes back is refused, and a new data key is made that they never get.
+//! The fleet stays the same one: its id, its keys and all certificates go on being valid. The
+//! others are removed as by `muster server remove --force`, so whoever of them comes back is
+//! refused, and a new data key is made that they never get.
 
 use std::fmt::Write as _;
 
@@ -72,7 +74,8 @@ fn describe(state: &State, id: u64, last: u64, others: &[ServerRecord]) -> Strin
     text
 }
 
-/// The commands that remove them; tried on a copy of the state first, for in the log a refusal would be too late.
+/// The commands that remove them; tried on a copy of the state first, for in the log a refusal
+/// would be too late.
 fn removals(state: &State, id: u64, others: &[ServerRecord]) -> anyhow::Result<Vec<CommandEnvelope>> {
     let mut trial = state.clone();
     let reason = format!("lost with the majority; server {id} goes on alone");

@@ -1,4 +1,5 @@
-//! `muster restore`: an empty data directory is filled so that `muster serve` goes on with what was backed up.
+//! `muster restore`: an empty data directory is filled so that `muster serve` goes on with what was
+//! backed up.
 
 use std::path::Path;
 
@@ -25,7 +26,8 @@ const LOST_AND_FOUND: &str = "lost+found";
 /// Restores, and says what was done and what to do next.
 ///
 /// # Errors
-/// A data directory that holds something, a seal key that is not there, a backup whose secrets do not open.
+/// A data directory that holds something, a seal key that is not there, a backup whose secrets do
+/// not open.
 pub async fn run(args: RestoreArgs, contents: Contents) -> anyhow::Result<()> {
     let mut config = Config::load(args.config.as_deref())?;
     if let Some(directory) = args.data_dir {

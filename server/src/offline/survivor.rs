@@ -25,10 +25,12 @@ pub(super) struct Survivor {
 }
 
 impl Survivor {
-    /// Opens a data directory with the seal key that belongs to it. Nobody else can use the directory until [`Survivor::close`].
+    /// Opens a data directory with the seal key that belongs to it. Nobody else can use the
+    /// directory until [`Survivor::close`].
     ///
     /// # Errors
-    /// A server that runs, no log, the wrong seal key, or a server that never had the fleet's data keys: a relay.
+    /// A server that runs, no log, the wrong seal key, or a server that never had the fleet's data
+    /// keys: a relay.
     pub(super) async fn open(args: &StoppedArgs) -> anyhow::Result<Self> {
         let mut config = Config::load(args.config.as_deref())?;
         if let Some(directory) = &args.data_dir {

@@ -1,5 +1,5 @@
-//! A server asks to become one of the fleet's: what it proved is checked, its request is put to the ledger, and once an operator
-//! has approved it, it gets its certificate.
+//! A server asks to become one of the fleet's: what it proved is checked, its request is put to the
+//! ledger, and once an operator has approved it, it gets its certificate.
 
 use muster_secrets::pki::{CertificateRequest, LeafTerms};
 use muster_state::{
@@ -37,7 +37,8 @@ pub struct Claims {
     pub knows: Version,
 }
 
-/// Takes the request of a host that answers the nonce of this very stream. A relay has a voter do it.
+/// Takes the request of a host that answers the nonce of this very stream. A relay has a voter do
+/// it.
 ///
 /// # Errors
 /// [`SignError`].
@@ -82,8 +83,9 @@ pub async fn admit(server: &Server, claims: Claims, proof: ProofAsk) -> Result<S
     requested
 }
 
-/// The certificate of an admitted server. The first one is decided by the log, so that two servers that sign give one answer.
-/// One that is past two thirds of its life is followed by another for the same key, which nobody needs to remember.
+/// The certificate of an admitted server. The first one is decided by the log, so that two servers
+/// that sign give one answer. One that is past two thirds of its life is followed by another for
+/// the same key, which nobody needs to remember.
 ///
 /// # Errors
 /// [`SignError`]; [`SignError::Unavailable`] if this server can't sign.

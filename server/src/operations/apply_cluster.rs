@@ -1,4 +1,5 @@
-//! Brings a cluster's record to what an operator wrote: makes it if there is none, changes what differs.
+//! Brings a cluster's record to what an operator wrote: makes it if there is none, changes what
+//! differs.
 
 mod left_behind;
 
@@ -114,7 +115,8 @@ fn others_there(state: &State, endpoint: &str) -> Option<String> {
     ))
 }
 
-/// What a cluster that was brought in said of itself, or is by its kubeconfig, need not be written again.
+/// What a cluster that was brought in said of itself, or is by its kubeconfig, need not be written
+/// again.
 fn inherit(spec: &mut ClusterSpec, cluster: &Cluster) {
     // A file without pools is one that leaves them as they are.
     if spec.pools.is_empty() {

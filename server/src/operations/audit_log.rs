@@ -1,4 +1,5 @@
-//! The audit log of this server: what the state has of it goes to the disk, and what this server has missed comes from the others.
+//! The audit log of this server: what the state has of it goes to the disk, and what this server
+//! has missed comes from the others.
 
 use std::{io, time::Duration};
 
@@ -9,7 +10,8 @@ use muster_state::{Digest, State, record::AuditRecord};
 use super::{OperationError, Server};
 use crate::history::History;
 
-/// Between two looks at what is new. The state holds the latest sixteen thousand records, which are written with no second of delay.
+/// Between two looks at what is new. The state holds the latest sixteen thousand records, which are
+/// written with no second of delay.
 const LOOK: Duration = Duration::from_secs(1);
 /// Records that are read at once: applying waits for readers of the state.
 const PAGE: usize = 512;
@@ -30,7 +32,8 @@ pub async fn keep(server: Server) {
     }
 }
 
-/// The records after that one, oldest first, at most a page: from the disk, and what has not got there yet from the state.
+/// The records after that one, oldest first, at most a page: from the disk, and what has not got
+/// there yet from the state.
 ///
 /// # Errors
 /// If the disk refuses.
@@ -39,7 +42,8 @@ pub async fn after(server: &Server, sequence: u64) -> io::Result<Vec<AuditRecord
     Ok(if kept.is_empty() { server.ledger.read(|state| page(state, sequence)) } else { kept })
 }
 
-/// The whole log as lines: what the disk has, and what only the state has yet. For a backup, which holds it in memory like all else.
+/// The whole log as lines: what the disk has, and what only the state has yet. For a backup, which
+/// holds it in memory like all else.
 ///
 /// # Errors
 /// If the disk refuses.
@@ -86,8 +90,8 @@ fn page(state: &State, after: u64) -> Vec<AuditRecord> {
     state.audit.latest.range(first..).take(PAGE).cloned().collect()
 }
 
-/// The state has another record of that number, or does not reach so far: the disk was filled by another fleet's server, or by a group
-/// that has lost its majority since.
+/// The state has another record of that number, or does not reach so far: the disk was filled by
+/// another fleet's server, or by a group that has lost its majority since.
 fn is_of_another_log(state: &State, last: Option<&AuditRecord>) -> bool {
     let Some(last) = last else { return false };
     let at = state.audit.latest.binary_search_by_key(&last.sequence, |record| record.sequence);
@@ -101,8 +105,8 @@ fn follows(end: (u64, Digest), records: &[AuditRecord]) -> bool {
     before.zip(records).all(|((sequence, head), next)| (next.sequence, next.previous) == (sequence + 1, head))
 }
 
-/// Records that this server has missed, from whoever has them. If all other servers say that they have none, the log goes on with a gap, which
-/// `muster audit verify` finds.
+/// Records that this server has missed, from whoever has them. If all other servers say that they
+/// have none, the log goes on with a gap, which `muster audit verify` finds.
 async fn missing(server: &Server, end: (u64, Digest), new: Vec<AuditRecord>) -> io::Result<Vec<AuditRecord>> {
     let status = server.ledger.status();
     let mut silent = None;

@@ -1,4 +1,5 @@
-//! `kubeadm-certs` as the leader uploads it: the PKI under the certificate key of the join window, and the token that ends it.
+//! `kubeadm-certs` as the leader uploads it: the PKI under the certificate key of the join window,
+//! and the token that ends it.
 
 use anyhow::{Context as _, anyhow};
 use jiff::Timestamp;
@@ -16,21 +17,23 @@ use zeroize::Zeroizing;
 
 use super::{Server, payload::open_certificate_key, sealed_secret::Secret};
 
-/// Life of an upload, as kubeadm has it (`DefaultCertTokenDuration`): whatever becomes of Muster, it ends by itself.
+/// Life of an upload, as kubeadm has it (`DefaultCertTokenDuration`): whatever becomes of Muster,
+/// it ends by itself.
 const LIFETIME_MS: u64 = 2 * 60 * 60 * 1000;
 /// Symbols of a token's public part.
 const SYMBOLS: &[u8; 36] = b"0123456789abcdefghijklmnopqrstuvwxyz";
 
-/// Public part of the token that owns the Secret. It follows from the cluster, so that each upload extends the same one and nobody
-/// has to remember it; the token is good for nothing.
+/// Public part of the token that owns the Secret. It follows from the cluster, so that each upload
+/// extends the same one and nobody has to remember it; the token is good for nothing.
 #[must_use]
 pub fn owner_id(cluster: &ClusterId) -> String {
     let hash = Sha256::digest(format!("kubeadm-certs of {cluster}"));
     hash.iter().take(6).map(|byte| char::from(SYMBOLS[usize::from(*byte) % SYMBOLS.len()])).collect()
 }
 
-/// The owning token's Secret: no usages, no groups, two hours from `now_ms`. When the cluster's token cleaner deletes it, the garbage
-/// collector deletes `kubeadm-certs` (kubeadm cmd/phases/copycerts).
+/// The owning token's Secret: no usages, no groups, two hours from `now_ms`. When the cluster's
+/// token cleaner deletes it, the garbage collector deletes `kubeadm-certs` (kubeadm
+/// cmd/phases/copycerts).
 ///
 /// # Errors
 /// If the system's random source fails, or the time is out of range.
@@ -45,8 +48,8 @@ pub fn owner(cluster: &ClusterId, now_ms: u64) -> anyhow::Result<SecretManifest>
     Ok(secret.manifest(&token)?)
 }
 
-/// The Secret `kubeadm-certs`, complete for the cluster's topology; what is not stored here (the key of an external authority) is
-/// left empty, as kubeadm does.
+/// The Secret `kubeadm-certs`, complete for the cluster's topology; what is not stored here (the
+/// key of an external authority) is left empty, as kubeadm does.
 ///
 /// # Errors
 /// If this server has no keys, or what is stored is damaged.

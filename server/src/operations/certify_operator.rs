@@ -12,7 +12,8 @@ use super::{OperationError, Server};
 /// Lets somebody command the fleet. A retry gets another certificate for the same key.
 ///
 /// # Errors
-/// [`OperationError::Invalid`] for a request that names somebody else, [`OperationError::NotAVoter`] on a server that can't sign.
+/// [`OperationError::Invalid`] for a request that names somebody else,
+/// [`OperationError::NotAVoter`] on a server that can't sign.
 pub async fn add(
     server: &Server,
     request: Request,
@@ -24,7 +25,8 @@ pub async fn add(
     Ok(certified)
 }
 
-/// Certifies an operator anew, for the key that it has. Who calls has shown its certificate, so no other name is signed.
+/// Certifies an operator anew, for the key that it has. Who calls has shown its certificate, so no
+/// other name is signed.
 ///
 /// # Errors
 /// As [`add`].
@@ -34,7 +36,8 @@ pub async fn renew(server: &Server, request: Request, name: String, csr: &[u8]) 
     Ok(certified)
 }
 
-/// Signed before it is decided, so that what can't be signed is not told as done. The certificate leaves this file only after.
+/// Signed before it is decided, so that what can't be signed is not told as done. The certificate
+/// leaves this file only after.
 fn sign(server: &Server, name: &str, csr: &[u8]) -> Result<(Digest, Certified), OperationError> {
     let keys = server.keys()?;
     let invalid = |error: &dyn std::fmt::Display| OperationError::invalid("csr_der", error);

@@ -27,8 +27,9 @@ pub fn check(spec: &mut ClusterSpec) -> Result<(), OperationError> {
     Ok(())
 }
 
-/// Whether a custodian makes the Secrets of a linked cluster: where its API server, when it came up, could not hold the link to its
-/// own. One that was brought in brings its rights with its kubeconfig.
+/// Whether a custodian makes the Secrets of a linked cluster: where its API server, when it came
+/// up, could not hold the link to its own. One that was brought in brings its rights with its
+/// kubeconfig.
 pub fn needs_custodian_for_secrets(spec: &ClusterSpec, known: Option<&Cluster>) -> bool {
     match known.filter(|cluster| cluster.initialised) {
         Some(cluster) => cluster.custodian_secrets,
@@ -39,7 +40,8 @@ pub fn needs_custodian_for_secrets(spec: &ClusterSpec, known: Option<&Cluster>) 
     }
 }
 
-/// What an operator should read about a cluster: expiry, unverified discovery, versions beyond those tried.
+/// What an operator should read about a cluster: expiry, unverified discovery, versions beyond
+/// those tried.
 pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
     const SOON_MS: u64 = muster_secrets::pki::EXPIRES_SOON_MS;
     let mut warnings = Vec::new();
@@ -84,7 +86,8 @@ pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
     warnings
 }
 
-/// A kubeconfig's certificate is warned of in good time: this long before its end, or where it lives for less than that, always.
+/// A kubeconfig's certificate is warned of in good time: this long before its end, or where it
+/// lives for less than that, always.
 const CREDENTIALS_SOON_MS: u64 = 30 * 86_400_000;
 
 fn credentials_warning(cluster: &Cluster, now_ms: u64) -> Option<String> {

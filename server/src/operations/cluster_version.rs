@@ -1,5 +1,6 @@
-//! The Kubernetes version of a cluster that is up. Its file says what control planes run, and with that which machines may join;
-//! Muster upgrades nothing. Pure: from what the state knows of its machines to what the file may say.
+//! The Kubernetes version of a cluster that is up. Its file says what control planes run, and with
+//! that which machines may join; Muster upgrades nothing. Pure: from what the state knows of its
+//! machines to what the file may say.
 
 use muster_kubeadm::version::KubernetesVersion;
 use muster_state::{
@@ -17,7 +18,8 @@ const MEANING: &str = "Muster upgrades no machine: the new version is what machi
 /// Names in a sentence: enough to see where to look.
 const NAMES_SHOWN: usize = 5;
 
-/// A node that has joined, and the version of its kubelet: by the cluster's API where there is a link, else by its agent's last start.
+/// A node that has joined, and the version of its kubelet: by the cluster's API where there is a
+/// link, else by its agent's last start.
 struct Running<'a> {
     node: &'a Node,
     role: Role,
@@ -37,8 +39,8 @@ fn control_planes<'a>(state: &'a State, cluster: &'a Cluster) -> impl Iterator<I
     running(state, cluster).filter(|one| one.role == Role::ControlPlane)
 }
 
-/// Whether the file of a cluster may say another version now; what follows from it for its operator. Only minor versions count, as in
-/// Kubernetes' own policy.
+/// Whether the file of a cluster may say another version now; what follows from it for its
+/// operator. Only minor versions count, as in Kubernetes' own policy.
 ///
 /// # Errors
 /// [`OperationError::Invalid`] where machines could join that Kubernetes does not support there.

@@ -5,8 +5,9 @@ use muster_state::{Refusal, Request, command::DeleteCluster, record::TaskKind};
 use super::{Server, ask_custodian};
 use crate::ledger::ProposeError;
 
-/// Forgets a cluster. Before that, a custodian gives it back its own approval of renewals, where Muster had taken that away.
-/// Returns whether one did; if none could, the cluster is forgotten all the same.
+/// Forgets a cluster. Before that, a custodian gives it back its own approval of renewals, where
+/// Muster had taken that away. Returns whether one did; if none could, the cluster is forgotten all
+/// the same.
 ///
 /// # Errors
 /// [`ProposeError`].

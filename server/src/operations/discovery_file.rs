@@ -1,5 +1,6 @@
-//! The discovery file of a cluster, for whoever fetches it: in itself it says no more than the public `cluster-info`; with a token of
-//! a join line it has that token, which whoever fetches it has to show.
+//! The discovery file of a cluster, for whoever fetches it: in itself it says no more than the
+//! public `cluster-info`; with a token of a join line it has that token, which whoever fetches it
+//! has to show.
 
 use std::{
     collections::BTreeMap,
@@ -22,8 +23,9 @@ use tokio::time::Instant;
 use super::{NotAVoter, Server, payload::open_token};
 use crate::ledger::ProposeError;
 
-/// A file that was recorded as given goes to the same address with the same token again without another record for so long: who
-/// holds a token must not be able to drive all else out of the events.
+/// A file that was recorded as given goes to the same address with the same token again without
+/// another record for so long: who holds a token must not be able to drive all else out of the
+/// events.
 const RECORDED_FOR: Duration = Duration::from_secs(60);
 /// How many such records are remembered: machines that join in the same minute. About a megabyte.
 const RECORDED_MAX: usize = 16_384;
@@ -71,7 +73,8 @@ impl DiscoveryFiles {
         Self { server, recorded: Mutex::default() }
     }
 
-    /// The file of a cluster; if a token is shown, the file with this token, to be used from that address.
+    /// The file of a cluster; if a token is shown, the file with this token, to be used from that
+    /// address.
     ///
     /// # Errors
     /// [`NoFile`]; the same for a cluster and for a token that do not exist.
@@ -100,8 +103,9 @@ impl DiscoveryFiles {
         })
     }
 
-    /// The live token of a join line of that cluster, if it is the one that was shown. It is opened to be compared: nothing of it leaves,
-    /// and strangers must not be able to write into the log by guessing.
+    /// The live token of a join line of that cluster, if it is the one that was shown. It is opened
+    /// to be compared: nothing of it leaves, and strangers must not be able to write into the log
+    /// by guessing.
     fn held(&self, cluster: &ClusterId, shown: &BootstrapToken) -> Result<(TokenId, Role), NoFile> {
         // Before anything is looked up, so that a server without keys says the same to everybody.
         self.server.keys()?;

@@ -41,7 +41,8 @@ pub fn nonce() -> anyhow::Result<[u8; 32]> {
     Ok(nonce)
 }
 
-/// Lets a machine in that answers the nonce of this very stream, or puts it into the queue. A relay has a voter do it.
+/// Lets a machine in that answers the nonce of this very stream, or puts it into the queue. A relay
+/// has a voter do it.
 ///
 /// # Errors
 /// [`SignError`].
@@ -55,8 +56,9 @@ pub async fn run(server: &Server, nonce: &[u8; 32], claims: Claims, proof: Proof
     Ok(answer)
 }
 
-/// Verifies a proof, then redeems and binds in one command. What was stated in answer to another server's nonce is taken too: the same
-/// machine gets the same answer, and nobody else holds its key.
+/// Verifies a proof, then redeems and binds in one command. What was stated in answer to another
+/// server's nonce is taken too: the same machine gets the same answer, and nobody else holds its
+/// key.
 ///
 /// # Errors
 /// [`SignError`].
@@ -84,7 +86,8 @@ pub async fn admit(server: &Server, claims: Claims, proof: ProofAsk) -> Result<E
     enrolled
 }
 
-/// Refuses a token that the fleet has never made before anything is written: anybody can make one up.
+/// Refuses a token that the fleet has never made before anything is written: anybody can make one
+/// up.
 async fn check_token_is_known(server: &Server, proved: &proof::ProvenIdentity) -> Result<(), SignError> {
     let Some((id, key_sha256)) = &proved.token else { return Ok(()) };
     let is_for_log = |state: &State| {
@@ -103,7 +106,8 @@ async fn check_token_is_known(server: &Server, proved: &proof::ProvenIdentity) -
     }
 }
 
-/// Records it if the fleet has certified the machine's key and does not remember that. The certificate may have run out since.
+/// Records it if the fleet has certified the machine's key and does not remember that. The
+/// certificate may have run out since.
 async fn notice_rollback(server: &Server, key: Digest, certificate: Vec<u8>) -> Result<(), SignError> {
     let leaf = CertificateDer::from(certificate);
     let Ok(shown) = Peer::of_certificate(&leaf) else { return Ok(()) };

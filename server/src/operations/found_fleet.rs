@@ -1,4 +1,5 @@
-//! The first start: a fleet's roots of trust and its first data key, all sealed before they enter the log.
+//! The first start: a fleet's roots of trust and its first data key, all sealed before they enter
+//! the log.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +13,8 @@ use super::sealed_secret::Secret;
 /// The epoch of the first data key.
 const FIRST_EPOCH: u32 = 1;
 
-/// Makes a fleet whose first server is `server_id` with this seal key; it is founded when the ledger takes it.
+/// Makes a fleet whose first server is `server_id` with this seal key; it is founded when the
+/// ledger takes it.
 ///
 /// # Errors
 /// If the system has no randomness.

@@ -83,7 +83,8 @@ impl Founded {
     }
 }
 
-/// The server of a test that failed still runs, and would end the process when its folder goes: its message is worth more.
+/// The server of a test that failed still runs, and would end the process when its folder goes: its
+/// message is worth more.
 impl Drop for Founded {
     fn drop(&mut self) {
         if std::thread::panicking() {

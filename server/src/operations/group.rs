@@ -1,4 +1,5 @@
-//! The group of servers: what any server asks the leader for an operator, since only it knows who keeps up and only it can step down.
+//! The group of servers: what any server asks the leader for an operator, since only it knows who
+//! keeps up and only it can step down.
 
 use std::time::Duration;
 
@@ -30,8 +31,8 @@ pub async fn view(server: &Server) -> Result<Status, NotHere> {
     }
 }
 
-/// The group as its leader sees it, or else as this server does, which is no lie but less; and whether a majority has confirmed that
-/// the state here is up to date.
+/// The group as its leader sees it, or else as this server does, which is no lie but less; and
+/// whether a majority has confirmed that the state here is up to date.
 pub async fn look(server: &Server) -> (Status, Result<(), ReadError>) {
     let (seen, confirmed) = tokio::join!(view(server), server.ledger.confirm());
     (seen.unwrap_or_else(|_| server.ledger.status()), confirmed)
@@ -49,7 +50,8 @@ pub async fn hand_over(server: &Server, to: u64) -> Result<(), OperationError> {
     let (leader, peer) = other_leader(&own)?;
     match server.peers.hand_over(leader, &peer, to, HAND_OVER_WITHIN).await {
         Ok(outcome) => Ok(outcome?),
-        // It may have happened all the same: the leader hangs up on those it does not lead any more.
+        // It may have happened all the same: the leader hangs up on those it does not lead any
+        // more.
         Err(_) if server.ledger.status().leader == Some(to) => Ok(()),
         Err(_) => Err(MembershipError::TimedOut.into()),
     }
@@ -67,7 +69,8 @@ const WITHIN: Duration = Duration::from_secs(20);
 /// How often it is looked at.
 const LOOK: Duration = Duration::from_millis(20);
 
-/// Makes a snapshot and gives the index of the last entry in it. Done at once if nothing was applied since the last.
+/// Makes a snapshot and gives the index of the last entry in it. Done at once if nothing was
+/// applied since the last.
 ///
 /// # Errors
 /// [`OperationError::Timeout`] if it is not there in time.

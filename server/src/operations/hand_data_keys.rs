@@ -1,4 +1,5 @@
-//! Gives a server that is to vote the data keys of all epochs, each sealed to the key that an operator approved.
+//! Gives a server that is to vote the data keys of all epochs, each sealed to the key that an
+//! operator approved.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +10,8 @@ use muster_trust::sealing::SealingPublicKey;
 
 use super::{OperationError, Server};
 
-/// Seals the data keys to the server and puts them to the ledger, which takes them only for a server that is to vote.
+/// Seals the data keys to the server and puts them to the ledger, which takes them only for a
+/// server that is to vote.
 ///
 /// # Errors
 /// [`OperationError::NotAVoter`] on a server that has no data keys itself.

@@ -1,5 +1,5 @@
-//! Takes over a cluster that exists: with its PKI, with a kubeconfig, or with both. What the cluster says of itself counts; what an
-//! operator says otherwise is refused.
+//! Takes over a cluster that exists: with its PKI, with a kubeconfig, or with both. What the
+//! cluster says of itself counts; what an operator says otherwise is refused.
 
 use muster_kubeadm::{
     cluster_configuration::ClusterConfiguration, config::has_feature_gate, version::KubernetesVersion,
@@ -17,7 +17,8 @@ use super::{
 
 /// What an operator brings.
 pub struct Import {
-    /// What was written. Without pools, there are two: one of control planes, where those can be added, and one of workers.
+    /// What was written. Without pools, there are two: one of control planes, where those can be
+    /// added, and one of workers.
     pub spec: ClusterSpec,
     /// The PKI, or nothing.
     pub files: PkiFiles,
@@ -88,7 +89,8 @@ fn settle(
     Ok(())
 }
 
-/// They decide how its control planes join. One that its version does not know any more is of an earlier one, and means nothing.
+/// They decide how its control planes join. One that its version does not know any more is of an
+/// earlier one, and means nothing.
 fn feature_gates(spec: &mut ClusterSpec, found: &ClusterConfiguration) {
     let Ok(version) = KubernetesVersion::parse(&spec.kubernetes.version) else { return };
     for (name, is_on) in found.feature_gates.iter().filter(|(name, _)| has_feature_gate(&version, name)) {
@@ -123,8 +125,8 @@ fn authority(files: &mut PkiFiles, kubeconfig: &Kubeconfig) -> Result<(), Operat
     Err(OperationError::invalid("kubeconfig", problem))
 }
 
-/// Every machine of either is approved by an operator. Control planes get the PKI over their stream: the cluster is not given
-/// another copy of its keys.
+/// Every machine of either is approved by an operator. Control planes get the PKI over their
+/// stream: the cluster is not given another copy of its keys.
 fn pools(control_planes: bool) -> Vec<Pool> {
     let pool = |role: Role| Pool {
         certificates: if role == Role::ControlPlane { Certificates::Direct } else { Certificates::default() },

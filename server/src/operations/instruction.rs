@@ -37,7 +37,8 @@ pub struct StepOf {
     pub id: String,
     /// A step of the node's own join, or a task.
     pub task: Task,
-    /// The agent may run it now; a closed step waits for an earlier one, a permit, or the node's unlocking.
+    /// The agent may run it now; a closed step waits for an earlier one, a permit, or the node's
+    /// unlocking.
     pub open: bool,
     /// Its success is committed.
     pub done: bool,
@@ -64,9 +65,9 @@ impl StepOf {
         carries && self.open && !self.done
     }
 
-    /// After this the agent ends the call and reports a failure. All exceed the worst success seen: a control-plane
-    /// join that succeeded after 247 s, and kubeadm's own limits added up (14 min for a worker, 23 min for a control
-    /// plane).
+    /// After this the agent ends the call and reports a failure. All exceed the worst success seen:
+    /// a control-plane join that succeeded after 247 s, and kubeadm's own limits added up (14 min
+    /// for a worker, 23 min for a control plane).
     pub fn limit_ms(&self) -> u64 {
         const MINUTE: u64 = 60_000;
         match &self.task {

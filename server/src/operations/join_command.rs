@@ -1,4 +1,5 @@
-//! A plain `kubeadm join` line that works now or waits for its cluster, or a refusal that says why none can be had.
+//! A plain `kubeadm join` line that works now or waits for its cluster, or a refusal that says why
+//! none can be had.
 
 mod configured;
 mod token;
@@ -28,7 +29,8 @@ use crate::ledger::ProposeError;
 /// What line is wanted.
 #[derive(Clone, Debug)]
 pub struct JoinCommandOrder {
-    /// What the machine joins as; `None`: as the cluster file says of that node, otherwise as a worker.
+    /// What the machine joins as; `None`: as the cluster file says of that node, otherwise as a
+    /// worker.
     pub role: Option<Role>,
     /// The one node that the line is for.
     pub node_name: Option<NodeName>,
@@ -66,7 +68,8 @@ impl Discovery {
 pub struct PrintedJoinCommand {
     /// The line.
     pub text: SecretText,
-    /// End of the token's life, milliseconds since the Unix epoch; `None` if that begins with the cluster's first control plane.
+    /// End of the token's life, milliseconds since the Unix epoch; `None` if that begins with the
+    /// cluster's first control plane.
     pub expires_ms: Option<u64>,
     /// How long the token lives, milliseconds.
     pub ttl_ms: u64,
@@ -109,7 +112,8 @@ impl Approval {
     }
 }
 
-/// A line that works now, or, before the cluster's first control plane is up, one that waits for it.
+/// A line that works now, or, before the cluster's first control plane is up, one that waits for
+/// it.
 ///
 /// # Errors
 /// If no such line can be had, and why.
@@ -130,7 +134,8 @@ pub async fn run(
     } else {
         token::coming_token(server, id, purpose, order.ttl_ms).await?
     };
-    // Trust rule 6: the log says who gets it before anything is unsealed; without a quorum no secret moves.
+    // Trust rule 6: the log says who gets it before anything is unsealed; without a quorum no
+    // secret moves.
     server.ledger.propose(ReleaseJoinCommand { token: token.clone(), role, caller: order.caller }).await?;
     // Read again: the certificate key may have been replaced while the token was waited for.
     let cluster = self::cluster(server, id)?;
@@ -154,7 +159,8 @@ fn refuse_taken(state: &State, cluster: &ClusterId, name: Option<&NodeName>) -> 
     }
 }
 
-/// As asked for, if the cluster file does not say otherwise of that node; as it says, if nothing was asked for.
+/// As asked for, if the cluster file does not say otherwise of that node; as it says, if nothing
+/// was asked for.
 fn role(cluster: &Cluster, order: &JoinCommandOrder) -> Result<Role, OperationError> {
     let named = order.node_name.as_ref().and_then(|name| cluster.spec.named_node(name));
     match (order.role, named) {
@@ -188,8 +194,8 @@ fn check(cluster: &Cluster, role: Role, order: &JoinCommandOrder) -> Result<(), 
     Err(OperationError::NotNow(why))
 }
 
-/// `cluster-info` is not public, as far as can be known: nobody looks in a detached cluster, where it is closed with the first
-/// control plane or by hand.
+/// `cluster-info` is not public, as far as can be known: nobody looks in a detached cluster, where
+/// it is closed with the first control plane or by hand.
 fn is_closed(cluster: &Cluster) -> bool {
     match cluster.link.as_ref().and_then(|link| link.cluster_info_public) {
         Some(public) => !public,

@@ -1,11 +1,13 @@
-//! What a machine's own preflight can't see: whether its versions go with its cluster's, and its clock with ours.
+//! What a machine's own preflight can't see: whether its versions go with its cluster's, and its
+//! clock with ours.
 
 use muster_kubeadm::version::{KubernetesVersion, SkewError, check_skew};
 use muster_state::{facts::Preflight, record::ClusterSpec};
 
 use super::cluster_version::FIELD;
 
-/// kubelet certificates are backdated by five minutes; beyond that a new one is not valid yet on the machine.
+/// kubelet certificates are backdated by five minutes; beyond that a new one is not valid yet on
+/// the machine.
 const CLOCK_OFFSET_MAX_MS: i64 = 4 * 60 * 1000;
 
 /// The problem that holds a machine back, or an empty text.

@@ -1,5 +1,6 @@
-//! The keys of a voter: the fleet's data keys and authorities. A server that is no voter has none and relays; when the state
-//! gives it some, or the fleet begins a new epoch, they are replaced as a whole and without a restart.
+//! The keys of a voter: the fleet's data keys and authorities. A server that is no voter has none
+//! and relays; when the state gives it some, or the fleet begins a new epoch, they are replaced as
+//! a whole and without a restart.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -55,8 +56,9 @@ impl Keyring {
         self.keys.subscribe()
     }
 
-    /// Opens what the fleet holds for this server, if that is more or other than what is open, or its authorities want to be certified
-    /// anew. Whether it has keys now. With a passphrase it may occupy a thread for a third of a second.
+    /// Opens what the fleet holds for this server, if that is more or other than what is open, or
+    /// its authorities want to be certified anew. Whether it has keys now. With a passphrase it may
+    /// occupy a thread for a third of a second.
     ///
     /// # Errors
     /// If the server's own keys do not open them; nothing is changed then.
@@ -72,7 +74,8 @@ impl Keyring {
 }
 
 impl Keys {
-    /// Data keys never change, they only become more: a new epoch. Those of the authorities are exchanged with the root.
+    /// Data keys never change, they only become more: a new epoch. Those of the authorities are
+    /// exchanged with the root.
     fn is_of(&self, fleet: &Fleet) -> bool {
         let same_authorities = self.of == authorities_of(fleet);
         self.sealer.epochs().eq(fleet.epochs.keys().copied())
@@ -85,10 +88,12 @@ fn authorities_of(fleet: &Fleet) -> (Bytes, Option<u64>) {
     (fleet.root.clone(), fleet.former.as_ref().map(|former| former.since_ms))
 }
 
-/// Opens the fleet with a server's own keys; `None` unless a data key of every epoch is there for it.
+/// Opens the fleet with a server's own keys; `None` unless a data key of every epoch is there for
+/// it.
 ///
-/// The state has the certificates with which the authorities were founded. Where these are not valid at `now_ms`, or end soon, each voter
-/// makes others for itself: they differ in nothing that anybody looks at.
+/// The state has the certificates with which the authorities were founded. Where these are not
+/// valid at `now_ms`, or end soon, each voter makes others for itself: they differ in nothing that
+/// anybody looks at.
 ///
 /// # Errors
 /// If they are the wrong ones, or a record is damaged.

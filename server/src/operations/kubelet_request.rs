@@ -1,4 +1,5 @@
-//! What the PKCS#10 of a cluster's certificate request asks for, as the rules want to see it. Nothing here decides.
+//! What the PKCS#10 of a cluster's certificate request asks for, as the rules want to see it.
+//! Nothing here decides.
 
 use muster_state::{Digest, csr::CsrContent};
 use rustls_pki_types::{CertificateSigningRequestDer, pem::PemObject};
@@ -11,7 +12,8 @@ use x509_parser::{
     prelude::FromDer,
 };
 
-/// Longest PKCS#10 that is looked into, bytes of PEM: with an RSA-4096 key and many addresses it has 4 KiB.
+/// Longest PKCS#10 that is looked into, bytes of PEM: with an RSA-4096 key and many addresses it
+/// has 4 KiB.
 const PEM_MAX: usize = 64 * 1024;
 
 /// SHA-256 of the PKCS#10, as it was posted.

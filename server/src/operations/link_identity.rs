@@ -1,5 +1,6 @@
-//! What the leader shows to a linked cluster's API server: a certificate of the cluster's authority, whose key is opened for this and
-//! wiped after, or, to a cluster that was brought in, what its kubeconfig holds. And what it shows to its etcd.
+//! What the leader shows to a linked cluster's API server: a certificate of the cluster's
+//! authority, whose key is opened for this and wiped after, or, to a cluster that was brought in,
+//! what its kubeconfig holds. And what it shows to its etcd.
 
 use anyhow::Context as _;
 use muster_kubeadm::link_rbac::GROUP;
@@ -34,8 +35,8 @@ pub fn issue(server: &Server, cluster: &Cluster) -> anyhow::Result<Option<LinkCr
     Ok(certified_by(server, cluster, file::CA_CRT, file::CA_KEY)?.map(LinkCredential::Certificate))
 }
 
-/// What is shown to its etcd, which lets in whoever its own authority has certified: an identity for an hour, in memory only; `None`
-/// if that authority's key is not here.
+/// What is shown to its etcd, which lets in whoever its own authority has certified: an identity
+/// for an hour, in memory only; `None` if that authority's key is not here.
 ///
 /// # Errors
 /// If this server has no keys, or what is stored of the authority does not fit together.
@@ -85,7 +86,8 @@ pub fn etcd_authority(cluster: &Cluster) -> Option<&str> {
     pem(cluster, file::ETCD_CA_CRT)
 }
 
-/// Whether the leader can certify itself for the cluster's etcd: it is the cluster's own, and its authority's key is here.
+/// Whether the leader can certify itself for the cluster's etcd: it is the cluster's own, and its
+/// authority's key is here.
 #[must_use]
 pub fn has_etcd_key(cluster: &Cluster) -> bool {
     cluster.keys.contains_key(file::ETCD_CA_KEY) && etcd_authority(cluster).is_some()

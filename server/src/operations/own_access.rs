@@ -4,7 +4,8 @@ use muster_state::State;
 
 use super::OperationError;
 
-/// Refuses a change that revokes the operator `revoked`, if that is the caller. The state itself keeps the last administrator.
+/// Refuses a change that revokes the operator `revoked`, if that is the caller. The state itself
+/// keeps the last administrator.
 ///
 /// # Errors
 /// [`OperationError::NotNow`] with the way out.

@@ -1,5 +1,5 @@
-//! What a step needs on its machine: files, configuration, objects. Made only after a `Release` has committed, and
-//! handed on only to be sealed to the node's own key.
+//! What a step needs on its machine: files, configuration, objects. Made only after a `Release` has
+//! committed, and handed on only to be sealed to the node's own key.
 
 mod init;
 mod join;

@@ -1,5 +1,6 @@
-//! What somebody proves who asks to be let in: that it holds the key of its certificate request, and perhaps a token. Only a voter's word
-//! for that counts: a relay passes on what it was shown, and gains nothing by it.
+//! What somebody proves who asks to be let in: that it holds the key of its certificate request,
+//! and perhaps a token. Only a voter's word for that counts: a relay passes on what it was shown,
+//! and gains nothing by it.
 
 use muster_secrets::pki::CertificateRequest;
 use muster_state::{Digest, TokenId, command::RecordTokenMisuse};
@@ -37,7 +38,8 @@ pub(super) fn check_nonce(answered: &[u8], nonce: &[u8; 32]) -> Result<(), SignE
     Err(SignError::Statement("the statement answers another challenge; start again".to_owned()))
 }
 
-/// Checks everything that could keep the certificate from being signed, before a token is used for it.
+/// Checks everything that could keep the certificate from being signed, before a token is used for
+/// it.
 pub(super) fn verify(
     server: &Server,
     purpose: Purpose,
@@ -71,8 +73,8 @@ fn verify_token(token: &TokenProof, purpose: Purpose, statement: &[u8]) -> Resul
     Ok((token.id.as_str().into(), Digest(key)))
 }
 
-/// A refusal leaves no trace of its own. That somebody holds a token which was used, has ended or was taken back is what an
-/// operator must hear of, whatever becomes of whoever showed it.
+/// A refusal leaves no trace of its own. That somebody holds a token which was used, has ended or
+/// was taken back is what an operator must hear of, whatever becomes of whoever showed it.
 pub(super) async fn tell_of_misuse(server: &Server, ProvenIdentity { key, token }: ProvenIdentity, from: String) {
     let Some((token, key_sha256)) = token else { return };
     let misuse = RecordTokenMisuse { token: token.clone(), key_sha256, key, from };

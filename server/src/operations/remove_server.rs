@@ -14,11 +14,12 @@ use crate::ledger::Status;
 /// A voter that has not answered for this long is not counted on: ten times a slow heartbeat.
 pub const ANSWERS_WITHIN_MS: u64 = 3_000;
 
-/// Removes a server for a caller whose retries are done once. `seen` is the group as its leader sees it; nobody else knows who
-/// answers.
+/// Removes a server for a caller whose retries are done once. `seen` is the group as its leader
+/// sees it; nobody else knows who answers.
 ///
 /// # Errors
-/// [`OperationError::NotNow`] if too few would remain, or `operator`, who asks, would go with it, unless it is done by force.
+/// [`OperationError::NotNow`] if too few would remain, or `operator`, who asks, would go with it,
+/// unless it is done by force.
 pub async fn run(
     server: &Server,
     seen: &Status,

@@ -1,4 +1,5 @@
-//! What was made ahead for clusters whose machines are still to come is valid when they do come: a wrong clock may have made it.
+//! What was made ahead for clusters whose machines are still to come is valid when they do come: a
+//! wrong clock may have made it.
 
 use anyhow::Context as _;
 use muster_secrets::pki::{ClusterAuthority, ClusterPki};
@@ -11,7 +12,8 @@ use muster_state::{
 use super::{OperationError, Server, cluster_pki, sealed_secret::Secret};
 use crate::ledger::ProposeError;
 
-/// Certifies the authorities of clusters without machines anew where that is due, under the same keys, so that pins hold.
+/// Certifies the authorities of clusters without machines anew where that is due, under the same
+/// keys, so that pins hold.
 ///
 /// # Errors
 /// If this server can't sign, or the log does not take it.

@@ -1,4 +1,5 @@
-//! Seals what older data keys seal with the present one. The plain text lives for one secret's time, in this process alone.
+//! Seals what older data keys seal with the present one. The plain text lives for one secret's
+//! time, in this process alone.
 
 use anyhow::Context as _;
 use muster_secrets::seal::{StoredDataKey, WrapContext};
@@ -12,10 +13,12 @@ use sha2::{Digest as _, Sha256};
 
 use super::{OperationError, Server, sealed_secret::Secret};
 
-/// Goes on until nothing is sealed with an older data key. What changes meanwhile is left as it is, and looked at again.
+/// Goes on until nothing is sealed with an older data key. What changes meanwhile is left as it is,
+/// and looked at again.
 ///
 /// # Errors
-/// [`OperationError::NotAVoter`] on a server without data keys, [`OperationError::NotNow`] on one that has not opened the present one.
+/// [`OperationError::NotAVoter`] on a server without data keys, [`OperationError::NotNow`] on one
+/// that has not opened the present one.
 pub async fn run(server: &Server) -> Result<(), OperationError> {
     loop {
         let (epoch, old) =

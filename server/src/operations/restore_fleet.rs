@@ -1,4 +1,5 @@
-//! The state with which a fleet goes on from a backup: under a new id, with a new data key, below the same root.
+//! The state with which a fleet goes on from a backup: under a new id, with a new data key, below
+//! the same root.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +26,8 @@ pub struct Restored {
     pub pin: String,
 }
 
-/// Makes the new fleet of a backup's contents. `seal_key` and `server` are those of its first server.
+/// Makes the new fleet of a backup's contents. `seal_key` and `server` are those of its first
+/// server.
 ///
 /// # Errors
 /// If a secret does not open with the backup's keys, or the root has run out.

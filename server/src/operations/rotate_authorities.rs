@@ -1,4 +1,5 @@
-//! The fleet's own root and intermediates are exchanged: after a voter was removed that somebody had broken into, for it knew their keys.
+//! The fleet's own root and intermediates are exchanged: after a voter was removed that somebody
+//! had broken into, for it knew their keys.
 
 use std::collections::BTreeMap;
 
@@ -57,7 +58,8 @@ pub async fn run(server: &Server, request: Request) -> Result<(), OperationError
 /// Ends what the former authorities have issued.
 ///
 /// # Errors
-/// [`OperationError::NotNow`] while a server or a machine would be cut off by it, unless it is done by force.
+/// [`OperationError::NotNow`] while a server or a machine would be cut off by it, unless it is done
+/// by force.
 pub async fn finish(server: &Server, request: Request, force: bool) -> Result<(), OperationError> {
     if !force {
         let RotationStatus { servers_behind, nodes_behind: (nodes, names), .. } = standing(server).await?;

@@ -6,7 +6,8 @@ use zeroize::Zeroizing;
 
 use muster_secrets::seal::{Sealer, SecretContext};
 
-/// What a sealed secret is; with its revision this is its associated data (fleet, epoch and format are the sealer's).
+/// What a sealed secret is; with its revision this is its associated data (fleet, epoch and format
+/// are the sealer's).
 #[derive(Clone, Copy, Debug)]
 pub enum Secret<'a> {
     /// A private key of the fleet's PKI, by role.

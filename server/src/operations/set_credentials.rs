@@ -1,4 +1,5 @@
-//! Puts another kubeconfig in place of the one by which a cluster was brought in: credentials run out.
+//! Puts another kubeconfig in place of the one by which a cluster was brought in: credentials run
+//! out.
 
 use muster_secrets::pki::kubeconfig::Kubeconfig;
 use muster_secrets::seal::Sealer;

@@ -1,5 +1,6 @@
-//! What takes a voter for a node: its certificate, payloads that are sealed to it, and its instruction as a whole. A server that has the fleet's
-//! keys does it itself, a relay asks the voters.
+//! What takes a voter for a node: its certificate, payloads that are sealed to it, and its
+//! instruction as a whole. A server that has the fleet's keys does it itself, a relay asks the
+//! voters.
 
 use std::time::Duration;
 
@@ -52,7 +53,8 @@ impl From<NotAVoter> for SignError {
     }
 }
 
-/// The generation of a node's key, and its certificate. The first one is decided by the log, so that two servers that sign give one answer.
+/// The generation of a node's key, and its certificate. The first one is decided by the log, so
+/// that two servers that sign give one answer.
 ///
 /// # Errors
 /// [`SignError`].
@@ -91,7 +93,8 @@ async fn bind_next(server: &Server, node: &NodeId, renewal: Renewal) -> Result<(
         let signed = statement::verify_for(Purpose::Renewal, present.spki_der(), &csr.0, &signature.0);
         signed.map_err(|_| SignError::Statement("the renewal is not signed by the node's present key".to_owned()))?;
     }
-    // Before the key is bound: a key whose certificate can't be signed would stand in the way of every other.
+    // Before the key is bound: a key whose certificate can't be signed would stand in the way of
+    // every other.
     let identity = SpiffeId::new(server.fleet.as_str(), Role::Node, node.as_str()).map_err(wrong)?;
     request.check_names(&identity).map_err(wrong)?;
     let new_key = Digest(*request.pin().as_bytes());
@@ -102,8 +105,8 @@ async fn bind_next(server: &Server, node: &NodeId, renewal: Renewal) -> Result<(
     }
 }
 
-/// What an open step needs, sealed to its node. Its release has committed. `None` if it can't be made: then the step has failed, and the
-/// node's record says why.
+/// What an open step needs, sealed to its node. Its release has committed. `None` if it can't be
+/// made: then the step has failed, and the node's record says why.
 ///
 /// # Errors
 /// [`SignError::Unavailable`] if this server has no keys, or the failure could not be recorded.
@@ -180,8 +183,8 @@ pub async fn instruction(server: &Server, ask: InstructionAsk) -> Result<SignedI
     ask_voters(server, MemberAsk::Instruct(ask)).await
 }
 
-/// Asks the leader, then the other voters, until one does it or knows why not. `T` is what the question's method of
-/// [`Backend`](crate::peers::backend::Backend) gives.
+/// Asks the leader, then the other voters, until one does it or knows why not. `T` is what the
+/// question's method of [`Backend`](crate::peers::backend::Backend) gives.
 pub(super) async fn ask_voters<T: DeserializeOwned>(server: &Server, ask: MemberAsk) -> Result<T, SignError> {
     let status = server.ledger.status();
     let voters = status.members.iter().filter(|(id, member)| member.voter && **id != status.id);

@@ -1,5 +1,5 @@
-//! Starts a new data key epoch: after a server was removed, or by an operator's word. What was sealed before is sealed anew
-//! elsewhere; from here on the new key is used.
+//! Starts a new data key epoch: after a server was removed, or by an operator's word. What was
+//! sealed before is sealed anew elsewhere; from here on the new key is used.
 
 use std::collections::BTreeMap;
 
@@ -11,17 +11,19 @@ use super::{
     hand_data_keys::{Recipient, recipient},
 };
 
-/// Makes a data key, seals it to every voter that has the present one, and puts it to the ledger. Gives the new epoch. If the
-/// voters change meanwhile the ledger refuses it, and it may be tried again. With a `request`, a retry of it starts none.
+/// Makes a data key, seals it to every voter that has the present one, and puts it to the ledger.
+/// Gives the new epoch. If the voters change meanwhile the ledger refuses it, and it may be tried
+/// again. With a `request`, a retry of it starts none.
 ///
 /// # Errors
-/// [`OperationError::NotAVoter`] on a server that has no data keys, [`OperationError::NotNow`] on one that has to leave: neither must
-/// know the new one.
+/// [`OperationError::NotAVoter`] on a server that has no data keys, [`OperationError::NotNow`] on
+/// one that has to leave: neither must know the new one.
 pub async fn run(server: &Server, request: Option<Request>) -> Result<u32, OperationError> {
     server.keys()?;
     let (present, holders) =
         server.ledger.read(|state| (state.fleet.as_ref().map_or(0, |fleet| fleet.epoch), state.epoch_holders()));
-    // Whoever makes a key knows it. If this server is removed after this look, the ledger refuses: the holders are others then.
+    // Whoever makes a key knows it. If this server is removed after this look, the ledger refuses:
+    // the holders are others then.
     if !holders.contains(&server.ledger.status().id) {
         let why =
             "this server is not one of those that hold data keys from now on; another voter has to start the epoch";

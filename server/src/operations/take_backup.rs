@@ -10,8 +10,8 @@ use sha2::{Digest as _, Sha256};
 use super::{OperationError, Server, audit_log};
 use crate::history::History;
 
-/// All that was acknowledged before the call is in it, and nothing half: it is one moment of the state, at or after the
-/// decision itself.
+/// All that was acknowledged before the call is in it, and nothing half: it is one moment of the
+/// state, at or after the decision itself.
 pub async fn run(server: &Server, request: Request, public: &SealingPublicKey) -> Result<Archive, OperationError> {
     // Asked first: a server without keys decides nothing that it can't carry out.
     server.keys()?;
@@ -27,7 +27,8 @@ pub async fn run(server: &Server, request: Request, public: &SealingPublicKey) -
     sealed.await.context("putting the backup together")?
 }
 
-/// Seals that state, which ends with entry `index`, the data keys of its secrets, and the audit log to an operator's key.
+/// Seals that state, which ends with entry `index`, the data keys of its secrets, and the audit log
+/// to an operator's key.
 ///
 /// # Errors
 /// [`OperationError::NotNow`] if a data key is not open yet.

@@ -61,7 +61,8 @@ fn token_role(server: &Server, record: &BootstrapToken) -> group::Role {
     }
 }
 
-/// A node that discovers by token needs its token signed; all others get one that can't forge a signature.
+/// A node that discovers by token needs its token signed; all others get one that can't forge a
+/// signature.
 fn node_usages(server: &Server, spec: &ClusterSpec, node: &muster_state::NodeId) -> Usages {
     let by_token = server.ledger.read(|state| {
         let place = state.nodes.get(node)?.placement()?;

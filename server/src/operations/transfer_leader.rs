@@ -5,13 +5,15 @@ use muster_state::State;
 use super::{OperationError, remove_server::ANSWERS_WITHIN_MS};
 use crate::ledger::Status;
 
-/// Nothing is left to do: another than `from` leads by now, so that a retry after a lost answer hands nothing back, or `to` does.
+/// Nothing is left to do: another than `from` leads by now, so that a retry after a lost answer
+/// hands nothing back, or `to` does.
 pub fn is_done(status: &Status, from: Option<u64>, to: Option<u64>) -> bool {
     let has_moved = from.is_some() && status.leader.is_some() && status.leader != from;
     has_moved || (to.is_some() && status.leader == to)
 }
 
-/// Who is to lead: the one that was named, or the voter that has kept up best. `seen` is the group as its leader sees it.
+/// Who is to lead: the one that was named, or the voter that has kept up best. `seen` is the group
+/// as its leader sees it.
 ///
 /// # Errors
 /// [`OperationError::NotNow`] if there is nobody.

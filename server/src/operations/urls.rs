@@ -1,4 +1,5 @@
-//! Where machines, agents and operators reach the fleet: what the settings write out, or what its servers say of themselves.
+//! Where machines, agents and operators reach the fleet: what the settings write out, or what its
+//! servers say of themselves.
 
 use muster_state::{
     State,
@@ -8,7 +9,8 @@ use muster_state::{
 /// What stands before a cluster's name in the URL of its discovery file.
 pub const DISCOVERY_PATH: &str = "/discovery/v1/clusters/";
 
-/// URLs of one relay that machines are told: one for each address family. They go into kernel command lines, which hold 2 KiB.
+/// URLs of one relay that machines are told: one for each address family. They go into kernel
+/// command lines, which hold 2 KiB.
 const RELAY_URLS_MAX: usize = 2;
 
 /// Where machines and operators reach this fleet.
@@ -73,8 +75,9 @@ impl DiscoveryPlace {
 }
 
 impl UrlSettings {
-    /// The lists in force: those written out, else those of all members by number, else this server's. Of this one, `id`, its settings
-    /// are the truth: what it said at its last start may be another address.
+    /// The lists in force: those written out, else those of all members by number, else this
+    /// server's. Of this one, `id`, its settings are the truth: what it said at its last start may
+    /// be another address.
     pub fn urls(&self, state: &State, id: u64) -> Urls {
         let list = |written: &Vec<String>, own: &Vec<String>, of: fn(&ServerUrls) -> &Vec<String>, per_relay| {
             if !written.is_empty() {
@@ -101,14 +104,16 @@ impl UrlSettings {
         }
     }
 
-    /// `http://HOST:PORT` where machines that boot fetch their agent. They run it as root and can't check it, so no relay is among them.
+    /// `http://HOST:PORT` where machines that boot fetch their agent. They run it as root and can't
+    /// check it, so no relay is among them.
     pub fn boot_urls(&self, state: &State, id: u64) -> Vec<String> {
         let members = state.servers.values().filter(|server| server.standing.is_member());
         let (voters, relays): (Vec<_>, Vec<_>) = members.partition(|server| is_voter(state, server));
         if relays.is_empty() {
             return self.boot.urls(&self.urls(state, id).enrolment);
         }
-        // Any address where machines enrol may lead to a relay, also one that the settings write out.
+        // Any address where machines enrol may lead to a relay, also one that the settings write
+        // out.
         self.boot.urls(&voters.iter().map(|voter| format!("https://{}", voter.address)).collect::<Vec<_>>())
     }
 }

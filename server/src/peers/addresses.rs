@@ -1,7 +1,8 @@
 //! Where other servers are while the log does not say it yet.
 //!
-//! One that moved can't tell the log before the others reach it. So it announces its start from where it is now, and they call it there; the
-//! certificate that it shows is what counts, on each connection, and no address. Others pass on where they reach it.
+//! One that moved can't tell the log before the others reach it. So it announces its start from
+//! where it is now, and they call it there; the certificate that it shows is what counts, on each
+//! connection, and no address. Others pass on where they reach it.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -24,7 +25,8 @@ struct AddressBook {
     hints: BTreeMap<ServerId, Vec<Peer>>,
 }
 
-/// A server that is reached elsewhere than the log has it. When the log has another address, that is newer.
+/// A server that is reached elsewhere than the log has it. When the log has another address, that
+/// is newer.
 #[derive(Debug)]
 struct AddressChange {
     logged: Option<Peer>,

@@ -1,4 +1,5 @@
-//! What one server asks another, and its only form on the wire: JSON, and beside it what is stored as bytes.
+//! What one server asks another, and its only form on the wire: JSON, and beside it what is stored
+//! as bytes.
 
 use muster_consensus::types::{Entry, LogId, SnapshotMeta, TypeConfig, Vote};
 use muster_consensus::{Machine, Peer, Proposal, ServerId, codec};
@@ -20,12 +21,15 @@ pub enum Ask {
     Raft(RaftAsk),
     /// A member's.
     Member(MemberAsk),
-    /// What the server's clock shows: the fleet's time is what a majority of the voters' clocks say.
+    /// What the server's clock shows: the fleet's time is what a majority of the voters' clocks
+    /// say.
     ReadClock,
-    /// A server that has just started says what it remembers; who has seen it acknowledge more says so.
+    /// A server that has just started says what it remembers; who has seen it acknowledge more says
+    /// so.
     AnnounceStart(Announcement),
-    /// Whether a start is that of the process that is asked, and where that start is reached. Asked before another one is taken for that
-    /// server: one of the two runs on a copy of the other's data.
+    /// Whether a start is that of the process that is asked, and where that start is reached. Asked
+    /// before another one is taken for that server: one of the two runs on a copy of the other's
+    /// data.
     ConfirmStart(Start, Peer),
 }
 
@@ -51,7 +55,8 @@ pub enum RaftAsk {
         offset: u64,
         /// It is the last one.
         done: bool,
-        /// Of all of it: TLS keeps a piece whole on its way, and this is for what happens before and after.
+        /// Of all of it: TLS keeps a piece whole on its way, and this is for what happens before
+        /// and after.
         sha256: Digest,
     },
     /// The commands beside it are for the leader alone. They are never forwarded again.
@@ -145,7 +150,8 @@ pub fn render_append<M: Machine>(rpc: &AppendEntriesRequest<TypeConfig<M>>) -> (
 /// Reads the entries beside [`RaftAsk::Append`].
 ///
 /// # Errors
-/// If one is not known to this program, or of an earlier term than the one before it: openraft takes that on trust.
+/// If one is not known to this program, or of an earlier term than the one before it: openraft
+/// takes that on trust.
 pub fn parse_entries<M: Machine>(previous: Option<LogId>, stored: &[Vec<u8>]) -> Result<Vec<Entry<M>>, Malformed> {
     let (mut before, mut entries) = (previous, Vec::with_capacity(stored.len()));
     for bytes in stored {

@@ -1,8 +1,8 @@
-//! What the service for peers has this server do: look servers up, answer for the group, and do the work that needs the fleet's keys,
-//! which a relay does not hold.
+//! What the service for peers has this server do: look servers up, answer for the group, and do the
+//! work that needs the fleet's keys, which a relay does not hold.
 //!
-//! A relay only relays. What a machine does is signed by a voter and its secrets are sealed to the node's key; what a machine says of who it is and
-//! where it is attached, it has signed itself.
+//! A relay only relays. What a machine does is signed by a voter and its secrets are sealed to the
+//! node's key; what a machine says of who it is and where it is attached, it has signed itself.
 
 use std::io;
 
@@ -123,7 +123,8 @@ pub enum SignError {
 /// The server behind the service. `from` is a member of the group, as its certificate has proved.
 #[async_trait::async_trait]
 pub trait Backend: Send + Sync + 'static {
-    /// What is known of a server. Called for each announcement, proposal and relayed question: it must be quick.
+    /// What is known of a server. Called for each announcement, proposal and relayed question: it
+    /// must be quick.
     fn standing(&self, id: ServerId) -> ServerInfo;
 
     /// How the group is doing; `Err` with who leads, as far as this server knows, if it does not.
@@ -147,7 +148,8 @@ pub trait Backend: Send + Sync + 'static {
     /// Whether this node is attached to server `from`: only then does a relay speak for it.
     async fn is_attached(&self, from: ServerId, node: &NodeId) -> bool;
 
-    /// Some records of the audit log after that one, oldest first; none if there are none, or they are lost here. An error if the disk refuses.
+    /// Some records of the audit log after that one, oldest first; none if there are none, or they
+    /// are lost here. An error if the disk refuses.
     async fn audit_records(&self, after: u64) -> io::Result<Vec<AuditRecord>>;
 
     /// The instruction of a node that is attached to server `from`.

@@ -32,8 +32,8 @@ const IDLE_MAX: Duration = Duration::from_secs(300);
 
 /// Calls other servers. Cheap to clone; all clones share their connections.
 ///
-/// It reaches nobody until it has been told who this server is ([`Client::present`]), and carries nothing of Raft's that the
-/// [`RaftAccess`] does not allow.
+/// It reaches nobody until it has been told who this server is ([`Client::present`]), and carries
+/// nothing of Raft's that the [`RaftAccess`] does not allow.
 #[derive(Clone)]
 pub struct Client {
     inner: Arc<Inner>,
@@ -63,8 +63,9 @@ struct CachedConnection {
     used: Instant,
 }
 
-/// Bulk has a connection of its own, so that no heartbeat waits behind it; and so have relays' questions, so that a rack of
-/// machines that renew at once delays nobody's commands, and connections of agents, whose readers wait for more of them.
+/// Bulk has a connection of its own, so that no heartbeat waits behind it; and so have relays'
+/// questions, so that a rack of machines that renew at once delays nobody's commands, and
+/// connections of agents, whose readers wait for more of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Lane {
     Steady,
@@ -99,15 +100,17 @@ impl Client {
         &self.inner.addresses
     }
 
-    /// Waits until another server says that this start is over: another process has taken this server's place. A relay's word counts
-    /// only where no others vote, who would know it too: it must not be able to end one voter after the other.
+    /// Waits until another server says that this start is over: another process has taken this
+    /// server's place. A relay's word counts only where no others vote, who would know it too: it
+    /// must not be able to end one voter after the other.
     pub async fn until_over(&self, others_vote: impl Fn() -> bool + Send) {
         let counts = |over: &Over| over.voter || (over.relay && !others_vote());
         // This value holds a sender, so the wait ends with the word only.
         let _ = self.inner.over.subscribe().wait_for(counts).await;
     }
 
-    /// Shows these credentials from now on. Connections that stand are replaced one by one, as they are used.
+    /// Shows these credentials from now on. Connections that stand are replaced one by one, as they
+    /// are used.
     pub fn present(&self, credentials: Credentials) {
         *self.inner.credentials.write().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(credentials));
     }
@@ -116,7 +119,8 @@ impl Client {
         self.inner.credentials.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// The certificate that a server shows at this moment. Lines that stand may have seen an earlier one.
+    /// The certificate that a server shows at this moment. Lines that stand may have seen an
+    /// earlier one.
     ///
     /// # Errors
     /// [`TransportError::Unreachable`], also if another server answers at that address.
@@ -222,7 +226,8 @@ impl Client {
                 Ok(response.into_inner())
             }
             Err(status) => match status.source() {
-                // The deadline that travels with the call has a clock of its own, which may strike first.
+                // The deadline that travels with the call has a clock of its own, which may strike
+                // first.
                 Some(cause) if ran_out(cause) => Err(TransportError::TimedOut),
                 // Not the server's word: the connection broke, or was never accepted.
                 Some(cause) => {

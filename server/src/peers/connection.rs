@@ -1,8 +1,9 @@
 //! One connection to one server, made when it is needed and made anew when it broke.
 //!
-//! Dialling happens in a task of its own: a caller whose time is up gives its message up, not the connection that others, or
-//! its own next message, wait for. A connection that has grown old carries on until the next one stands. After a failure the connection
-//! rests a little, so that a server that is down is not hammered.
+//! Dialling happens in a task of its own: a caller whose time is up gives its message up, not the
+//! connection that others, or its own next message, wait for. A connection that has grown old
+//! carries on until the next one stands. After a failure the connection rests a little, so that a
+//! server that is down is not hammered.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +23,8 @@ use crate::web::metrics::PeerFigures;
 const REST_MIN: Duration = Duration::from_millis(50);
 /// The longest rest. It is part of how long a server that comes back waits for its first heartbeat.
 const REST_MAX: Duration = Duration::from_millis(500);
-/// After so long a connection is replaced. Each new one checks the certificate that is current then.
+/// After so long a connection is replaced. Each new one checks the certificate that is current
+/// then.
 const AGE_MAX: Duration = Duration::from_secs(3600);
 /// Between two attempts to replace one; longer than an attempt takes.
 const RELIEF_PAUSE: Duration = Duration::from_secs(10);
@@ -56,8 +58,8 @@ pub(super) struct Established {
     shown: Fingerprint,
     /// The other end showed a voter's certificate.
     pub(super) to_voter: bool,
-    /// A call was answered over it. In TLS 1.3 a server's refusal of our certificate comes after the handshake, with the first
-    /// call, and must count as a failure to connect.
+    /// A call was answered over it. In TLS 1.3 a server's refusal of our certificate comes after
+    /// the handshake, with the first call, and must count as a failure to connect.
     proven: bool,
 }
 
@@ -118,8 +120,8 @@ impl Connection {
         });
     }
 
-    /// Whether to dial now, and after how many failures. The other end must see a certificate that was replaced, or it would not
-    /// know that this server votes by now.
+    /// Whether to dial now, and after how many failures. The other end must see a certificate that
+    /// was replaced, or it would not know that this server votes by now.
     fn begin(&self) -> Option<u32> {
         let (now, shown) = (Instant::now(), self.target.credentials.identity.fingerprint());
         let mut begun = None;
@@ -141,7 +143,8 @@ impl Connection {
         begun
     }
 
-    /// Whether the server at the other end of the connection that stands showed a voter's certificate.
+    /// Whether the server at the other end of the connection that stands showed a voter's
+    /// certificate.
     pub(super) fn is_to_voter(&self) -> bool {
         matches!(&*self.state.borrow(), State::Established(up) if up.to_voter)
     }
@@ -174,7 +177,8 @@ impl Connection {
 }
 
 impl State {
-    /// What was dialled takes the place of what there is. If there is nothing new, a connection that stands is kept.
+    /// What was dialled takes the place of what there is. If there is nothing new, a connection
+    /// that stands is kept.
     fn take_over(&mut self, dialled: Result<Dialled, String>, shown: Fingerprint, failures: u32) {
         let now = Instant::now();
         match dialled {

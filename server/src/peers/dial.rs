@@ -20,16 +20,19 @@ use tonic::transport::{Channel, Endpoint};
 
 use super::start_check::Start;
 
-/// Longest that dialling may take, handshake included. A packet that is lost is sent again after a second.
+/// Longest that dialling may take, handshake included. A packet that is lost is sent again after a
+/// second.
 const DIAL_WITHIN: Duration = Duration::from_millis(1500);
-/// How often the other end of a connection is asked whether it is there, whether there are calls or not.
+/// How often the other end of a connection is asked whether it is there, whether there are calls or
+/// not.
 const KEEP_ALIVE: Duration = Duration::from_secs(1);
 /// How long its answer may take. Half a second of a busy machine is no death.
 const KEEP_ALIVE_WITHIN: Duration = Duration::from_secs(2);
 /// What may be under way to us unasked: answers are small.
 const WINDOW_BYTES: u32 = 1024 * 1024;
 
-/// The first use of a connection found it ended. A server that refuses a certificate does so after the handshake.
+/// The first use of a connection found it ended. A server that refuses a certificate does so after
+/// the handshake.
 const HUNG_UP: &str =
     "it ended the connection at once: it may not take this server's certificate; compare the clocks of both";
 
@@ -79,7 +82,8 @@ pub(super) async fn dial(target: &Target) -> Result<Dialled, String> {
     Box::pin(in_time(target, connect(target))).await
 }
 
-/// Looks at the certificate that a server shows now, on a connection of its own, if `verifier` takes it.
+/// Looks at the certificate that a server shows now, on a connection of its own, if `verifier`
+/// takes it.
 ///
 /// # Errors
 /// As [`dial`].
@@ -103,7 +107,8 @@ async fn connect(target: &Target) -> Result<Dialled, String> {
         let stream = stream.take().ok_or_else(|| io::Error::new(io::ErrorKind::NotConnected, HUNG_UP));
         async move { stream }
     });
-    // The authority of the requests. Nothing is decided by it, and an address need not be a valid one.
+    // The authority of the requests. Nothing is decided by it, and an address need not be a valid
+    // one.
     let endpoint = Endpoint::from_static("https://server.muster")
         .initial_stream_window_size(WINDOW_BYTES)
         .initial_connection_window_size(4 * WINDOW_BYTES)

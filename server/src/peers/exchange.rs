@@ -1,5 +1,6 @@
-//! Streams between two servers over which messages of one kind go one after the other, each answered before the next. A call of its own
-//! would cost each message its headers, a task and several wake-ups.
+//! Streams between two servers over which messages of one kind go one after the other, each
+//! answered before the next. A call of its own would cost each message its headers, a task and
+//! several wake-ups.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -16,7 +17,8 @@ use super::service::Caller;
 /// Answers to the messages of one stream.
 pub(super) type ResponseStream<A> = Pin<Box<dyn Stream<Item = Result<A, Status>> + Send>>;
 
-/// Answers the messages of a stream as they come. The first that is refused ends it, and so does `stop`.
+/// Answers the messages of a stream as they come. The first that is refused ends it, and so does
+/// `stop`.
 pub(super) fn answered<Q, A, F>(
     request: Request<Streaming<Q>>,
     stop: CancellationToken,
@@ -49,7 +51,8 @@ where
     Response::new(Box::pin(answers))
 }
 
-/// Streams to one server that stand and carry nothing at the moment. Cheap to clone; all clones are one.
+/// Streams to one server that stand and carry nothing at the moment. Cheap to clone; all clones are
+/// one.
 pub(super) struct Idle<Q, A>(Arc<Mutex<Vec<Exchange<Q, A>>>>);
 
 /// A stream to a server.
@@ -64,8 +67,8 @@ impl<Q, A> Idle<Q, A> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Sends a message and waits for its answer, over a stream that stands or one that `open` makes. Whoever waits no longer gives the
-    /// stream up with it.
+    /// Sends a message and waits for its answer, over a stream that stands or one that `open`
+    /// makes. Whoever waits no longer gives the stream up with it.
     pub(super) async fn send<Opened>(
         &self,
         message: Q,

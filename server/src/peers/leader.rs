@@ -1,4 +1,5 @@
-//! What any server asks of the leader for an operator: how the group is doing, which the leader alone knows, and to step down.
+//! What any server asks of the leader for an operator: how the group is doing, which the leader
+//! alone knows, and to step down.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -44,7 +45,8 @@ impl Progress {
         })
     }
 
-    /// The group as `leader` sees it, from what another member knows of it and this. Who belongs to it is that member's word.
+    /// The group as `leader` sees it, from what another member knows of it and this. Who belongs to
+    /// it is that member's word.
     #[must_use]
     pub fn seen_from(self, leader: ServerId, own: Status) -> Status {
         let Self { term, last_index, members: seen } = self;

@@ -1,4 +1,5 @@
-//! What a node's agent printed, as far as another server keeps it: lines belong to the server that holds the stream.
+//! What a node's agent printed, as far as another server keeps it: lines belong to the server that
+//! holds the stream.
 
 use serde::{Deserialize, Serialize};
 use std::time::Duration;

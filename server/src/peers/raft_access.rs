@@ -1,8 +1,8 @@
-//! Keeps Raft's messages back until this start was accepted: a server that has lost what it acknowledged must neither vote nor be counted
-//! before a peer could say so.
+//! Keeps Raft's messages back until this start was accepted: a server that has lost what it
+//! acknowledged must neither vote nor be counted before a peer could say so.
 //!
-//! No message passes until one peer has accepted this start, and none to or from a peer that was asked and has not answered. So when a peer
-//! judges this start, it has seen nothing of it yet.
+//! No message passes until one peer has accepted this start, and none to or from a peer that was
+//! asked and has not answered. So when a peer judges this start, it has seen nothing of it yet.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -40,7 +40,8 @@ impl RaftAccess {
         self.state().unconfirmed.extend(peers);
     }
 
-    /// Notes a call of a peer. If the log does not know it, it is asked as well: those that the log knows may be gone.
+    /// Notes a call of a peer. If the log does not know it, it is asked as well: those that the log
+    /// knows may be gone.
     pub fn called_by(&self, peer: ServerId) {
         let mut state = self.state();
         if !state.allowed && !state.accepted_by.contains(&peer) && state.unconfirmed.insert(peer) {
@@ -67,8 +68,8 @@ impl RaftAccess {
         state.accepted_by.insert(peer);
     }
 
-    /// Allows messages from now on and returns true, unless a peer that has just called is not among those `asked`: it would never be asked
-    /// any more.
+    /// Allows messages from now on and returns true, unless a peer that has just called is not
+    /// among those `asked`: it would never be asked any more.
     #[must_use]
     pub fn allow(&self, asked: &BTreeSet<ServerId>) -> bool {
         let mut state = self.state();

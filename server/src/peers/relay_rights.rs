@@ -1,8 +1,9 @@
 //! Which commands a server may forward to the leader.
 //!
-//! A voter holds the data keys and takes operators' calls, so it may forward anything. A relay does neither: what it may
-//! forward is what machines report that are attached to it, and word of itself. What else a machine asks for needs its own signature, at which a
-//! voter looks itself: see [`super::backend`].
+//! A voter holds the data keys and takes operators' calls, so it may forward anything. A relay does
+//! neither: what it may forward is what machines report that are attached to it, and word of
+//! itself. What else a machine asks for needs its own signature, at which a voter looks itself: see
+//! [`super::backend`].
 
 use muster_state::{NodeId, command::Command};
 
@@ -19,8 +20,9 @@ pub enum Right {
     For(NodeId),
 }
 
-/// Whether member `from`, which does or does not vote, may forward this command to the leader. Default is deny: what has no row is
-/// for voters. Nobody tells of another server's start, or state.
+/// Whether member `from`, which does or does not vote, may forward this command to the leader.
+/// Default is deny: what has no row is for voters. Nobody tells of another server's start, or
+/// state.
 #[must_use]
 pub fn may_forward(from: ServerId, votes: bool, command: &Command) -> Right {
     let if_so = |may| if may { Right::Yes } else { Right::No };

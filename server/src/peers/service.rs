@@ -1,4 +1,5 @@
-//! The called side: who calls, is it meant for this server, may it; then to consensus or to the voter.
+//! The called side: who calls, is it meant for this server, may it; then to consensus or to the
+//! voter.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,7 +31,8 @@ use super::start_check::{Announcement, Memory, Refused, Start, StartAnswer};
 use super::{MESSAGE_BYTES_MAX, START_IS_OVER};
 use crate::sessions::Sessions;
 
-/// Who calls, as the connection has proved it. The listener puts it into each request; without it nothing is served.
+/// Who calls, as the connection has proved it. The listener puts it into each request; without it
+/// nothing is served.
 #[derive(Clone, Debug)]
 pub struct Caller(pub muster_trust::Peer);
 
@@ -51,7 +53,8 @@ pub struct PeerServer<M: Machine> {
     pub memory: Memory,
     /// The server that is asked.
     pub backend: Arc<dyn Backend>,
-    /// Whether a server, which does or does not vote, may forward a command: see [`super::relay_rights::may_forward`].
+    /// Whether a server, which does or does not vote, may forward a command: see
+    /// [`super::relay_rights::may_forward`].
     pub may_forward: fn(ServerId, bool, &M::Command) -> Right,
     /// What agents attached here print.
     pub sessions: Sessions,
@@ -123,7 +126,8 @@ impl<M: Machine> PeerServer<M> {
     async fn of_raft(&self, from: Sender, ask: RaftAsk, attachments: Vec<Vec<u8>>) -> Result<Answer, Status> {
         match ask {
             RaftAsk::Append { vote, previous, committed } => {
-                // The upgrade was finished while this server went back to an earlier program. A relay must not end a voter by such a word.
+                // The upgrade was finished while this server went back to an earlier program. A
+                // relay must not end a voter by such a word.
                 if let (true, Err(newer)) = (from.votes, codec::check_versions(&attachments)) {
                     process::end(&newer.to_string());
                 }
@@ -178,11 +182,13 @@ impl<M: Machine> PeerServer<M> {
                     from,
                     "refused commands of a server that does not vote: it speaks for machines that are attached to it, and for itself"
                 );
-                // Final, unlike other refusals: the sender must not try until its callers' time is up.
+                // Final, unlike other refusals: the sender must not try until its callers' time is
+                // up.
                 return Ok(Err(ForwardError::Malformed));
             }
         }
-        // A server whose program does not know them would stop. If the sender has only heard earlier that the upgrade is finished, it tries again.
+        // A server whose program does not know them would stop. If the sender has only heard
+        // earlier that the upgrade is finished, it tries again.
         let needed = proposal.commands().iter().map(M::needed).max().unwrap_or(FIRST);
         if needed > in_force.max(FIRST) {
             return Err(Status::unavailable(Refusal::NotYet { needed, in_force }.to_string()));
@@ -235,7 +241,8 @@ impl<M: Machine> PeerServer<M> {
         Ok(())
     }
 
-    /// Whether a server that has started may take part. If the process that was this server before still runs, it may not.
+    /// Whether a server that has started may take part. If the process that was this server before
+    /// still runs, it may not.
     async fn judge(&self, from: ServerId, announcement: &Announcement, place: &Peer) -> StartAnswer {
         let logged = self.consensus.members().remove(&from).map(|member| member.peer);
         if let Some(logged) = logged.as_ref().filter(|_| !self.memory.knows(from, announcement.start)) {
@@ -243,7 +250,8 @@ impl<M: Machine> PeerServer<M> {
             if let Ok(false) = self.client.confirm_start(from, &before, (announcement.start, place)).await {
                 return StartAnswer::Refused(Refused::Running { address: before.address });
             }
-            // An only voter acknowledges nothing to anybody, but its relays have what it has committed.
+            // An only voter acknowledges nothing to anybody, but its relays have what it has
+            // committed.
             let ends_at = announcement.last_index.unwrap_or(0);
             if let Some(acknowledged) = self.consensus.committed_alone_by(from).filter(|index| *index > ends_at) {
                 return StartAnswer::Refused(Refused::LostLog { ends_at, acknowledged });

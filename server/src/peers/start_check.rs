@@ -1,8 +1,9 @@
 //! Peers judge whether a server that starts still has what it acknowledged.
 //!
-//! A disk that was restored from a copy, or lost its end, comes back with a vote or entries missing that others have counted.
-//! Raft can't see that; its peers can, as long as they run: each remembers what it saw every other acknowledge. The memory is
-//! not on disk. What outlives it is the count of starts, which is part of the state.
+//! A disk that was restored from a copy, or lost its end, comes back with a vote or entries missing
+//! that others have counted. Raft can't see that; its peers can, as long as they run: each
+//! remembers what it saw every other acknowledge. The memory is not on disk. What outlives it is
+//! the count of starts, which is part of the state.
 
 mod announcer;
 
@@ -133,7 +134,8 @@ impl Refused {
     }
 }
 
-/// What this server saw its peers acknowledge since it started. Cheap to clone; all clones are one memory.
+/// What this server saw its peers acknowledge since it started. Cheap to clone; all clones are one
+/// memory.
 #[derive(Clone, Debug, Default)]
 pub struct Memory(Arc<Mutex<BTreeMap<ServerId, PeerHistory>>>);
 
@@ -151,7 +153,8 @@ impl Memory {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The server holds everything up to the entry at `last` (nothing, if there is none) and has accepted `leader`'s vote.
+    /// The server holds everything up to the entry at `last` (nothing, if there is none) and has
+    /// accepted `leader`'s vote.
     pub fn acknowledged(&self, server: ServerId, leader: Vote, last: Option<u64>) {
         let mut all = self.seen();
         let seen = all.entry(server).or_default();
@@ -177,8 +180,8 @@ impl Memory {
         self.seen().get(&server).is_some_and(|seen| seen.start == Some(start))
     }
 
-    /// Takes note of a message of this start. False if it is over: another process has taken that server's place since, and what
-    /// this one says does not count.
+    /// Takes note of a message of this start. False if it is over: another process has taken that
+    /// server's place since, and what this one says does not count.
     pub fn hears(&self, server: ServerId, start: Start) -> bool {
         let mut all = self.seen();
         let known = &mut all.entry(server).or_default().start;
@@ -189,8 +192,9 @@ impl Memory {
         !is_over
     }
 
-    /// Judges an announcement by what was seen and by the state, and remembers the start if it is accepted. A server of which nothing is known
-    /// is accepted: it is newer than what this server has, and an operator approved its certificate.
+    /// Judges an announcement by what was seen and by the state, and remembers the start if it is
+    /// accepted. A server of which nothing is known is accepted: it is newer than what this server
+    /// has, and an operator approved its certificate.
     pub fn judged(&self, server: ServerId, announcement: &Announcement, standing: ServerInfo) -> StartAnswer {
         if standing.removed {
             return StartAnswer::Refused(Refused::Removed);
@@ -233,8 +237,9 @@ fn stale(seen: &PeerHistory, announcement: &Announcement, in_state: u64) -> Opti
 
 fn lost_vote(seen: &PeerHistory, announcement: &Announcement) -> Option<Refused> {
     let given = seen.vote?;
-    // Votes of one term for two candidates compare as neither: that is a second vote in a term. Whether the candidate won is no promise
-    // of the voter's, and one that led does not remember it.
+    // Votes of one term for two candidates compare as neither: that is a second vote in a term.
+    // Whether the candidate won is no promise of the voter's, and one that led does not remember
+    // it.
     let kept = announcement.vote.is_some_and(|vote| vote >= given || vote.leader_id == given.leader_id);
     let lost = Refused::LostVote { term: term(announcement.vote), given: given.leader_id.term };
     if kept { None } else { Some(lost) }

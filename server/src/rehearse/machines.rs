@@ -1,4 +1,5 @@
-//! Rehearsed machines: for each the agent's own loop with a state directory and hardware facts of its own.
+//! Rehearsed machines: for each the agent's own loop with a state directory and hardware facts of
+//! its own.
 
 use std::{
     fmt::Display,

@@ -1,4 +1,5 @@
-//! What a person sees meanwhile: a bar on a terminal, elsewhere a line when something has changed, each second at most.
+//! What a person sees meanwhile: a bar on a terminal, elsewhere a line when something has changed,
+//! each second at most.
 
 use std::{
     collections::BTreeMap,

@@ -95,7 +95,8 @@ fn list(nodes: &[Node]) {
     println!();
 }
 
-/// Time spent in each phase by each machine that passed it, in the order in which phases were first entered.
+/// Time spent in each phase by each machine that passed it, in the order in which phases were first
+/// entered.
 fn phases(nodes: &[Node]) -> Vec<(String, Vec<u64>)> {
     let (mut spans, mut first): (BTreeMap<&str, Vec<u64>>, BTreeMap<&str, u64>) = Default::default();
     for span in nodes.iter().flat_map(|node| &node.timeline).filter(|span| span.left_unix_ms != 0) {

@@ -1,4 +1,5 @@
-//! Servers of a rehearsal: processes of this very program, so that one of them can really be killed.
+//! Servers of a rehearsal: processes of this very program, so that one of them can really be
+//! killed.
 
 use std::{
     fs,
@@ -28,10 +29,12 @@ const STEP_WITHIN: Duration = Duration::from_secs(60);
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
 /// How long a server may take to stop in order.
 const STOP_WITHIN: Duration = Duration::from_secs(10);
-/// A learner must have kept up for this long before it votes. A real fleet waits longer; nobody wants to watch that.
+/// A learner must have kept up for this long before it votes. A real fleet waits longer; nobody
+/// wants to watch that.
 const PROMOTE_AFTER: &str = "500ms";
 
-/// All servers, by their number from one; none if the rehearsal is on a fleet that exists. Dropping it kills what still runs.
+/// All servers, by their number from one; none if the rehearsal is on a fleet that exists. Dropping
+/// it kills what still runs.
 pub(super) struct Servers {
     home: PathBuf,
     program: PathBuf,
@@ -58,7 +61,8 @@ fn used_by(process: &Child) -> Option<Usage> {
     Some(Usage { processor, memory: Some(stat.rss * procfs::page_size()) })
 }
 
-/// A server that was stopped in the middle of whatever it did, as one whose packets are lost; it goes on when this is dropped.
+/// A server that was stopped in the middle of whatever it did, as one whose packets are lost; it
+/// goes on when this is dropped.
 pub(super) struct Frozen(Pid);
 
 impl Drop for Frozen {
@@ -128,7 +132,8 @@ impl Servers {
         self.until("the first server serves", written).await
     }
 
-    /// Adds a server as an operator would: a token, a join, an approval of the fingerprint, a promotion.
+    /// Adds a server as an operator would: a token, a join, an approval of the fingerprint, a
+    /// promotion.
     async fn add(&mut self, session: &Session, pin: &str) -> anyhow::Result<()> {
         let folder = self.home.join(format!("server-{}", self.processes.len() + 1));
         let (config, ports) = self.prepare(self.processes.len() + 1)?;
@@ -319,7 +324,8 @@ impl Drop for ChildGuard {
 }
 
 impl Ports {
-    /// Five ports that are free now. Somebody may take one before the server does; it then says so and the rehearsal ends.
+    /// Five ports that are free now. Somebody may take one before the server does; it then says so
+    /// and the rehearsal ends.
     fn free() -> anyhow::Result<Self> {
         let sockets: Vec<TcpListener> =
             (0..5).map(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0))).collect::<Result<_, _>>()?;

@@ -32,7 +32,8 @@ impl<T> ExpiringMap<T> {
         Self { max, things: BTreeMap::new() }
     }
 
-    /// Keeps it and gives its secret, which is known to nobody else. If there is no room, what ends first goes.
+    /// Keeps it and gives its secret, which is known to nobody else. If there is no room, what ends
+    /// first goes.
     ///
     /// # Errors
     /// [`NoRandomness`].

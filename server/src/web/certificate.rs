@@ -1,4 +1,5 @@
-//! A web certificate of the operator's own, which other programs trust: read from its files, and again when they change.
+//! A web certificate of the operator's own, which other programs trust: read from its files, and
+//! again when they change.
 
 use std::{
     fmt,
@@ -22,7 +23,8 @@ use zeroize::Zeroizing;
 use super::metrics;
 use crate::clock::now_ms;
 
-/// How often the files are looked at. Whoever renews them writes one after the other, and need not tell anybody.
+/// How often the files are looked at. Whoever renews them writes one after the other, and need not
+/// tell anybody.
 const LOOK_EVERY: Duration = Duration::from_secs(60);
 /// Largest file that is read, in bytes: a chain of a dozen certificates is a fifth of it.
 const BYTES_MAX: u64 = 256 * 1024;
@@ -54,7 +56,8 @@ impl WebCertificate {
         Ok(Self { section, certificate, key, current: RwLock::new(current) })
     }
 
-    /// Shows from the next handshake on what is in the files, if that is another thing now. Says whether it is.
+    /// Shows from the next handshake on what is in the files, if that is another thing now. Says
+    /// whether it is.
     ///
     /// # Errors
     /// As [`WebCertificate::read`]; what was shown is shown on.
@@ -114,7 +117,8 @@ impl WebCertificate {
         })
     }
 
-    /// Whether who goes to `host`, a DNS name or an address, takes this certificate for that host's.
+    /// Whether who goes to `host`, a DNS name or an address, takes this certificate for that
+    /// host's.
     pub fn is_for(&self, host: &str) -> bool {
         self.shown().cert.first().is_some_and(|leaf| is_for_host(leaf, host))
     }

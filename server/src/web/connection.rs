@@ -1,4 +1,5 @@
-//! HTTP/1.1 on one connection, with a limit on what an unknown peer can make us hold and for how long.
+//! HTTP/1.1 on one connection, with a limit on what an unknown peer can make us hold and for how
+//! long.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -45,7 +46,8 @@ impl Download {
     }
 }
 
-/// Answers on connections whose handshake is done, which `incoming` bounds, until it ends or `shutdown`.
+/// Answers on connections whose handshake is done, which `incoming` bounds, until it ends or
+/// `shutdown`.
 pub(crate) async fn serve<S>(
     mut incoming: impl Stream<Item = (S, IpAddr)> + Unpin,
     router: Router,
@@ -75,7 +77,8 @@ where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let mut server = auto::Builder::new(TokioExecutor::new()).http1_only();
-    // GRUB up to 2.06 looks for `Content-Length`, in these letters, and can't start a machine without it.
+    // GRUB up to 2.06 looks for `Content-Length`, in these letters, and can't start a machine
+    // without it.
     server
         .http1()
         .title_case_headers(true)

@@ -1,4 +1,5 @@
-//! Figures taken from the replicated state, about once a second, by looking at it and remembering what was seen last.
+//! Figures taken from the replicated state, about once a second, by looking at it and remembering
+//! what was seen last.
 //!
 //! Every server sees the same state, so a dashboard takes the maximum over servers, not the sum.
 
@@ -54,7 +55,8 @@ fn role_of(node: &Node) -> Option<Role> {
     node.placement().map(|placement| placement.role)
 }
 
-/// Sets every combination, so that a phase which has emptied goes to 0 instead of staying at its last figure.
+/// Sets every combination, so that a phase which has emptied goes to 0 instead of staying at its
+/// last figure.
 fn nodes(state: &State) {
     let mut counts: BTreeMap<(Option<Role>, Phase), usize> = BTreeMap::new();
     let mut ages: BTreeMap<Phase, u64> = BTreeMap::new();
@@ -102,7 +104,8 @@ fn tokens(state: &State) {
     }
 }
 
-/// Names are kubeadm's file names (`ca.crt`, …), of which there are few; over all clusters, the first to run out counts.
+/// Names are kubeadm's file names (`ca.crt`, …), of which there are few; over all clusters, the
+/// first to run out counts.
 fn certificates(state: &State) {
     let mut first: BTreeMap<&str, u64> = BTreeMap::new();
     for certificate in state.clusters.values().flat_map(|cluster| &cluster.certificates) {

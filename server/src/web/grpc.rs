@@ -20,7 +20,8 @@ use tracing::{Instrument as _, Span};
 use super::metrics::{GRPC_HANDLED, GRPC_HANDLING, GRPC_STARTED};
 use super::traces;
 
-/// What a call to a method that does not exist is counted as: its name comes from outside and must not become a label.
+/// What a call to a method that does not exist is counted as: its name comes from outside and must
+/// not become a label.
 const UNKNOWN: &str = "unknown";
 /// Status codes that gRPC has, from 0 on.
 const CODES: usize = 17;
@@ -39,7 +40,8 @@ struct Methods {
     unknown: Arc<Method>,
 }
 
-/// The series of one method. Each is there from its first call on: one that never moves says nothing.
+/// The series of one method. Each is there from its first call on: one that never moves says
+/// nothing.
 #[derive(Debug, Default)]
 struct Method {
     service: String,

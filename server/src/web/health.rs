@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
 
-/// A main loop that has told nothing for this long hangs. It reports every second; a long stall of a slow disk is shorter.
+/// A main loop that has told nothing for this long hangs. It reports every second; a long stall of
+/// a slow disk is shorter.
 pub const SILENCE_MAX: Duration = Duration::from_secs(15);
 
 /// One thing that must be well, and whether it is. Both words are public.
@@ -55,7 +56,8 @@ impl Health {
         (HealthReporter(sender), Self(receiver))
     }
 
-    /// Whether the main loop turns. Says nothing about readiness: a sealed server is alive, and a restart would not unseal it.
+    /// Whether the main loop turns. Says nothing about readiness: a sealed server is alive, and a
+    /// restart would not unseal it.
     pub fn liveness(&self) -> Vec<Check> {
         vec![Check::new("main-loop", self.silence(Instant::now()))]
     }

@@ -1,9 +1,11 @@
 //! Every metric of the server: its name, what it means, and the one function that records it.
 //!
-//! Labels come from small closed sets only (types, not text): no machine, token or address ever becomes a label. Histogram
-//! buckets are fixed here, so that every server of a fleet can be summed with the others.
+//! Labels come from small closed sets only (types, not text): no machine, token or address ever
+//! becomes a label. Histogram buckets are fixed here, so that every server of a fleet can be summed
+//! with the others.
 //!
-//! Absent on purpose: names for what is not measured. A series that never moves looks like good news.
+//! Absent on purpose: names for what is not measured. A series that never moves looks like good
+//! news.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -46,7 +48,8 @@ pub const RAFT_PROPOSALS: &str = "muster_raft_proposals_total";
 pub const RAFT_PROPOSAL_DURATION: &str = "muster_raft_proposal_duration_seconds";
 /// Fsyncs of the log.
 pub const STORAGE_SYNCS: &str = "muster_storage_syncs_total";
-/// One durable write of the log, from the batch to the end of its fsync. Recorded by the storage itself, which enters no room.
+/// One durable write of the log, from the batch to the end of its fsync. Recorded by the storage
+/// itself, which enters no room.
 pub const STORAGE_FLUSH_DURATION: &str = "muster_storage_flush_duration_seconds";
 /// Bytes of entries in the log.
 pub const STORAGE_SIZE: &str = "muster_storage_size_bytes";
@@ -96,8 +99,8 @@ const JOIN_BUCKETS: [f64; 12] = [1.0, 5.0, 15.0, 30.0, 60.0, 120.0, 180.0, 300.0
 /// The buckets that everybody's gRPC dashboards expect.
 const CALL_BUCKETS: [f64; 11] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
 
-/// The recorder of this process, installed at the first call; later calls give the same. Servers that share a process, as in
-/// the demo, share their figures.
+/// The recorder of this process, installed at the first call; later calls give the same. Servers
+/// that share a process, as in the demo, share their figures.
 ///
 /// # Errors
 /// If a recorder of another kind was installed before.
@@ -188,7 +191,8 @@ pub fn sealed(sealed: bool) {
     gauge!(SEALED).set(truth(sealed));
 }
 
-/// A moment of this server's consensus, as far as metrics go. Indices are 0 where there is no entry yet.
+/// A moment of this server's consensus, as far as metrics go. Indices are 0 where there is no entry
+/// yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Raft {
     /// The leader's id, if one is known.
@@ -215,7 +219,8 @@ pub struct Raft {
     pub log_bytes: u64,
 }
 
-/// Records a moment of consensus; `before` is the moment recorded last, by which a change of leader is seen.
+/// Records a moment of consensus; `before` is the moment recorded last, by which a change of leader
+/// is seen.
 pub fn raft(before: &Raft, now: &Raft) {
     gauge!(RAFT_HAS_LEADER).set(truth(now.leader.is_some()));
     gauge!(RAFT_IS_LEADER).set(truth(now.leader == Some(now.id)));
@@ -267,7 +272,8 @@ pub fn agents_connected(role: Option<Role>, count: usize) {
 /// Why an identity was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AuthenticationFailure {
-    /// The TLS handshake failed; a certificate of another role than the listener serves is one reason.
+    /// The TLS handshake failed; a certificate of another role than the listener serves is one
+    /// reason.
     Handshake,
     /// A certificate that the state does not know any more, or of a node that was not let in.
     Unknown,
@@ -279,7 +285,8 @@ pub enum AuthenticationFailure {
     Proof,
 }
 
-/// Records when the web certificate of that section of the settings runs out, milliseconds since 1970.
+/// Records when the web certificate of that section of the settings runs out, milliseconds
+/// since 1970.
 pub fn web_certificate_ends(section: &'static str, not_after_ms: u64) {
     gauge!(CERTIFICATE_EXPIRY, "name" => section).set(figure(not_after_ms / 1000));
 }

@@ -1,4 +1,5 @@
-//! How many connections are held, in all and from one network: what one stranger takes must leave room for everybody else.
+//! How many connections are held, in all and from one network: what one stranger takes must leave
+//! room for everybody else.
 
 use std::{
     collections::BTreeMap,
@@ -11,8 +12,8 @@ use muster_state::limits::network;
 /// Places that one machine or one operator needs at a time.
 const FEW: usize = 8;
 
-/// Room for so many connections at a time. Those from one network share a `T`, which is made with the first of them.
-/// With another `K` they are counted by that, and not by their network.
+/// Room for so many connections at a time. Those from one network share a `T`, which is made with
+/// the first of them. With another `K` they are counted by that, and not by their network.
 #[derive(Debug)]
 pub struct ConnectionSlots<T = (), K = IpAddr> {
     all: usize,
@@ -46,7 +47,8 @@ impl<T: Default> ConnectionSlots<T> {
 }
 
 impl<T: Default, K: Ord + Clone> ConnectionSlots<T, K> {
-    /// Room for `all` connections, and for `per_network` of them from one IPv4 address or one /64 of IPv6.
+    /// Room for `all` connections, and for `per_network` of them from one IPv4 address or one /64
+    /// of IPv6.
     #[must_use]
     pub fn new(all: usize, per_network: usize) -> Self {
         Self {
@@ -57,7 +59,8 @@ impl<T: Default, K: Ord + Clone> ConnectionSlots<T, K> {
         }
     }
 
-    /// Keeps so many of the places for networks that hold few: a handful of addresses can't take all.
+    /// Keeps so many of the places for networks that hold few: a handful of addresses can't take
+    /// all.
     #[must_use]
     pub fn with_reserve(self, reserve: usize) -> Self {
         Self { reserve, ..self }

@@ -1,6 +1,8 @@
-//! Traces for an OpenTelemetry collector: one span for each call, and one below it for each command that the call carries out.
+//! Traces for an OpenTelemetry collector: one span for each call, and one below it for each command
+//! that the call carries out.
 //!
-//! They name methods and commands, and what became of them; never a machine, an operator or a value.
+//! They name methods and commands, and what became of them; never a machine, an operator or a
+//! value.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -29,7 +31,8 @@ const LAST_WITHIN: Duration = Duration::from_secs(2);
 pub struct Traces(SdkTracerProvider);
 
 impl Traces {
-    /// Sends to `endpoint`, `http://HOST:PORT`, once there is something to send. Needs a tokio runtime.
+    /// Sends to `endpoint`, `http://HOST:PORT`, once there is something to send. Needs a tokio
+    /// runtime.
     ///
     /// # Errors
     /// If that is no address.
@@ -107,7 +110,8 @@ impl Extractor for Headers<'_> {
     }
 }
 
-/// A span for one call of a method, below that of its caller if the caller sent one (W3C Trace Context).
+/// A span for one call of a method, below that of its caller if the caller sent one (W3C Trace
+/// Context).
 pub fn call(service: &str, method: &str, headers: &HeaderMap) -> Span {
     let span = tracing::info_span!(
         target: TARGET,

@@ -1,5 +1,5 @@
-//! Which commands go into the audit log: all that give or take power, and all that hand out a secret. What machines can repeat without end
-//! does not, so that nobody fills it.
+//! Which commands go into the audit log: all that give or take power, and all that hand out a
+//! secret. What machines can repeat without end does not, so that nobody fills it.
 
 use crate::{
     ClusterId, Command, Digest, NodeId, Reply, Request, State, TokenId, limits,
@@ -23,7 +23,8 @@ impl Action {
         Self::new(format!("a machine at {from} with key {key}"), "Enrol", format!("enrolment token {token}"))
     }
 
-    /// The words for a command, before it has changed what they name. None for one that is not audited.
+    /// The words for a command, before it has changed what they name. None for one that is not
+    /// audited.
     pub(crate) fn of(state: &State, request: Option<&Request>, command: &Command) -> Option<Self> {
         let cluster = |id: &ClusterId| state.clusters.get(id).map_or_else(|| id.to_string(), |it| it.spec.name.clone());
         let node = |id: &NodeId| {

@@ -73,8 +73,9 @@ impl<'de> Deserialize<'de> for Digest {
     }
 }
 
-/// A secret as the log and the state hold it: ciphertext under the data key of an epoch. Opening it needs the
-/// associated data (fleet, cluster, kind, object, revision, epoch, format), so it can't be moved elsewhere.
+/// A secret as the log and the state hold it: ciphertext under the data key of an epoch. Opening it
+/// needs the associated data (fleet, cluster, kind, object, revision, epoch, format), so it can't
+/// be moved elsewhere.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Sealed {

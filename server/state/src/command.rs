@@ -1,7 +1,9 @@
-//! The only ways in which the state changes: one command per file, each with its input, its reply and its rule.
+//! The only ways in which the state changes: one command per file, each with its input, its reply
+//! and its rule.
 //!
-//! A command checks first and changes after, so that a refusal leaves no trace. To add one: a file here, a `mod` line, a line in
-//! `commands!` with what it does to the size of the state, a golden encoding.
+//! A command checks first and changes after, so that a refusal leaves no trace. To add one: a file
+//! here, a `mod` line, a line in `commands!` with what it does to the size of the state, a golden
+//! encoding.
 
 use serde::{Deserialize, Serialize};
 
@@ -129,7 +131,8 @@ pub trait TypedCommand: Into<Command> + Clone + Send + 'static {
     /// Carries it out.
     fn apply(self, state: &mut State, context: Context) -> Result<Self::Reply, Refusal>;
 
-    /// Takes the typed reply out of the one that travelled through the log; `None` for another command's.
+    /// Takes the typed reply out of the one that travelled through the log; `None` for another
+    /// command's.
     fn reply(reply: Reply) -> Option<Self::Reply>;
 }
 

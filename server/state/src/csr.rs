@@ -1,7 +1,9 @@
-//! Which certificate requests of a cluster are to be approved: a pure function of the state and the request.
+//! Which certificate requests of a cluster are to be approved: a pure function of the state and the
+//! request.
 //!
-//! What a request says is a claim. What counts is who the API server says has made it, and what the state knows of that token
-//! or node. The names of Kubernetes are those of pkg/apis/certificates/helpers.go.
+//! What a request says is a claim. What counts is who the API server says has made it, and what the
+//! state knows of that token or node. The names of Kubernetes are those of
+//! pkg/apis/certificates/helpers.go.
 
 mod detached;
 mod judge;
@@ -43,7 +45,8 @@ pub struct CsrClaim {
     pub usages: BTreeSet<String>,
     /// What the PKCS#10 asks for; `None` if it is none, or its signature is wrong.
     pub content: Option<CsrContent>,
-    /// A Node of the name that its join line is for is there and Ready: looked at for such requests alone.
+    /// A Node of the name that its join line is for is there and Ready: looked at for such requests
+    /// alone.
     pub node_is_ready: bool,
 }
 
@@ -59,7 +62,8 @@ pub struct CsrContent {
     pub dns_names: Vec<String>,
     /// IP addresses, as text.
     pub addresses: Vec<String>,
-    /// What else is in it: other parts of the subject, other names, other extensions and attributes.
+    /// What else is in it: other parts of the subject, other names, other extensions and
+    /// attributes.
     pub others: Vec<String>,
 }
 
@@ -74,7 +78,8 @@ pub enum CsrDecision {
     Wait(String),
     /// It is none of Muster's business.
     Ignore,
-    /// It is right, and it has to be seen first that its token is in no other hands; for this reason it can't be now.
+    /// It is right, and it has to be seen first that its token is in no other hands; for this
+    /// reason it can't be now.
     Hold(String),
 }
 
@@ -97,7 +102,8 @@ pub fn bootstrap_group(cluster: &str, role: Role) -> String {
 }
 
 impl CsrClaim {
-    /// As it may be stored. What is longer than any honest request is as good as unreadable, so that nobody fills a command.
+    /// As it may be stored. What is longer than any honest request is as good as unreadable, so
+    /// that nobody fills a command.
     #[must_use]
     pub fn bounded(mut self) -> Self {
         if !self.is_bounded() {

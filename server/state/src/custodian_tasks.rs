@@ -17,8 +17,8 @@ impl State {
         self.tasks_in_the_way(cluster, custodian, now_ms).find(|task| task.kind.overlaps(kind))
     }
 
-    /// Tasks that stand in the way of others of the same things for that custodian: they are under way, or failed a moment ago. Time
-    /// passes without commands, so it is the caller's.
+    /// Tasks that stand in the way of others of the same things for that custodian: they are under
+    /// way, or failed a moment ago. Time passes without commands, so it is the caller's.
     pub fn tasks_in_the_way<'a, 'b>(
         &'a self,
         cluster: &'b ClusterId,

@@ -1,5 +1,5 @@
-//! Rules on etcd's members: who may be taken out, and who stands in the way of a join. Pure, so that the decision in the log and
-//! the look right before the action are the same rule.
+//! Rules on etcd's members: who may be taken out, and who stands in the way of a join. Pure, so
+//! that the decision in the log and the look right before the action are the same rule.
 
 use std::net::IpAddr;
 
@@ -65,7 +65,8 @@ fn is_at(watched: &WatchedMember, addresses: &[String]) -> bool {
     watched.member.peer_urls.iter().any(|url| addresses.iter().any(|address| is_peer_url_of(url, address)))
 }
 
-/// Where a node's etcd would listen: the addresses that an operator declared, or else one of those that the machine claims.
+/// Where a node's etcd would listen: the addresses that an operator declared, or else one of those
+/// that the machine claims.
 pub(crate) fn addresses(cluster: &Cluster, node: &Node) -> Vec<String> {
     let declared = node.placement().and_then(|place| cluster.spec.named_node(&place.name));
     let declared: Vec<String> =
@@ -73,13 +74,14 @@ pub(crate) fn addresses(cluster: &Cluster, node: &Node) -> Vec<String> {
     if declared.is_empty() { node.facts.addresses.clone() } else { declared }
 }
 
-/// That machine is where the permit's last holder was, whose node was removed or whose machine was reset.
+/// That machine is where the permit's last holder was, whose node was removed or whose machine was
+/// reset.
 pub fn comes_after(cluster: &Cluster, permit: &Permit, node: &Node) -> bool {
     permit.abandoned && addresses(cluster, node).iter().any(|address| permit.addresses.contains(address))
 }
 
-/// The member that a permit's holder left behind: a learner that never started, at its address, after the machine was reset or
-/// its node was removed. Nobody else's, and none that ever ran.
+/// The member that a permit's holder left behind: a learner that never started, at its address,
+/// after the machine was reset or its node was removed. Nobody else's, and none that ever ran.
 pub fn left_behind<'a>(cluster: &'a Cluster, permit: &Permit) -> Option<&'a WatchedMember> {
     let is_over = permit.holder.is_some() && permit.evidence_wanted && permit.abandoned;
     let view = cluster.etcd.as_ref().filter(|_| is_over)?;
@@ -87,8 +89,9 @@ pub fn left_behind<'a>(cluster: &'a Cluster, permit: &Permit) -> Option<&'a Watc
 }
 
 impl State {
-    /// The member that must be gone before this node may join etcd: it runs, or ran, at the machine's address, and its data are
-    /// not on the machine any more. A learner that never started is no hindrance: kubeadm goes on with it.
+    /// The member that must be gone before this node may join etcd: it runs, or ran, at the
+    /// machine's address, and its data are not on the machine any more. A learner that never
+    /// started is no hindrance: kubeadm goes on with it.
     pub fn former_member<'a>(&'a self, node: &Node) -> Option<&'a WatchedMember> {
         let cluster = self.clusters.get(&node.placement()?.cluster)?;
         let addresses = addresses(cluster, node);
@@ -123,8 +126,8 @@ impl State {
         Some(format!("etcd member {} is being taken out first", pending.member))
     }
 
-    /// The learner that keeps the permit has never run, and its machine is back with empty memory and at its turn: kubeadm goes on with such a
-    /// learner, so nobody needs to take it out.
+    /// The learner that keeps the permit has never run, and its machine is back with empty memory
+    /// and at its turn: kubeadm goes on with such a learner, so nobody needs to take it out.
     pub(crate) fn is_awaited(&self, cluster: &Cluster, learner: &EtcdMember) -> bool {
         let permit = cluster.permit(PermitKind::EtcdJoin);
         let is_its = |address: &String| learner.peer_urls.iter().any(|url| is_peer_url_of(url, address));
@@ -132,8 +135,9 @@ impl State {
         learner.name.is_empty() && permit.addresses.iter().any(is_its) && self.nodes_of(&cluster.id).any(is_back)
     }
 
-    /// Notes that a permit's holder has ended otherwise than as a voter: the permit stays until etcd is seen to have no learner,
-    /// by a look that began after this. `abandoned`: its machine was reset, or its node was removed.
+    /// Notes that a permit's holder has ended otherwise than as a voter: the permit stays until
+    /// etcd is seen to have no learner, by a look that began after this. `abandoned`: its machine
+    /// was reset, or its node was removed.
     pub(crate) fn want_etcd_evidence(&mut self, cluster: &ClusterId, holder: &NodeId, abandoned: bool) {
         let last_event = self.last_event;
         let Some(record) = self.clusters.get_mut(cluster) else { return };

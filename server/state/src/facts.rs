@@ -44,20 +44,23 @@ pub struct Facts {
     pub labels: BTreeMap<String, String>,
     /// Its keys do not survive a reboot.
     pub ephemeral_state: bool,
-    /// Id of the node that it was last, as its journal has it; empty if it was none, or was made anew since. Said when it enrols.
+    /// Id of the node that it was last, as its journal has it; empty if it was none, or was made
+    /// anew since. Said when it enrols.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub was_node: String,
-    /// The day that its clock shows, if no certificate of the fleet is valid then. Said when it enrols.
+    /// The day that its clock shows, if no certificate of the fleet is valid then. Said when it
+    /// enrols.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub wrong_clock: String,
-    /// Public id of an enrolment token that it showed in vain, or `malformed`. Said when it enrols without it.
+    /// Public id of an enrolment token that it showed in vain, or `malformed`. Said when it enrols
+    /// without it.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub refused_token: String,
 }
 
 impl Facts {
-    /// The same claims within the bounds of the state: lists and texts that are too long are cut, so that a machine
-    /// can't fill every server's memory.
+    /// The same claims within the bounds of the state: lists and texts that are too long are cut,
+    /// so that a machine can't fill every server's memory.
     pub fn bounded(mut self) -> Self {
         let texts = [
             &mut self.uuid,
@@ -161,7 +164,8 @@ pub struct Preflight {
     pub findings: Vec<Finding>,
     /// Its journal says it has joined.
     pub joined: bool,
-    /// Phases of `kubeadm join` that its kubeadm can run alone; none from an agent that does not say.
+    /// Phases of `kubeadm join` that its kubeadm can run alone; none from an agent that does not
+    /// say.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub join_phases: Vec<String>,
 }

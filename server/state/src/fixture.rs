@@ -23,8 +23,8 @@ pub const CLUSTER: &str = "11111111-0000-4000-8000-000000000001";
 pub const TOKEN: &str = "abcdefgh";
 /// The join line's token's public part.
 pub const LINE_TOKEN: &str = "zyxwvu";
-/// What stands for every secret, 32 bytes each: a sealed key of the fleet and of the cluster, a wrapped data key, the
-/// certificate key, two bootstrap tokens, the hash of an enrolment token.
+/// What stands for every secret, 32 bytes each: a sealed key of the fleet and of the cluster, a
+/// wrapped data key, the certificate key, two bootstrap tokens, the hash of an enrolment token.
 pub const CANARIES: [&[u8; 32]; 7] = [
     b"canary-fleet-key-0123456789abcde",
     b"canary-cluster-key-0123456789abc",

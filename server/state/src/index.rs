@@ -1,5 +1,6 @@
-//! What is looked up for every machine that enrols, so that ten thousand that boot at once don't each walk through all
-//! the others. Follows from the nodes, is not stored, and is rebuilt with a snapshot.
+//! What is looked up for every machine that enrols, so that ten thousand that boot at once don't
+//! each walk through all the others. Follows from the nodes, is not stored, and is rebuilt with a
+//! snapshot.
 
 mod removed;
 
@@ -33,7 +34,8 @@ pub(crate) struct Index {
     removed: removed::Removed,
 }
 
-/// A mark of hardware that no two machines should share, in lower case. The order is that of their weight.
+/// A mark of hardware that no two machines should share, in lower case. The order is that of their
+/// weight.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Mark {
     Uuid(String),
@@ -71,8 +73,8 @@ impl fmt::Display for Mark {
     }
 }
 
-/// What tells the hardware of `now` from that of `before`, if it is certainly another machine: each has marks that a machine keeps when a card or a disk is
-/// changed, and they share none.
+/// What tells the hardware of `now` from that of `before`, if it is certainly another machine: each
+/// has marks that a machine keeps when a card or a disk is changed, and they share none.
 pub(crate) fn other_hardware(before: &Facts, now: &Facts) -> Option<String> {
     let marks = |facts: &Facts| Mark::of(facts).collect::<BTreeSet<_>>();
     let (before, now) = (marks(before), marks(now));
@@ -87,7 +89,8 @@ fn network(from: &str) -> String {
     from.parse().map_or_else(|_| from.to_owned(), |address| limits::network(address).to_string())
 }
 
-/// None for a node from a backup: the keys it had are remembered, but whoever shows one is taken for somebody new.
+/// None for a node from a backup: the keys it had are remembered, but whoever shows one is taken
+/// for somebody new.
 fn keys(node: &Node) -> impl Iterator<Item = Digest> {
     let identity = &node.identity;
     let is_proven = node.is_proven();

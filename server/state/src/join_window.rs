@@ -1,4 +1,5 @@
-//! Join windows: the time in which control planes of a cluster may read `kubeadm-certs` under one certificate key.
+//! Join windows: the time in which control planes of a cluster may read `kubeadm-certs` under one
+//! certificate key.
 
 use crate::{
     ClusterId, State, TokenId,
@@ -6,15 +7,16 @@ use crate::{
 };
 
 impl State {
-    /// Somebody reads `kubeadm-certs` of that cluster now or soon: a control plane that joins or is about to, unless it gets its
-    /// files directly, or one without an agent that was promised it.
+    /// Somebody reads `kubeadm-certs` of that cluster now or soon: a control plane that joins or is
+    /// about to, unless it gets its files directly, or one without an agent that was promised it.
     #[must_use]
     pub fn is_join_window_open(&self, cluster: &ClusterId, now_ms: u64) -> bool {
         self.nodes_of(cluster).any(|node| self.reads_certificates(node))
             || self.is_line_for_a_control_plane_out(cluster, now_ms)
     }
 
-    /// A join line for a control plane was printed and still works, or will: it holds the present certificate key.
+    /// A join line for a control plane was printed and still works, or will: it holds the present
+    /// certificate key.
     #[must_use]
     pub fn is_line_for_a_control_plane_out(&self, cluster: &ClusterId, now_ms: u64) -> bool {
         let mut tokens = self.bootstrap_tokens.values().filter(|token| token.cluster == *cluster);
@@ -24,8 +26,9 @@ impl State {
         })
     }
 
-    /// Tokens whose Secrets are to be made. Not the one that `kubeadm init` makes itself; and of lines for control planes none before
-    /// `kubeadm-certs` is there: who waits for the cluster with such a line reads that at once.
+    /// Tokens whose Secrets are to be made. Not the one that `kubeadm init` makes itself; and of
+    /// lines for control planes none before `kubeadm-certs` is there: who waits for the cluster
+    /// with such a line reads that at once.
     pub fn tokens_to_make<'a>(&'a self, cluster: &'a Cluster, now_ms: u64) -> impl Iterator<Item = &'a TokenId> {
         let minted = self.tokens_in(cluster, BootstrapTokenState::Minted);
         let may_be_known = move |token: &&BootstrapToken| {

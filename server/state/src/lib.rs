@@ -1,11 +1,13 @@
 //! The replicated truth of Muster: what every server knows, and the only ways in which it changes.
 //!
-//! Equal history gives equal bytes. There is no clock, no randomness and no I/O here (`Cargo.toml` makes them
-//! impossible): time and ids are stamped by whoever proposes a command. A refusal is a reply, not an error.
+//! Equal history gives equal bytes. There is no clock, no randomness and no I/O here (`Cargo.toml`
+//! makes them impossible): time and ids are stamped by whoever proposes a command. A refusal is a
+//! reply, not an error.
 //!
 //! `clippy.toml` here forbids what would differ between replicas.
 //!
-//! Reading order: [`State`] and its `apply`, then [`command`] (one command per file), then [`record`]. [`version`] is for whoever changes one of these.
+//! Reading order: [`State`] and its `apply`, then [`command`] (one command per file), then
+//! [`record`]. [`version`] is for whoever changes one of these.
 
 #![deny(clippy::disallowed_types, clippy::disallowed_methods, reason = "see clippy.toml")]
 #![deny(clippy::wildcard_enum_match_arm, reason = "a new variant must be thought about everywhere")]

@@ -2,38 +2,43 @@
 
 use std::net::{IpAddr, Ipv6Addr};
 
-/// The largest state that a snapshot can hold, bytes. Nothing that adds to it is taken above half of it, and none of the machines that
-/// nobody knows above a quarter: all that is bounded here by number alone has room in what is left.
+/// The largest state that a snapshot can hold, bytes. Nothing that adds to it is taken above half
+/// of it, and none of the machines that nobody knows above a quarter: all that is bounded here by
+/// number alone has room in what is left.
 pub const STATE_BYTES_MAX: u64 = 1024 * 1024 * 1024;
-/// A state that is too large for a command is weighed again after this: something may have been taken away since, and to weigh a quarter
-/// of a gigabyte takes a third of a second.
+/// A state that is too large for a command is weighed again after this: something may have been
+/// taken away since, and to weigh a quarter of a gigabyte takes a third of a second.
 pub const WEIGHED_AGAIN_MS: u64 = 10 * 1000;
-/// Machines that wait for an operator, in all. A flood of unknown machines must not fill the state; ten thousand
-/// machines that boot at once still fit.
+/// Machines that wait for an operator, in all. A flood of unknown machines must not fill the state;
+/// ten thousand machines that boot at once still fit.
 pub const PENDING_MAX: usize = 10_000;
-/// Machines that wait for an operator, per remote network: see [`network`]. A rack may stand behind one address.
+/// Machines that wait for an operator, per remote network: see [`network`]. A rack may stand behind
+/// one address.
 pub const PENDING_PER_ADDRESS_MAX: usize = 512;
-/// How long a node must be away before a machine that waits with its token takes its place: 2 minutes. An agent that looks for another server
-/// pauses for 30 seconds at most.
+/// How long a node must be away before a machine that waits with its token takes its place: 2
+/// minutes. An agent that looks for another server pauses for 30 seconds at most.
 pub const NODE_AWAY_MS: u64 = 2 * 60 * 1000;
 /// How long a machine has to answer a probe. An agent does so at once.
 pub const PROBE_MS: u64 = 5_000;
-/// Earlier entries of the queue with its marks that are probed when a machine comes. Each probe costs an entry of the log, and a
-/// whole series of boards may have one UUID.
+/// Earlier entries of the queue with its marks that are probed when a machine comes. Each probe
+/// costs an entry of the log, and a whole series of boards may have one UUID.
 pub const PROBED_TWINS_MAX: usize = 4;
 /// Entries of a full queue that are probed at one time.
 pub const PROBED_FOR_ROOM_MAX: usize = 32;
 /// An entry of a full queue is probed when it was not heard of for so long.
 pub const PROBED_FOR_ROOM_AFTER_MS: u64 = 20_000;
-/// Events in an hour about machines that nobody has let in: strangers need more than two days to push all others out.
+/// Events in an hour about machines that nobody has let in: strangers need more than two days to
+/// push all others out.
 pub const QUEUE_EVENTS_MAX: u32 = 200;
 /// The latest removals that can be taken back; each keeps the whole record of its node.
 pub const UNDOABLE_REMOVALS_MAX: usize = 256;
 /// How long a machine may wait unseen before its entry is dropped: 7 days.
 pub const PENDING_TTL_MS: u64 = 7 * 24 * 3600 * 1000;
-/// How long a denial is remembered: 30 days. Until then the key gets the same answer; after that it may queue again.
+/// How long a denial is remembered: 30 days. Until then the key gets the same answer; after that it
+/// may queue again.
 pub const DENIED_KEPT_MS: u64 = 30 * 24 * 3600 * 1000;
-/// Machines that were removed or denied and do not come back by a token of a pool; the oldest are forgotten. About 500 bytes each.
+/// Machines that were removed or denied and do not come back by a token of a pool; the oldest are
+/// forgotten. About 500 bytes each.
 pub const REMOVED_NODES_KEPT: usize = 10_000;
 /// Clusters of a fleet.
 pub const CLUSTERS_MAX: usize = 1_000;
@@ -43,21 +48,22 @@ pub const POOLS_MAX: usize = 64;
 pub const NAMED_NODES_MAX: usize = 5_000;
 /// Enrolment tokens in all, spent and revoked ones included until they are swept.
 pub const ENROLMENT_TOKENS_MAX: usize = 50_000;
-/// An enrolment token that is spent, revoked or expired is forgotten after this: 30 days, so that "used twice"
-/// and "expired" can be told apart for as long as anybody asks.
+/// An enrolment token that is spent, revoked or expired is forgotten after this: 30 days, so that
+/// "used twice" and "expired" can be told apart for as long as anybody asks.
 pub const ENROLMENT_TOKEN_KEPT_MS: u64 = 30 * 24 * 3600 * 1000;
-/// Machines one enrolment token may admit: each use is remembered, so that "by whom" can be answered.
+/// Machines one enrolment token may admit: each use is remembered, so that "by whom" can be
+/// answered.
 pub const TOKEN_USES_MAX: u32 = 100_000;
-/// Bootstrap tokens in all, deleted ones included until they are swept: one per node of the largest fleet, and as
-/// many again that are ending.
+/// Bootstrap tokens in all, deleted ones included until they are swept: one per node of the largest
+/// fleet, and as many again that are ending.
 pub const BOOTSTRAP_TOKENS_MAX: usize = 200_000;
-/// Misuses of one enrolment token that are told one by one; further ones are only counted, so that a thief can't
-/// push other events out.
+/// Misuses of one enrolment token that are told one by one; further ones are only counted, so that
+/// a thief can't push other events out.
 pub const MISUSES_TOLD_MAX: u32 = 16;
 /// Events kept; older ones fall off. About 300 bytes each.
 pub const EVENTS_MAX: usize = 10_000;
-/// Records of the audit log that the state keeps, about 300 bytes each: servers write them to their disks within seconds, and one that was
-/// off for longer than they reach back asks the others.
+/// Records of the audit log that the state keeps, about 300 bytes each: servers write them to their
+/// disks within seconds, and one that was off for longer than they reach back asks the others.
 pub const AUDIT_RECORDS_IN_STATE: usize = 16_384;
 /// Stored replies for retries.
 pub const REPLIES_MAX: usize = 10_000;
@@ -71,8 +77,8 @@ pub const TEXT_MAX: usize = 2048;
 pub const DONE_TASKS_KEPT: usize = 64;
 /// Tokens in one task: its objects must fit one message to the custodian.
 pub const TASK_TOKENS_MAX: usize = 500;
-/// A task that its custodian has left alone for this long may be given to another: 5 minutes, many times what
-/// kubectl or `upload-certs` take.
+/// A task that its custodian has left alone for this long may be given to another: 5 minutes, many
+/// times what kubectl or `upload-certs` take.
 pub const TASK_PATIENCE_MS: u64 = 5 * 60 * 1000;
 /// The same for certificate requests: a look and an answer take kubectl less than a second each.
 pub const REQUESTS_PATIENCE_MS: u64 = 45 * 1000;
@@ -80,19 +86,22 @@ pub const REQUESTS_PATIENCE_MS: u64 = 45 * 1000;
 pub const REQUESTS_SEEN_MAX: usize = 32;
 /// Answers to certificate requests in one task: each is a run of kubectl.
 pub const REQUESTS_CONCLUDED_MAX: usize = 16;
-/// Events in a minute about certificate requests that came with no token of a machine's: kubelets and strangers may ask without end,
-/// and must not drive all else out of the events.
+/// Events in a minute about certificate requests that came with no token of a machine's: kubelets
+/// and strangers may ask without end, and must not drive all else out of the events.
 pub const REQUESTS_TOLD_MAX: u32 = 60;
-/// Pending certificate requests of a detached cluster that are left to others and not told of again.
+/// Pending certificate requests of a detached cluster that are left to others and not told of
+/// again.
 pub const REQUESTS_PASSED_MAX: usize = 512;
-/// Nodes that a custodian is asked about in one look: those of pending requests that came with lines for one name.
+/// Nodes that a custodian is asked about in one look: those of pending requests that came with
+/// lines for one name.
 pub const REQUESTS_NODES_MAX: usize = 64;
-/// Entries of a list in what a machine claims or reports (MAC addresses, labels, findings, …): machines with many
-/// virtual functions have hundreds of MAC addresses.
+/// Entries of a list in what a machine claims or reports (MAC addresses, labels, findings, …):
+/// machines with many virtual functions have hundreds of MAC addresses.
 pub const CLAIMS_MAX: usize = 512;
 /// Longest single claim (a UUID, a host name, a label), bytes.
 pub const CLAIM_MAX: usize = 256;
-/// All claims of a machine together, bytes of JSON: a large one has 3 KiB. Ten thousand that nobody knows must fit.
+/// All claims of a machine together, bytes of JSON: a large one has 3 KiB. Ten thousand that nobody
+/// knows must fit.
 pub const FACTS_MAX: u64 = 16 * 1024;
 /// Longest certificate request, bytes: an RSA-4096 one is 1.7 KiB.
 pub const CSR_MAX: usize = 8 * 1024;
@@ -100,14 +109,16 @@ pub const CSR_MAX: usize = 8 * 1024;
 pub const REQUEST_TEXT_MAX: usize = 512;
 /// Operators, with those who were revoked.
 pub const OPERATORS_MAX: usize = 4_096;
-/// Servers of a fleet, those that wait for approval included: a hundred thousand nodes are a handful of relays.
+/// Servers of a fleet, those that wait for approval included: a hundred thousand nodes are a
+/// handful of relays.
 pub const SERVERS_MAX: usize = 64;
-/// Servers that vote: each more slows every command down, and nobody has need of more than three failures at once.
+/// Servers that vote: each more slows every command down, and nobody has need of more than three
+/// failures at once.
 pub const VOTERS_MAX: usize = 7;
 /// Servers that wait for an operator. Each cost a token that an operator made.
 pub const PENDING_SERVERS_MAX: usize = 16;
-/// Removed servers that are remembered, so that one that comes back is told so; the oldest are forgotten. Their
-/// numbers are never used again all the same.
+/// Removed servers that are remembered, so that one that comes back is told so; the oldest are
+/// forgotten. Their numbers are never used again all the same.
 pub const REMOVED_SERVERS_KEPT: usize = 256;
 /// Server tokens, spent and expired ones included until they are swept.
 pub const SERVER_TOKENS_MAX: usize = 256;
@@ -117,21 +128,25 @@ pub const SERVER_URLS_MAX: usize = 16;
 pub const SEALING_KEY_BYTES: usize = 32;
 /// A data key, wrapped or sealed, bytes: about 100 in each form.
 pub const DATA_KEY_COPY_MAX: usize = 512;
-/// Data key epochs whose keys are kept: one per removed server or rotation until what it sealed is sealed anew.
+/// Data key epochs whose keys are kept: one per removed server or rotation until what it sealed is
+/// sealed anew.
 pub const EPOCHS_MAX: usize = 256;
 /// How often a join is tried before an operator is asked.
 pub const ATTEMPTS_MAX: u32 = 5;
 
-/// Windows of the log whose comparison between voters is kept: a voter that is slow by several still finds out.
+/// Windows of the log whose comparison between voters is kept: a voter that is slow by several
+/// still finds out.
 pub const COMPARISONS_KEPT: usize = 8;
 
-/// Secrets sealed anew in one command: the key of an RSA-4096 authority is 4.5 KiB in it, and others must get their turn.
+/// Secrets sealed anew in one command: the key of an RSA-4096 authority is 4.5 KiB in it, and
+/// others must get their turn.
 pub const RESEALED_MAX: usize = 32;
 
 /// Nodes that one command tells of: about 300 bytes each.
 pub const OBSERVED_MAX: usize = 500;
 
-/// Names, groups, usages and the like in one certificate request of a cluster: a kubelet with ten addresses has a third of it.
+/// Names, groups, usages and the like in one certificate request of a cluster: a kubelet with ten
+/// addresses has a third of it.
 pub const CSR_TEXTS_MAX: usize = 64;
 
 /// Members of one etcd: nine is the most anybody runs.
@@ -145,24 +160,30 @@ pub const ETCD_ADDRESSES_MAX: usize = 64;
 
 /// Certificate requests remembered per bootstrap token, and of a node's own server.
 pub const REQUESTS_KEPT: usize = 4;
-/// How long a held certificate request leaves its token alone after its machine has said that its kubelet starts: kubelets ask
-/// within a second or two, and have a watch open a moment later. Milliseconds.
+/// How long a held certificate request leaves its token alone after its machine has said that its
+/// kubelet starts: kubelets ask within a second or two, and have a watch open a moment later.
+/// Milliseconds.
 pub const CSR_GRACE_PERIOD_MS: u64 = 3_000;
-/// After this nobody gets in with a bootstrap token whose Secret is gone: API servers remember for ten seconds whom a token stands
-/// for (kube-apiserver, `pkg/kubeapiserver/options/authentication.go`, `TokenSuccessCacheTTL`), and hear of the deletion by a
-/// watch, for which there are three more. Milliseconds.
+/// After this nobody gets in with a bootstrap token whose Secret is gone: API servers remember for
+/// ten seconds whom a token stands for (kube-apiserver,
+/// `pkg/kubeapiserver/options/authentication.go`, `TokenSuccessCacheTTL`), and hear of the deletion
+/// by a watch, for which there are three more. Milliseconds.
 pub const TOKEN_FORGOTTEN_MS: u64 = 13_000;
 
-/// `kubeadm-certs` lives two hours; uploaded again well before, while control planes wait or join. Milliseconds.
+/// `kubeadm-certs` lives two hours; uploaded again well before, while control planes wait or join.
+/// Milliseconds.
 pub const CERTIFICATES_FRESH_MS: u64 = 90 * 60 * 1000;
 
-/// A kubeconfig with one server and one user, sealed, bytes: with a bundle of authorities and an RSA-4096 key it has 20 KiB.
+/// A kubeconfig with one server and one user, sealed, bytes: with a bundle of authorities and an
+/// RSA-4096 key it has 20 KiB.
 pub const CREDENTIALS_MAX: usize = 64 * 1024;
 
-/// The slowest join by kubeadm's own limits takes 23 minutes: a token that somebody needs is renewed when it has less than this.
+/// The slowest join by kubeadm's own limits takes 23 minutes: a token that somebody needs is
+/// renewed when it has less than this.
 pub const JOIN_TAKES_MS: u64 = 25 * 60 * 1000;
 
-/// What limits by address count as one: an IPv4 address, or the /64 of an IPv6 one, all of which whoever has one address has.
+/// What limits by address count as one: an IPv4 address, or the /64 of an IPv6 one, all of which
+/// whoever has one address has.
 pub fn network(from: IpAddr) -> IpAddr {
     match from.to_canonical() {
         IpAddr::V6(address) => {

@@ -1,4 +1,5 @@
-//! What operators have made that outlives them: noted in one place as commands are applied, and asked for when one is revoked.
+//! What operators have made that outlives them: noted in one place as commands are applied, and
+//! asked for when one is revoked.
 
 use std::collections::BTreeSet;
 
@@ -68,8 +69,9 @@ impl State {
         self.operators = operators;
     }
 
-    /// What still counts of all that `name` made, and the operators whom it added, and theirs, revoked or not; each with its maker. `asker`
-    /// and what that one made are left out, unless it is `name` itself.
+    /// What still counts of all that `name` made, and the operators whom it added, and theirs,
+    /// revoked or not; each with its maker. `asker` and what that one made are left out, unless it
+    /// is `name` itself.
     pub fn grants_of(&self, name: &str, asker: &str, now_ms: u64) -> Vec<(Grant, String)> {
         let (mut seen, mut open, mut found) = (BTreeSet::from([name, asker]), vec![name], Vec::new());
         while let Some(maker) = open.pop() {

@@ -1,4 +1,5 @@
-//! Where a node is and why: a pure function of the records, so that no command has to remember to say it.
+//! Where a node is and why: a pure function of the records, so that no command has to remember to
+//! say it.
 
 use muster_cluster::claim;
 
@@ -9,8 +10,8 @@ use crate::{
     record::{Cluster, LinkCondition, Node, Origin, PermitKind, Standing, Step, StepState},
 };
 
-/// Names of the findings by which an agent tells that a machine that had joined is no member any more: it was reset since, or its kubelet
-/// can't start.
+/// Names of the findings by which an agent tells that a machine that had joined is no member any
+/// more: it was reset since, or its kubelet can't start.
 const NO_MEMBER: [&str; 2] = ["WasReset", "KubeletCertificate"];
 
 impl State {
@@ -140,7 +141,8 @@ impl State {
         (Phase::WaitingForCustodian, message)
     }
 
-    /// A cluster that Muster made and that has lost all control planes is gone, and no machine can join it any more.
+    /// A cluster that Muster made and that has lost all control planes is gone, and no machine can
+    /// join it any more.
     fn without_custodian(&self, id: &ClusterId) -> String {
         let mut control_planes = self.index.control_planes(id).filter_map(|id| self.nodes.get(id));
         let has_begun = control_planes.any(|node| node.attempt > 0);
@@ -169,7 +171,8 @@ pub(crate) fn is_no_member(node: &Node) -> Option<(Phase, String)> {
     Some((Phase::WaitingForNodeReady, claim::quote(&found.check, &found.message)))
 }
 
-/// Joined and reported as Ready by its agent. Where the cluster's own API says something, that counts.
+/// Joined and reported as Ready by its agent. Where the cluster's own API says something, that
+/// counts.
 fn seen_by_api(node: &Node) -> (Phase, String) {
     match node.api.as_ref().map(|witnessed| &witnessed.node) {
         None => (Phase::Ready, "joined and Ready".into()),

@@ -1,5 +1,5 @@
-//! Enrolment tokens that come with a cluster file, for the nodes that it names: all of them in the command that applies the file, so that
-//! none is made without the others, and none is lost.
+//! Enrolment tokens that come with a cluster file, for the nodes that it names: all of them in the
+//! command that applies the file, so that none is made without the others, and none is lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +19,8 @@ pub struct NodeTokens {
     pub tokens: Vec<NodeToken>,
     /// Lifetime, milliseconds.
     pub ttl_ms: u64,
-    /// They take the place of tokens that are live for these nodes. If not, those stay, and the new ones are not taken.
+    /// They take the place of tokens that are live for these nodes. If not, those stay, and the new
+    /// ones are not taken.
     pub replace: bool,
 }
 

@@ -3,7 +3,8 @@
 use serde::{Deserialize, Serialize};
 use strum::{Display, VariantArray};
 
-/// Where a node is on its way into its cluster: the phases in the order in which it passes them, side states last.
+/// Where a node is on its way into its cluster: the phases in the order in which it passes them,
+/// side states last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Display, VariantArray)]
 pub enum Phase {
     /// Seen, not yet decided upon.

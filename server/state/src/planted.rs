@@ -1,7 +1,9 @@
-//! Bugs on purpose, to see that the tests would notice them: each is one line at the place where somebody might make it.
+//! Bugs on purpose, to see that the tests would notice them: each is one line at the place where
+//! somebody might make it.
 //!
-//! Without the feature `planted-bugs` [`is_planted`] is `false` and the lines are gone from the program. With it one bug at a
-//! time is chosen, for the whole process. Never enable it in a build that is kept.
+//! Without the feature `planted-bugs` [`is_planted`] is `false` and the lines are gone from the
+//! program. With it one bug at a time is chosen, for the whole process. Never enable it in a build
+//! that is kept.
 
 /// A bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::VariantArray)]
@@ -46,7 +48,8 @@ pub enum Bug {
     FenceIgnored,
     /// Stamps: the leader's clock is right.
     LeadersClock,
-    /// Log: a leader applies entries, and says that they are committed, before they are on its own disk.
+    /// Log: a leader applies entries, and says that they are committed, before they are on its own
+    /// disk.
     NotOnOwnDisk,
 }
 

@@ -1,8 +1,10 @@
-//! Machines that wait cost little: who has gone leaves the queue, and what they do fills no list of events.
+//! Machines that wait cost little: who has gone leaves the queue, and what they do fills no list of
+//! events.
 //!
-//! Whether a machine is still there is found by a probe. The state notes it, the server that holds the machine's stream asks, and the
-//! machine's next hello or enrolment is the answer. That server ends the stream of a node that gives none;
-//! [`crate::command::Sweep`] ends all other probes that got none.
+//! Whether a machine is still there is found by a probe. The state notes it, the server that holds
+//! the machine's stream asks, and the machine's next hello or enrolment is the answer. That server
+//! ends the stream of a node that gives none; [`crate::command::Sweep`] ends all other probes that
+//! got none.
 
 use std::cmp::Reverse;
 
@@ -45,7 +47,8 @@ impl State {
         }
     }
 
-    /// Probes what a machine that has come may have been before its last boot: nodes, and entries of the queue.
+    /// Probes what a machine that has come may have been before its last boot: nodes, and entries
+    /// of the queue.
     pub(crate) fn probe_twins(&mut self, id: &NodeId) {
         let Some(machine) = self.nodes.get(id) else { return };
         let is_same = |other: &Node| other.facts.has_marks_of(&machine.facts);
@@ -98,8 +101,9 @@ impl Node {
         self.probed_ms.is_none() && self.locked.is_none()
     }
 
-    /// It was probed, and its time to answer is over. A node's silence is told by the server that holds its stream. If that server
-    /// is silent itself, the agent gets the time to find another one.
+    /// It was probed, and its time to answer is over. A node's silence is told by the server that
+    /// holds its stream. If that server is silent itself, the agent gets the time to find another
+    /// one.
     pub(crate) fn is_silent(&self, now_ms: u64) -> bool {
         let within_ms = if self.placement().is_some() { limits::NODE_AWAY_MS } else { limits::PROBE_MS };
         self.probed_ms.is_some_and(|probed_ms| now_ms.saturating_sub(probed_ms) >= within_ms)

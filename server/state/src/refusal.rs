@@ -167,7 +167,8 @@ pub enum Refusal {
         /// The generation that the fleet knows.
         current: u64,
     },
-    /// The server token is not known (or its secret part is wrong: the two are not told apart), or none was shown.
+    /// The server token is not known (or its secret part is wrong: the two are not told apart), or
+    /// none was shown.
     #[error("the server token is not known; make one with `muster server token create`")]
     ServerTokenUnknown,
     /// The server token has been used.

@@ -76,8 +76,8 @@ impl State {
         }
     }
 
-    /// The removed node that a waiting machine can be again without a new join: it has proved that node's key, its journal is that
-    /// node's, and the place is still there and free.
+    /// The removed node that a waiting machine can be again without a new join: it has proved that
+    /// node's key, its journal is that node's, and the place is still there and free.
     pub fn undoable(&self, machine: &Node) -> Option<&Node> {
         machine.waits_from()?;
         let was = self.removed_nodes.get(&machine.facts.was_node.as_str().into())?.record.as_deref()?;
@@ -88,7 +88,8 @@ impl State {
         (is_free && has_keys).then_some(was)
     }
 
-    /// Its cluster was made by Muster and has no other control plane that has joined: etcd's data is on this machine alone.
+    /// Its cluster was made by Muster and has no other control plane that has joined: etcd's data
+    /// is on this machine alone.
     pub fn is_only_control_plane(&self, node: &Node) -> bool {
         let runs_api = |node: &Node| node.steps.iter().any(|it| it.kind.makes_member() && it.state == StepState::Done);
         let Some(place) = node.placement().filter(|_| node.is_control_plane() && runs_api(node)) else { return false };

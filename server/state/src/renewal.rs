@@ -6,8 +6,9 @@ use crate::{
 };
 
 impl State {
-    /// Tokens of a cluster in whose Secrets a later end has to be written: their node, which is there, waits or joins, and they
-    /// run out before the slowest join is through; or the log has given them a later end already, and the Secret has not.
+    /// Tokens of a cluster in whose Secrets a later end has to be written: their node, which is
+    /// there, waits or joins, and they run out before the slowest join is through; or the log has
+    /// given them a later end already, and the Secret has not.
     pub fn tokens_to_renew<'a>(
         &'a self,
         cluster: &'a ClusterId,

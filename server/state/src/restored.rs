@@ -1,8 +1,9 @@
-//! A fleet that goes on under a new id, from a state that was backed up. Pure: keys, certificates and sealing come from the
-//! caller.
+//! A fleet that goes on under a new id, from a state that was backed up. Pure: keys, certificates
+//! and sealing come from the caller.
 //!
-//! A backup is a look at the past. What happened after it (a token was used, a node was locked, an operator left) is not in
-//! it, so nothing that admits somebody may be taken on its word: only what says no is.
+//! A backup is a look at the past. What happened after it (a token was used, a node was locked, an
+//! operator left) is not in it, so nothing that admits somebody may be taken on its word: only what
+//! says no is.
 
 use std::collections::BTreeMap;
 
@@ -45,12 +46,12 @@ pub enum RestoreError<E> {
 }
 
 impl State {
-    /// This state as the state of another fleet. `reseal` opens a secret as one of the old fleet and seals it as one of the
-    /// new.
+    /// This state as the state of another fleet. `reseal` opens a secret as one of the old fleet
+    /// and seals it as one of the new.
     ///
-    /// Spent, expired and revoked tokens, denials and locks stay. Live tokens are void. Servers, and machines that waited, are
-    /// forgotten. Every other machine keeps its record and loses its keys: it has to prove anew who it is, and an operator
-    /// has to approve it.
+    /// Spent, expired and revoked tokens, denials and locks stay. Live tokens are void. Servers,
+    /// and machines that waited, are forgotten. Every other machine keeps its record and loses its
+    /// keys: it has to prove anew who it is, and an operator has to approve it.
     ///
     /// # Errors
     /// [`RestoreError`].
@@ -91,7 +92,8 @@ impl State {
         self.clusters.values_mut().for_each(|cluster| cluster.etcd = None);
         // Its first server registers itself. Numbers that were given go on being given.
         self.servers.clear();
-        // Their certificates name the old fleet. The first server adds its own host's operator, who adds the others.
+        // Their certificates name the old fleet. The first server adds its own host's operator, who
+        // adds the others.
         self.operators.clear();
         // Answers to callers of the old fleet.
         self.replies.clear();
@@ -103,7 +105,8 @@ impl State {
         Ok(self)
     }
 
-    /// Those that lived when the backup was made, also if their time has passed since: what has expired can be renewed.
+    /// Those that lived when the backup was made, also if their time has passed since: what has
+    /// expired can be renewed.
     fn void_tokens(&mut self, alive_ms: u64) {
         let now_ms = self.now_ms;
         let live = self.enrolment_tokens.values_mut().filter(|token| token.standing(alive_ms) == TokenStanding::Live);
@@ -111,8 +114,8 @@ impl State {
         self.server_tokens.values_mut().for_each(|token| token.expires_ms = token.expires_ms.min(now_ms));
     }
 
-    /// The old fleet's servers are no members of the new one, and none may ask to be one with what it has. The founder
-    /// registers itself; numbers go on where they were.
+    /// The old fleet's servers are no members of the new one, and none may ask to be one with what
+    /// it has. The founder registers itself; numbers go on where they were.
     fn part_with_servers(&mut self) {
         self.servers.clear();
         self.server_tokens.clear();
@@ -121,7 +124,8 @@ impl State {
     }
 
     fn part_with_nodes(&mut self) {
-        // A machine that waited comes again by itself. One that was denied or locked is not to be forgotten.
+        // A machine that waited comes again by itself. One that was denied or locked is not to be
+        // forgotten.
         self.nodes.retain(|_, node| node.locked.is_some() || !matches!(node.standing, Standing::Pending { .. }));
         for node in self.nodes.values_mut().filter(|node| node.placement().is_some()) {
             node.identity = unproven(&node.identity);
@@ -140,7 +144,8 @@ impl State {
     }
 }
 
-/// No keys: only which they were, so that an operator can be told whether the machine still has one of them.
+/// No keys: only which they were, so that an operator can be told whether the machine still has one
+/// of them.
 pub(crate) fn unproven(identity: &Identity) -> Identity {
     let next = identity.next.as_ref().map(|next| next.key);
     Identity {
@@ -155,8 +160,8 @@ pub(crate) fn unproven(identity: &Identity) -> Identity {
 }
 
 impl Node {
-    /// It holds a key that this fleet has bound to it. Not so after a restore, until its machine has enrolled anew and an
-    /// operator has approved it.
+    /// It holds a key that this fleet has bound to it. Not so after a restore, until its machine
+    /// has enrolled anew and an operator has approved it.
     pub fn is_proven(&self) -> bool {
         self.identity.generation > 0
     }

@@ -1,5 +1,5 @@
-//! Every sealed secret of the state by name, in one place: what is sealed anew when a fleet is restored or its data key is
-//! rotated is all of it, and a test counts.
+//! Every sealed secret of the state by name, in one place: what is sealed anew when a fleet is
+//! restored or its data key is rotated is all of it, and a test counts.
 
 use std::fmt;
 
@@ -53,8 +53,8 @@ impl State {
         fleet.chain(clusters).chain(tokens)
     }
 
-    /// Refuses secrets that were sealed with a data key that is no more: nobody could open them again. Whoever seals looks at
-    /// the keys a moment before.
+    /// Refuses secrets that were sealed with a data key that is no more: nobody could open them
+    /// again. Whoever seals looks at the keys a moment before.
     pub(crate) fn check_sealed<'a>(&self, secrets: impl IntoIterator<Item = &'a SealedSecret>) -> Result<(), Refusal> {
         let Some(fleet) = &self.fleet else { return Ok(()) };
         let lost = secrets.into_iter().find(|secret| !fleet.epochs.contains_key(&secret.sealed.epoch));

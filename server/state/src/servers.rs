@@ -38,8 +38,8 @@ impl State {
         self.fleet.as_ref().is_some_and(|fleet| fleet.epochs.values().any(|copies| copies.contains_key(&server)))
     }
 
-    /// Who has to get the data key of a new epoch: every voter that has that of the present one. A server that is
-    /// about to vote gets all epochs when it is ready to.
+    /// Who has to get the data key of a new epoch: every voter that has that of the present one. A
+    /// server that is about to vote gets all epochs when it is ready to.
     pub fn epoch_holders(&self) -> BTreeSet<u64> {
         let Some(copies) = self.fleet.as_ref().and_then(|fleet| fleet.epochs.get(&fleet.epoch)) else {
             return BTreeSet::new();
@@ -62,15 +62,16 @@ impl State {
         }
     }
 
-    /// A token of whatever kind has that id: they share one name space, so that `muster token revoke` takes any.
+    /// A token of whatever kind has that id: they share one name space, so that
+    /// `muster token revoke` takes any.
     pub(crate) fn is_token_id_taken(&self, id: &TokenId) -> bool {
         self.server_tokens.contains_key(id)
             || self.enrolment_tokens.contains_key(id)
             || self.bootstrap_tokens.contains_key(id)
     }
 
-    /// A number that no server ever had. The founder's is known from the data key it wrapped for itself, even before
-    /// it registers.
+    /// A number that no server ever had. The founder's is known from the data key it wrapped for
+    /// itself, even before it registers.
     pub(crate) fn unused_server_id(&self) -> u64 {
         let founders = self.fleet.iter().flat_map(|fleet| fleet.epochs.values()).flat_map(|copies| copies.keys());
         founders.copied().fold(self.last_server, u64::max).saturating_add(1)

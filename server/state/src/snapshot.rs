@@ -1,5 +1,5 @@
-//! A snapshot: canonical JSON of the state behind the version in force. Frozen: servers of two revisions write the same bytes, and each reads
-//! the other's.
+//! A snapshot: canonical JSON of the state behind the version in force. Frozen: servers of two
+//! revisions write the same bytes, and each reads the other's.
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;

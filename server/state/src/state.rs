@@ -20,8 +20,8 @@ use crate::{
     weight::Weight,
 };
 
-/// When a command was proposed. Set in one place, by the proposing leader, from what a majority of the voters' clocks say; time never
-/// goes back in the state.
+/// When a command was proposed. Set in one place, by the proposing leader, from what a majority of
+/// the voters' clocks say; time never goes back in the state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Stamp {
@@ -40,7 +40,8 @@ pub enum Change {
     Server(u64),
     /// An event was added.
     Event(u64),
-    /// The fleet's own record, its data keys, or what its servers found when they compared their states.
+    /// The fleet's own record, its data keys, or what its servers found when they compared their
+    /// states.
     Fleet,
     /// Tokens, permits: something for the conductor to look at.
     Other,
@@ -69,7 +70,8 @@ pub(crate) struct StoredReply {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct State {
-    /// The version in force: what an entry of the log may hold, and what it does. A snapshot begins with it.
+    /// The version in force: what an entry of the log may hold, and what it does. A snapshot begins
+    /// with it.
     #[serde(skip)]
     pub version: Version,
     /// The latest stamp seen. Never goes back.
@@ -104,7 +106,8 @@ pub struct State {
     pub last_server: u64,
     /// Tokens for servers that ask to join, by public id.
     pub server_tokens: BTreeMap<TokenId, ServerToken>,
-    /// Who commands the fleet, by name. Those who were revoked stay, so that their keys never count again.
+    /// Who commands the fleet, by name. Those who were revoked stay, so that their keys never count
+    /// again.
     pub operators: BTreeMap<String, Operator>,
     /// What voters said of their states, by the last entry of each window.
     pub comparisons: BTreeMap<u64, Comparison>,
@@ -153,7 +156,8 @@ impl State {
         Applied { reply, changes: std::mem::take(&mut self.changes) }
     }
 
-    /// Carries out a command for a request that may come again: done once, answered alike each time.
+    /// Carries out a command for a request that may come again: done once, answered alike each
+    /// time.
     fn apply_once(&mut self, request: Request, command: Command, context: Context) -> Result<Reply, Refusal> {
         request.check()?;
         self.forget_replies();
@@ -216,7 +220,8 @@ impl State {
         self.nodes.get(self.index.by_name(cluster, name)?)
     }
 
-    /// The node that the cluster file names for a machine that waits for approval: as it reads now, not when the machine came.
+    /// The node that the cluster file names for a machine that waits for approval: as it reads now,
+    /// not when the machine came.
     pub fn named_for(&self, node: &Node) -> Option<&NodeName> {
         let Standing::Pending { suggested: Some(to), .. } = &node.standing else { return None };
         let (pool, named) = self.clusters.get(&to.cluster)?.spec.named_node(to.name.as_ref()?)?;
@@ -256,7 +261,8 @@ impl State {
         self.nodes.values().filter(move |node| node.placement().is_some_and(|place| place.cluster == *cluster))
     }
 
-    /// A control plane that has joined and can do tasks: the one that left fewest undone of late, then the first by id.
+    /// A control plane that has joined and can do tasks: the one that left fewest undone of late,
+    /// then the first by id.
     pub fn custodian<'a>(&'a self, cluster: &'a ClusterId) -> Option<&'a Node> {
         self.custodian_among(cluster, |_| true)
     }
@@ -314,8 +320,8 @@ impl State {
         }
     }
 
-    /// Recomputes all nodes of a cluster and wakes those that are told something new by it. Not the others: ten
-    /// thousand streams must not wake because one node got further.
+    /// Recomputes all nodes of a cluster and wakes those that are told something new by it. Not the
+    /// others: ten thousand streams must not wake because one node got further.
     pub(crate) fn refresh_cluster(&mut self, id: &ClusterId) {
         self.changes.push(Change::Cluster(id.clone()));
         let moved: Vec<_> = self

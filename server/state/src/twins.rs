@@ -4,8 +4,10 @@
 //!
 //! - Another UUID and another serial number are another machine, whatever else is the same.
 //! - A mark that two nodes show identifies neither.
-//! - A node that is attached is probed. An answer means two machines, and silence that its machine has gone.
-//! - What other machines in the queue claim takes nothing from a machine that shows all the marks of its node.
+//! - A node that is attached is probed. An answer means two machines, and silence that its machine
+//!   has gone.
+//! - What other machines in the queue claim takes nothing from a machine that shows all the marks
+//!   of its node.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +23,8 @@ use crate::{
 pub struct Twin<'a> {
     /// The node.
     pub node: &'a Node,
-    /// What is the same: `UUID`, `serial number`, `MAC address`, or `name` of a record from a backup.
+    /// What is the same: `UUID`, `serial number`, `MAC address`, or `name` of a record from a
+    /// backup.
     pub what: &'static str,
     /// Whether the waiting machine is taken for this node's machine.
     pub likeness: Likeness,
@@ -66,8 +69,8 @@ impl Facts {
 }
 
 impl State {
-    /// Nodes that alone show a mark of this hardware, by id, and which kind of mark that is. After a restore, also the node that the
-    /// machine remembers to have been.
+    /// Nodes that alone show a mark of this hardware, by id, and which kind of mark that is. After
+    /// a restore, also the node that the machine remembers to have been.
     pub(crate) fn twins(&self, facts: &Facts) -> Vec<(&'static str, &Node)> {
         let remembered = self.nodes.get(&facts.was_node.as_str().into()).filter(|node| !node.is_proven());
         let mut found = BTreeMap::new();
@@ -112,7 +115,8 @@ impl State {
         Some(Twin { node, what, likeness })
     }
 
-    /// All marks are the node's, or more kinds of marks say so than say otherwise. One that a third machine shows says nothing.
+    /// All marks are the node's, or more kinds of marks say so than say otherwise. One that a third
+    /// machine shows says nothing.
     fn identifies(&self, machine: &Node, node: &Node) -> bool {
         let (own, known) = (machine.facts.marks(), node.facts.marks());
         let is_theirs = |mark: &&Mark| self.index.showing(mark).chain(self.index.claiming(mark)).nth(2).is_none();
@@ -122,8 +126,9 @@ impl State {
         own == known || kinds(&mut own.intersection(&known).filter(is_theirs)).len() > different
     }
 
-    /// The worker that a waiting machine would be again if somebody let it in: it has lost its keys, as one without a disk does at each
-    /// reboot. Control planes are looked at one by one: etcd has a member of each.
+    /// The worker that a waiting machine would be again if somebody let it in: it has lost its
+    /// keys, as one without a disk does at each reboot. Control planes are looked at one by one:
+    /// etcd has a member of each.
     pub fn returns_as(&self, machine: &Node) -> Option<&Node> {
         let Twin { node, likeness, .. } = self.twin_of(machine)?;
         (likeness == Likeness::Same && node.may_return()).then_some(node)
@@ -137,7 +142,8 @@ impl State {
         }
     }
 
-    /// What is shown of machines that wait with a node's marks depends on whether it is attached. Gives their ids.
+    /// What is shown of machines that wait with a node's marks depends on whether it is attached.
+    /// Gives their ids.
     pub(crate) fn wake_waiting_like(&mut self, id: &NodeId) -> Vec<NodeId> {
         let like = self.nodes.get(id).into_iter().flat_map(|node| self.waiting_like(&node.facts));
         let like: Vec<NodeId> = like.map(|machine| machine.id.clone()).collect();
@@ -146,7 +152,8 @@ impl State {
     }
 }
 
-/// Nodes that a waiting machine is known not to be. It looks like one or two; a stranger may claim the marks of many.
+/// Nodes that a waiting machine is known not to be. It looks like one or two; a stranger may claim
+/// the marks of many.
 const OTHER_THAN_MAX: usize = 16;
 
 impl Node {

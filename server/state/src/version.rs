@@ -1,9 +1,11 @@
-//! Versions of the replicated state: which ones this program applies, and what belongs to which. Nothing else in Muster knows that.
+//! Versions of the replicated state: which ones this program applies, and what belongs to which.
+//! Nothing else in Muster knows that.
 //!
-//! Servers of two revisions work side by side, and have to apply each entry of the log alike. So whatever an earlier revision does not know
-//! (a command, a field, a value, another effect, other words of an event) belongs to a new version, and waits until
-//! [`FinishUpgrade`](crate::command::FinishUpgrade) has put that version in force. From then on no earlier revision takes part.
-//! CONTRIBUTING.md says how to add something.
+//! Servers of two revisions work side by side, and have to apply each entry of the log alike. So
+//! whatever an earlier revision does not know (a command, a field, a value, another effect, other
+//! words of an event) belongs to a new version, and waits until
+//! [`FinishUpgrade`](crate::command::FinishUpgrade) has put that version in force. From then on no
+//! earlier revision takes part. CONTRIBUTING.md says how to add something.
 
 use std::{collections::BTreeSet, fmt};
 
@@ -32,7 +34,8 @@ const NEWEST: Version = Version(5);
 /// Does a command use what belongs to a version?
 type Uses = fn(&Command) -> bool;
 
-/// What came with which version, oldest first. A line is there for as long as Muster: an entry of the log says by it what its reader must know.
+/// What came with which version, oldest first. A line is there for as long as Muster: an entry of
+/// the log says by it what its reader must know.
 const CAME_WITH: &[(Version, Uses)] = &[];
 
 /// The newest version that this program applies.
@@ -105,7 +108,8 @@ impl State {
         }
     }
 
-    /// Refuses what some server may not be able to apply yet. Whoever proposes asks before, so that it never enters the log.
+    /// Refuses what some server may not be able to apply yet. Whoever proposes asks before, so that
+    /// it never enters the log.
     ///
     /// # Errors
     /// [`Refusal::NotYet`].
@@ -118,8 +122,8 @@ impl State {
     }
 }
 
-/// Tests have a process play the program before or after an upgrade, by the newest version that it is to know. For them, to renew an enrolment
-/// token came with the version after [`NEWEST`].
+/// Tests have a process play the program before or after an upgrade, by the newest version that it
+/// is to know. For them, to renew an enrolment token came with the version after [`NEWEST`].
 #[cfg(all(feature = "testing", debug_assertions))]
 mod played {
     use std::sync::LazyLock;

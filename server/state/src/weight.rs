@@ -1,8 +1,10 @@
-//! How large the state may become. A snapshot holds all of it, and no server reads or writes one above a bound: a state that outgrew
-//! that would end every server at the same entry of the log, and again at each start. So what adds to it is refused long before, and
-//! what takes away from it never is.
+//! How large the state may become. A snapshot holds all of it, and no server reads or writes one
+//! above a bound: a state that outgrew that would end every server at the same entry of the log,
+//! and again at each start. So what adds to it is refused long before, and what takes away from it
+//! never is.
 //!
-//! It is weighed at moments that follow from the log alone, and the weight is a part of it: all replicas refuse the same.
+//! It is weighed at moments that follow from the log alone, and the weight is a part of it: all
+//! replicas refuse the same.
 
 use std::io;
 

@@ -1,4 +1,5 @@
-//! Replicas compare their states: a majority decides who is wrong, and what differs anywhere is seen.
+//! Replicas compare their states: a majority decides who is wrong, and what differs anywhere is
+//! seen.
 
 use std::collections::BTreeSet;
 

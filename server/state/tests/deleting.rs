@@ -1,4 +1,5 @@
-//! A cluster that is deleted: all of it goes, its name and its machines are free, and who still comes is told.
+//! A cluster that is deleted: all of it goes, its name and its machines are free, and who still
+//! comes is told.
 
 use muster_state::{
     Command, CommandEnvelope, Phase, Refusal,
@@ -56,7 +57,8 @@ fn a_cluster_whose_agents_are_attached_is_deleted_by_force_only() {
 fn machines_that_wait_are_not_sent_to_a_cluster_that_is_gone() {
     let mut world = World::busy();
     world.settle();
-    // The hardware of a worker, with new keys, and a machine that a token sends to the queue of the cluster.
+    // The hardware of a worker, with new keys, and a machine that a token sends to the queue of the
+    // cluster.
     let twin = muster_state::command::Enrol { facts: world::facts(4), ..enrol(20, None) };
     let twin = world.done(twin).node;
     let token = world.token("t-queue", "queue", None, 1);

@@ -1,4 +1,5 @@
-//! Certificate requests of a detached cluster: a custodian sees them, the log decides, a custodian answers. Attacks included.
+//! Certificate requests of a detached cluster: a custodian sees them, the log decides, a custodian
+//! answers. Attacks included.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +26,8 @@ fn c1() -> ClusterId {
     "c1".into()
 }
 
-/// A detached cluster in which Muster approves: its first control plane is up, and worker `id` is in the middle of its join.
+/// A detached cluster in which Muster approves: its first control plane is up, and worker `id` is
+/// in the middle of its join.
 fn mk_joining() -> (World, NodeId, TokenId) {
     mk_approving(CsrApproval::Muster)
 }

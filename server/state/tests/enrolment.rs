@@ -22,9 +22,10 @@ fn a_token_that_was_used_is_refused_to_another_key() {
     assert_eq!(world.state.nodes.len(), 1);
 }
 
-/// Two servers take a machine each with the same token, at the same time: both commands are made before either is
-/// applied. The log decides, and the second finds the use taken. Were redemption a read and then a write, both would
-/// pass; `--features planted-bug-split-redemption` makes it so and turns this test red.
+/// Two servers take a machine each with the same token, at the same time: both commands are made
+/// before either is applied. The log decides, and the second finds the use taken. Were redemption a
+/// read and then a write, both would pass; `--features planted-bug-split-redemption` makes it so
+/// and turns this test red.
 #[test]
 fn redemption_is_one_step() {
     let mut world = World::new();
@@ -317,7 +318,8 @@ fn a_known_key_gets_the_same_certificate_while_that_is_good_and_another_one_afte
     assert_eq!(world.enrol(1, Some(token)).unwrap().certificate, Some(fresh));
 }
 
-/// A pending machine that is denied keeps its token's use: giving it back would let the same thief try again.
+/// A pending machine that is denied keeps its token's use: giving it back would let the same thief
+/// try again.
 #[test]
 fn a_denied_machine_gets_nothing_and_its_token_stays_used() {
     let mut world = World::new();

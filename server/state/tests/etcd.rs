@@ -1,4 +1,5 @@
-//! Etcd's members: what a look at them is evidence of, who may be taken out, and who has to wait for that.
+//! Etcd's members: what a look at them is evidence of, who may be taken out, and who has to wait
+//! for that.
 
 use muster_state::{
     ClusterId, NodeId, Phase, Refusal,
@@ -80,7 +81,8 @@ fn machine(world: &mut World, number: u8) -> NodeId {
     id
 }
 
-/// A linked cluster with its first control plane, and a second that holds the permit at its etcd step.
+/// A linked cluster with its first control plane, and a second that holds the permit at its etcd
+/// step.
 fn one_at_etcd() -> (World, NodeId) {
     let mut world = World::linked();
     let first = machine(&mut world, 1);

@@ -1,6 +1,7 @@
-//! Stored encodings, frozen: what is in a log or a snapshot today must be read by every later Muster, and written the
-//! same by every replica. A changed file here is a changed disk format. `MUSTER_BLESS=1` writes what is missing or
-//! was meant to change; "What is stored" in CONTRIBUTING.md says when that may be.
+//! Stored encodings, frozen: what is in a log or a snapshot today must be read by every later
+//! Muster, and written the same by every replica. A changed file here is a changed disk format.
+//! `MUSTER_BLESS=1` writes what is missing or was meant to change; "What is stored" in
+//! CONTRIBUTING.md says when that may be.
 
 mod forms;
 mod history;

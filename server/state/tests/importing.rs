@@ -1,4 +1,5 @@
-//! Clusters that exist already: what links them, what may be added to them, and how their credentials change.
+//! Clusters that exist already: what links them, what may be added to them, and how their
+//! credentials change.
 
 use std::collections::BTreeMap;
 

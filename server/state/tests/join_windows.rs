@@ -1,4 +1,5 @@
-//! Join windows: when `kubeadm-certs` is wanted, when its key may change, and what else must be so before a node is told to join.
+//! Join windows: when `kubeadm-certs` is wanted, when its key may change, and what else must be so
+//! before a node is told to join.
 
 use std::collections::BTreeMap;
 

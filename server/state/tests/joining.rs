@@ -29,7 +29,8 @@ fn grant(kind: PermitKind, node: &NodeId) -> GrantPermit {
     GrantPermit { cluster: c1(), kind, node: node.clone() }
 }
 
-/// A cluster with its first control plane, and two more at their etcd step, the first of them with the permit.
+/// A cluster with its first control plane, and two more at their etcd step, the first of them with
+/// the permit.
 fn two_at_etcd() -> (World, NodeId, NodeId) {
     let mut world = World::new();
     world.control_plane(1, "cp1");

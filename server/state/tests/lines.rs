@@ -1,4 +1,5 @@
-//! Join lines that are for one name: the first request is approved if it is that kubelet's, and nothing else ever is.
+//! Join lines that are for one name: the first request is approved if it is that kubelet's, and
+//! nothing else ever is.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,5 @@
-//! What a link to a cluster's API brings: who is Ready, and which certificate requests are approved. Attacks included.
+//! What a link to a cluster's API brings: who is Ready, and which certificate requests are
+//! approved. Attacks included.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
-//! Random histories: whatever is asked, in whatever order, equal history gives equal bytes and nothing that must hold
-//! is broken (`world/invariants.rs` looks after every command).
+//! Random histories: whatever is asked, in whatever order, equal history gives equal bytes and
+//! nothing that must hold is broken (`world/invariants.rs` looks after every command).
 
 use muster_state::{
     Bytes, ClusterId, Command, CommandEnvelope, Digest, NodeId, Stamp, State, TokenId,

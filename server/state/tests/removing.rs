@@ -7,7 +7,8 @@ use muster_state::{
 
 use crate::world::{World, digest, enrol, facts};
 
-/// With the key it had, or with the hardware: a thief may have either, and a token of its pool lies in `/proc/cmdline`.
+/// With the key it had, or with the hardware: a thief may have either, and a token of its pool lies
+/// in `/proc/cmdline`.
 #[test]
 fn no_token_of_a_pool_lets_a_removed_machine_in_again_but_a_later_one_for_its_name_or_an_operator_does() {
     let mut world = World::new();

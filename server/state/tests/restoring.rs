@@ -1,5 +1,5 @@
-//! A fleet that goes on from a backup: nothing that admits somebody survives, everything that says no does, and a machine
-//! that proves itself goes on where it was.
+//! A fleet that goes on from a backup: nothing that admits somebody survives, everything that says
+//! no does, and a machine that proves itself goes on where it was.
 
 use std::collections::BTreeMap;
 
@@ -156,7 +156,8 @@ fn a_machine_with_a_key_that_the_backup_does_not_know_is_shown_as_such() {
 }
 
 impl World {
-    /// The hardware of `machine` enrols under another id and with the key of that number, and remembers which node it was.
+    /// The hardware of `machine` enrols under another id and with the key of that number, and
+    /// remembers which node it was.
     fn enrol_as(&mut self, machine: u8, id: &str, key: u8, token: Option<&str>) -> muster_state::command::Enrolled {
         let command = muster_state::command::Enrol {
             candidate: id.into(),

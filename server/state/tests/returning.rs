@@ -1,5 +1,5 @@
-//! Machines that come back without their keys, as those without a disk do at each reboot: workers by one word of an operator or by a token of
-//! their own, control planes one by one.
+//! Machines that come back without their keys, as those without a disk do at each reboot: workers
+//! by one word of an operator or by a token of their own, control planes one by one.
 
 use muster_state::{
     Command, CommandEnvelope, NodeId, Refusal,

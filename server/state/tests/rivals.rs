@@ -1,4 +1,5 @@
-//! One key in two hands, or on a machine that is not what it was: who is let go on, who is not, and what people are told.
+//! One key in two hands, or on a machine that is not what it was: who is let go on, who is not, and
+//! what people are told.
 
 use muster_state::{
     Phase,

@@ -1,4 +1,5 @@
-//! Keys and certificates that take the place of others: no secret is lost on the way, and no change overwritten.
+//! Keys and certificates that take the place of others: no secret is lost on the way, and no change
+//! overwritten.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! The rules of the replicated state, from outside: what is refused, what always holds, what is stored.
+//! The rules of the replicated state, from outside: what is refused, what always holds, what is
+//! stored.
 
 mod auditing;
 mod comparing;

@@ -1,4 +1,5 @@
-//! The strict mode: nobody gets a certificate while the token of the request may be in other hands as well.
+//! The strict mode: nobody gets a certificate while the token of the request may be in other hands
+//! as well.
 
 use std::collections::BTreeSet;
 
@@ -327,7 +328,8 @@ fn two_requests_of_one_line_are_both_denied_and_it_is_told_once() {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 512, ..ProptestConfig::default() })]
 
-    /// Whatever happens in which order, who is approved is the only one who ever came with the token, after nobody else can have.
+    /// Whatever happens in which order, who is approved is the only one who ever came with the
+    /// token, after nobody else can have.
     #[test]
     fn nobody_is_approved_while_another_may_hold_the_token(actions in prop::collection::vec((0_u8..20, 0_u64..16_000), 1..60)) {
         let (mut world, id, token) = mk_joining();

@@ -1,4 +1,5 @@
-//! A fleet's servers come to know a newer version of the state, one after the other; it is put in force once all of them do.
+//! A fleet's servers come to know a newer version of the state, one after the other; it is put in
+//! force once all of them do.
 
 use muster_state::{
     Refusal, State,

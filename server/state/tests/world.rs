@@ -1,5 +1,5 @@
-//! A small fleet to try the rules on. Every command is applied as the log applies it, and is watched on its way: a
-//! refusal leaves no trace, and what holds always is looked at after each.
+//! A small fleet to try the rules on. Every command is applied as the log applies it, and is
+//! watched on its way: a refusal leaves no trace, and what holds always is looked at after each.
 
 pub(crate) mod friendly;
 pub(crate) mod invariants;
@@ -35,7 +35,8 @@ pub(crate) struct World {
 }
 
 impl World {
-    /// A founded fleet with cluster `c1`: pools `control` (bound), `workers` (token) and `queue` (approve).
+    /// A founded fleet with cluster `c1`: pools `control` (bound), `workers` (token) and `queue`
+    /// (approve).
     pub(crate) fn new() -> Self {
         let mut world = Self { state: State::default(), now_ms: START_MS };
         world.done(found());
@@ -43,7 +44,8 @@ impl World {
         world
     }
 
-    /// The same, and the leader has a link to the cluster's API by which Muster approves certificate requests.
+    /// The same, and the leader has a link to the cluster's API by which Muster approves
+    /// certificate requests.
     pub(crate) fn linked() -> Self {
         Self::approving(CsrApproval::Muster)
     }
@@ -56,7 +58,8 @@ impl World {
         world
     }
 
-    /// The same with tokens made and six machines enrolled: three control planes, two workers, one that waits.
+    /// The same with tokens made and six machines enrolled: three control planes, two workers, one
+    /// that waits.
     pub(crate) fn busy() -> Self {
         let mut world = Self::new();
         for (machine, name) in [(1, "cp1"), (2, "cp2"), (3, "cp3")] {
@@ -243,7 +246,8 @@ pub(crate) fn brought(cluster: &str) -> CreateCluster {
     }
 }
 
-/// A cluster that exists is brought in, or gets other credentials, which may be late, or is forgotten.
+/// A cluster that exists is brought in, or gets other credentials, which may be late, or is
+/// forgotten.
 pub(crate) fn bring(state: &State, cluster: ClusterId, by: u8) -> Command {
     if by % 8 == 6 {
         return DeleteCluster { id: cluster, force: by % 16 == 6, reason: String::new() }.into();

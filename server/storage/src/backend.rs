@@ -38,8 +38,8 @@ impl Batch {
 ///
 /// Any error is final: the layer above ends the process, it never calls again.
 pub trait Backend: Send + 'static {
-    /// Applies the batch as one: after a crash all of it is there or none. Visible to [`Backend::scan`] on return, not yet
-    /// durable.
+    /// Applies the batch as one: after a crash all of it is there or none. Visible to
+    /// [`Backend::scan`] on return, not yet durable.
     ///
     /// # Errors
     /// What the operating system says.
@@ -57,8 +57,8 @@ pub trait Backend: Send + 'static {
     /// Those of the disk and those of `visit`.
     fn scan(&self, range: Range<&[u8]>, visit: &mut Visit<'_>) -> Result<(), Error>;
 
-    /// Makes durable what was written, lets go of all files, and only then returns; nothing may be called after it. Dropping
-    /// lets go of them too, but cannot tell what went wrong.
+    /// Makes durable what was written, lets go of all files, and only then returns; nothing may be
+    /// called after it. Dropping lets go of them too, but cannot tell what went wrong.
     ///
     /// # Errors
     /// What the operating system says; what was written since the last sync may be lost.

@@ -1,4 +1,5 @@
-//! The data directory: who owns it, which log is live, and files that are either whole or not there.
+//! The data directory: who owns it, which log is live, and files that are either whole or not
+//! there.
 
 use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{Read as _, Seek as _, Write as _};
@@ -84,8 +85,8 @@ impl DataDirectory {
         self.path.join("WITNESS")
     }
 
-    /// Counts this start and gives its number: more than that of any start before, and at least `at_least`. Durable on return, so
-    /// that no two starts ever have the same.
+    /// Counts this start and gives its number: more than that of any start before, and at least
+    /// `at_least`. Durable on return, so that no two starts ever have the same.
     ///
     /// # Errors
     /// [`Error::Damaged`] if the count cannot be read, [`Error::Io`].
@@ -104,11 +105,12 @@ impl DataDirectory {
         Ok(generation)
     }
 
-    /// The directory of the log. If there is none yet, `create` is called with an empty directory to fill; the log counts only when all
-    /// that was made is durable, which `create` sees to.
+    /// The directory of the log. If there is none yet, `create` is called with an empty directory
+    /// to fill; the log counts only when all that was made is durable, which `create` sees to.
     ///
     /// # Errors
-    /// [`Error::Damaged`] if marker and log contradict each other, [`Error::Format`], [`Error::Io`], and those of `create`.
+    /// [`Error::Damaged`] if marker and log contradict each other, [`Error::Format`],
+    /// [`Error::Io`], and those of `create`.
     pub fn log(&self, create: impl FnOnce(&Path) -> Result<(), Error>) -> Result<PathBuf, Error> {
         let (log, unfinished) = (self.path.join(LOG), self.path.join(format!("{LOG}{UNFINISHED}")));
         let marker = self.path.join(MARKER);
@@ -164,7 +166,8 @@ fn write_pid(lock: &mut File) -> std::io::Result<()> {
     writeln!(lock, "{}", std::process::id())
 }
 
-/// Bytes that are no text are replaced, so that what is damaged is not taken for a disk that can't be read.
+/// Bytes that are no text are replaced, so that what is damaged is not taken for a disk that can't
+/// be read.
 fn read_small(path: &Path) -> Result<String, Error> {
     let mut bytes = Vec::new();
     let file = File::open(path).map_err(Error::io("open", path))?;
@@ -187,7 +190,8 @@ fn remove_tree(path: &Path) -> Result<(), Error> {
     }
 }
 
-/// Makes the entries of a directory durable: a file that was fsynced can still vanish with its name.
+/// Makes the entries of a directory durable: a file that was fsynced can still vanish with its
+/// name.
 pub(super) fn sync_directory(path: &Path) -> Result<(), Error> {
     if cfg!(feature = "planted-bug-no-directory-fsync") {
         return Ok(());

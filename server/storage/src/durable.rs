@@ -4,8 +4,9 @@
 //! queue ──> drain (≤ 256) ──> one batch ──> write ──> sync ──> acknowledgements, in queue order
 //! ```
 //!
-//! Vote and log share the queue and the batch, so their order on disk is the order in which they were asked for: Raft loses
-//! committed data when a vote overtakes an append. An error or a panic in here ends the process, once and for good.
+//! Vote and log share the queue and the batch, so their order on disk is the order in which they
+//! were asked for: Raft loses committed data when a vote overtakes an append. An error or a panic
+//! in here ends the process, once and for good.
 
 use std::ops::Range;
 use std::path::Path;
@@ -33,7 +34,8 @@ use writer::Writer;
 /// Operations that may wait. Senders beyond it wait in line themselves.
 const QUEUE_OPERATIONS_MAX: usize = 256;
 
-/// Called once what it belongs to is on disk, on the storage thread: it must be short and must not block.
+/// Called once what it belongs to is on disk, on the storage thread: it must be short and must not
+/// block.
 pub type Done = Box<dyn FnOnce() + Send>;
 
 /// One record to append.
@@ -93,8 +95,8 @@ pub struct Store {
 }
 
 impl Store {
-    /// Opens the log of server `id` in a data directory that this process owns, creating it when there is none, and starts
-    /// the thread.
+    /// Opens the log of server `id` in a data directory that this process owns, creating it when
+    /// there is none, and starts the thread.
     ///
     /// # Errors
     /// [`Error::Damaged`], [`Error::OtherServer`], [`Error::Format`], [`Error::Io`].
@@ -171,8 +173,8 @@ impl Store {
         self.durably(|done| Operation::SaveVote(vote, done)).await
     }
 
-    /// Notes how far the log is committed. It goes to disk with the next records, or when the store is closed: it may be late but never
-    /// early, and is not worth waking the storage thread.
+    /// Notes how far the log is committed. It goes to disk with the next records, or when the store
+    /// is closed: it may be late but never early, and is not worth waking the storage thread.
     pub fn note_committed(&self, position: Vec<u8>) {
         self.committed.note(position);
     }
@@ -193,8 +195,8 @@ impl Store {
         self.durably(|done| Operation::Purge(point, done)).await
     }
 
-    /// The records of `range` that are present, at least one if any is, else as many as fit `bytes_max`. Sees everything that
-    /// was queued before.
+    /// The records of `range` that are present, at least one if any is, else as many as fit
+    /// `bytes_max`. Sees everything that was queued before.
     ///
     /// # Errors
     /// [`Error::Closed`].

@@ -10,12 +10,14 @@
 //!   snapshots/        one file per snapshot, the newest two are kept
 //! ```
 //!
-//! Reading order: [`directory`] (what lies where), [`backend`] (what a byte store must offer), [`segments`] (the one on disk), [`record`]
-//! (bytes of a record), [`log`] (which records there are), [`durable`] (the one thread that writes, synchronises and only then acknowledges),
+//! Reading order: [`directory`] (what lies where), [`backend`] (what a byte store must offer),
+//! [`segments`] (the one on disk), [`record`] (bytes of a record), [`log`] (which records there
+//! are), [`durable`] (the one thread that writes, synchronises and only then acknowledges),
 //! [`witness`] (what a log that lost its tail cannot hide), [`snapshots`].
 //!
-//! Absent on purpose: Raft types (bytes and indices only), retries and repairs. After any error of the disk the process ends: the kernel
-//! marks pages clean after a failed fsync, so a second one that succeeds proves nothing.
+//! Absent on purpose: Raft types (bytes and indices only), retries and repairs. After any error of
+//! the disk the process ends: the kernel marks pages clean after a failed fsync, so a second one
+//! that succeeds proves nothing.
 
 pub mod backend;
 mod counters;

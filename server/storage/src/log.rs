@@ -1,7 +1,9 @@
-//! Which records the log holds, kept in memory: turns appends, truncations and purges into writes, and refuses holes.
+//! Which records the log holds, kept in memory: turns appends, truncations and purges into writes,
+//! and refuses holes.
 //!
-//! Pure apart from reading through a [`Backend`]. The whole log is read once, when it is opened: from the purge point on
-//! every index must be there, every record whole, every link of the chain unbroken.
+//! Pure apart from reading through a [`Backend`]. The whole log is read once, when it is opened:
+//! from the purge point on every index must be there, every record whole, every link of the chain
+//! unbroken.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -31,7 +33,8 @@ pub(super) struct Values {
 /// Where each record is and how the chain runs through it.
 #[derive(Debug, Default)]
 pub(super) struct Log {
-    /// Index of the first slot; `None` while nothing was ever appended or purged, when any first index will do.
+    /// Index of the first slot; `None` while nothing was ever appended or purged, when any first
+    /// index will do.
     first: Option<u64>,
     slots: VecDeque<Slot>,
     purged: Option<PurgePoint>,
@@ -116,8 +119,9 @@ impl Log {
         self.put_extent(batch)
     }
 
-    /// Removes all records up to and with the point's. The point may lie beyond the end: then a snapshot came from elsewhere
-    /// and the log goes on after it. A point behind the present one changes nothing.
+    /// Removes all records up to and with the point's. The point may lie beyond the end: then a
+    /// snapshot came from elsewhere and the log goes on after it. A point behind the present one
+    /// changes nothing.
     pub(super) fn purge(&mut self, batch: &mut Batch, point: PurgePoint) -> Result<(), Error> {
         if self.purged.as_ref().is_some_and(|purged| purged.index >= point.index) {
             return Ok(());
@@ -142,8 +146,8 @@ impl Log {
         self.put_extent(batch)
     }
 
-    /// The payloads of the records in `range` that are present, in order. Stops early once `bytes_max` is reached, but
-    /// never before the first.
+    /// The payloads of the records in `range` that are present, in order. Stops early once
+    /// `bytes_max` is reached, but never before the first.
     ///
     /// # Errors
     /// [`Error::Damaged`] if what lies there is not what was written; those of the backend.

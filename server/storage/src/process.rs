@@ -1,8 +1,10 @@
-//! The process that a server runs in, as consensus and storage see it: tasks, blocking work, chance, and its end.
+//! The process that a server runs in, as consensus and storage see it: tasks, blocking work,
+//! chance, and its end.
 //!
-//! In a program these are tokio's and the operating system's. The simulation in `tests` runs a whole group of servers on one
-//! thread and virtual time; there each server's tasks carry a [`Simulated`] process, which can be killed or stopped as a
-//! whole, draws from a seeded generator, and whose disk takes virtual time. Nothing in a program ever sets one.
+//! In a program these are tokio's and the operating system's. The simulation in `tests` runs a
+//! whole group of servers on one thread and virtual time; there each server's tasks carry a
+//! [`Simulated`] process, which can be killed or stopped as a whole, draws from a seeded generator,
+//! and whose disk takes virtual time. Nothing in a program ever sets one.
 //!
 //! Absent on purpose: what is killed, stopped or drawn, and when. The simulation says so.
 
@@ -75,7 +77,8 @@ pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'stat
     }
     match tokio::task::spawn_blocking(guarded).await {
         Ok(value) => value,
-        // Only a runtime that is shutting down refuses blocking work; then nobody waits for this either.
+        // Only a runtime that is shutting down refuses blocking work; then nobody waits for this
+        // either.
         Err(_) => std::future::pending().await,
     }
 }
@@ -83,12 +86,14 @@ pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'stat
 /// Says why and ends the process at once: nothing may be acknowledged, read or written after this.
 pub fn end(why: &str) -> ! {
     note_end(why);
-    // Only a simulated process comes here; its tasks are gone with the next turn, and this one goes now.
+    // Only a simulated process comes here; its tasks are gone with the next turn, and this one goes
+    // now.
     std::panic::resume_unwind(Box::new("the simulated process has ended"))
 }
 
-/// Turns a panic while it lives into the end of the process, also in builds that unwind: whatever was half done has no
-/// defined state, and others would go on without it. Holds what was being done.
+/// Turns a panic while it lives into the end of the process, also in builds that unwind: whatever
+/// was half done has no defined state, and others would go on without it. Holds what was being
+/// done.
 pub struct EndOnPanic(pub &'static str);
 
 impl Drop for EndOnPanic {
@@ -105,7 +110,8 @@ fn note_end(why: &str) {
         return process.end(why);
     }
     tracing::error!("{why}; the server stops");
-    // The subscriber may be gone or buffered, and a test's harness holds back what `eprintln!` writes; this line must get out.
+    // The subscriber may be gone or buffered, and a test's harness holds back what `eprintln!`
+    // writes; this line must get out.
     let _ = writeln!(std::io::stderr(), "muster: {why}; the server stops");
     std::process::abort()
 }

@@ -9,8 +9,8 @@
 //!           02 index:u64            a record
 //! ```
 //!
-//! `previous` is the digest that ends the record before, so a swapped, missing or replayed record breaks the chain; the
-//! digest also finds every flipped bit, which a checksum of 32 bits may miss.
+//! `previous` is the digest that ends the record before, so a swapped, missing or replayed record
+//! breaks the chain; the digest also finds every flipped bit, which a checksum of 32 bits may miss.
 
 use sha2::{Digest as _, Sha256};
 
@@ -19,8 +19,9 @@ use super::Error;
 /// The number of the format described in the header of this file.
 pub const FORMAT: u8 = 1;
 
-/// The longest payload of one record, in bytes. One entry is one batch of commands: the batcher folds up to 256 KiB, and a
-/// single command may be larger, up to this. More would hold up the heartbeats behind one fsync.
+/// The longest payload of one record, in bytes. One entry is one batch of commands: the batcher
+/// folds up to 256 KiB, and a single command may be larger, up to this. More would hold up the
+/// heartbeats behind one fsync.
 pub const PAYLOAD_BYTES_MAX: usize = 1024 * 1024;
 
 /// A SHA-256 digest; all zero stands for "nothing before".

@@ -1,6 +1,7 @@
-//! The log on disk, only ever appended to: batches one after the other in files called segments, and in memory where the newest value of
-//! each key lies. It is made for a Raft log, whose records are written once, read seldom, and removed from the oldest on: a batch
-//! costs one write and one fdatasync, and no other thread is woken for it.
+//! The log on disk, only ever appended to: batches one after the other in files called segments,
+//! and in memory where the newest value of each key lies. It is made for a Raft log, whose records
+//! are written once, read seldom, and removed from the oldest on: a batch costs one write and one
+//! fdatasync, and no other thread is woken for it.
 //!
 //! ```text
 //! segment = "MUSTSEGM" first:u64 crc:u32 frame*     named after its number; `first` is the sequence of its first frame
@@ -9,13 +10,15 @@
 //! pair    = key_bytes:u16 value_bytes:u32 key value value_bytes is all ones where the key is removed
 //! ```
 //!
-//! Integers are big-endian, crc is CRC-32 (IEEE 802.3). Frames are numbered through all segments, so none can be missing between two.
-//! Only the end of the last segment may be torn, by a power cut before it was synchronised; what was acknowledged and is missing there
-//! is noticed by [`super::witness`]. Room for the next frames is taken in advance and reads as zeros: an fdatasync then writes the
-//! frame alone, and no new length of the file.
+//! Integers are big-endian, crc is CRC-32 (IEEE 802.3). Frames are numbered through all segments,
+//! so none can be missing between two. Only the end of the last segment may be torn, by a power cut
+//! before it was synchronised; what was acknowledged and is missing there is noticed by
+//! [`super::witness`]. Room for the next frames is taken in advance and reads as zeros: an
+//! fdatasync then writes the frame alone, and no new length of the file.
 //!
-//! Segments are removed from the oldest on, once nothing in them is the newest value of its key. A few values that are seldom written,
-//! such as the vote, are copied to the newest segment, so that they keep none alive.
+//! Segments are removed from the oldest on, once nothing in them is the newest value of its key. A
+//! few values that are seldom written, such as the vote, are copied to the newest segment, so that
+//! they keep none alive.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::{self, File, OpenOptions};
@@ -35,7 +38,8 @@ mod frame;
 
 use frame::Frame;
 
-/// A segment that is longer gets a successor. It is what the disk keeps of a log that was just purged.
+/// A segment that is longer gets a successor. It is what the disk keeps of a log that was just
+/// purged.
 const SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
 
 /// Room that is taken at once for the next frames.
@@ -132,7 +136,8 @@ impl Segments {
             if !is_last {
                 return Err(broken("its beginning is not what was written"));
             }
-            // The power went when it was made. Had anything in it been acknowledged, the witness would know.
+            // The power went when it was made. Had anything in it been acknowledged, the witness
+            // would know.
             return fs::remove_file(&path).map_err(Error::io("remove", &path));
         };
         // No disk has lived through so many, and counting on would overflow.
@@ -163,7 +168,8 @@ impl Segments {
         Ok(())
     }
 
-    /// Notes where the newest value of a key lies in the newest segment, or that the key is removed.
+    /// Notes where the newest value of a key lies in the newest segment, or that the key is
+    /// removed.
     fn place(&mut self, key: &[u8], value: Option<(u64, usize)>) {
         let before = match value {
             Some((offset, bytes)) => {
@@ -236,8 +242,8 @@ impl Segments {
         Ok(())
     }
 
-    /// Ends the newest segment behind its last frame, durably. What a power cut left there must go before anything is written: a piece
-    /// of it could fit again.
+    /// Ends the newest segment behind its last frame, durably. What a power cut left there must go
+    /// before anything is written: a piece of it could fit again.
     fn cut_off_rest(&mut self) -> Result<(), Error> {
         let newest = self.newest();
         newest.file.set_len(newest.end).map_err(Error::io("shorten", &newest.path))?;
@@ -247,7 +253,8 @@ impl Segments {
         Ok(())
     }
 
-    /// Removes segments that hold nothing any more, the oldest first: one that removes a key never goes before the one that set it.
+    /// Removes segments that hold nothing any more, the oldest first: one that removes a key never
+    /// goes before the one that set it.
     fn remove_old(&mut self) -> Result<(), Error> {
         while self.segments.len() > 1 && self.segments[0].live_bytes == 0 {
             let path = &self.segments[0].path;
@@ -273,8 +280,8 @@ impl Segments {
 }
 
 impl Segment {
-    /// Takes room for this frame and the next ones, unless the frame fits. A disk that gives none in advance is written without: it says
-    /// itself when it is full.
+    /// Takes room for this frame and the next ones, unless the frame fits. A disk that gives none
+    /// in advance is written without: it says itself when it is full.
     fn take_room(&mut self, end: u64) {
         if end <= self.room {
             return;

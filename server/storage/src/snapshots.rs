@@ -1,13 +1,15 @@
 //! Snapshots: one file each, whole or not there, the newest two kept.
 //!
-//! Format 1 (2026-11, first release). All integers big-endian; the name carries the index so that a listing tells the order.
+//! Format 1 (2026-11, first release). All integers big-endian; the name carries the index so that a
+//! listing tells the order.
 //!
 //! ```text
 //! snapshot-<index>.muster = "MUSTSNAP" format:u32 index:u64 meta-length:u32 state-length:u64 meta state sha256(all before)
 //! ```
 //!
-//! `meta` (Raft's log id and membership) and `state` are opaque here. The second newest is kept because a damaged newest is
-//! never served: with a log that reaches back to the older one, nothing is lost.
+//! `meta` (Raft's log id and membership) and `state` are opaque here. The second newest is kept
+//! because a damaged newest is never served: with a log that reaches back to the older one, nothing
+//! is lost.
 
 use std::fs::{self, File};
 use std::io::Read as _;
@@ -26,7 +28,8 @@ pub const FORMAT: u32 = 1;
 /// Snapshots that are kept.
 pub const KEPT: usize = 2;
 
-/// The largest file that is read, in bytes. State is megabytes; the bound keeps a foreign file out of memory.
+/// The largest file that is read, in bytes. State is megabytes; the bound keeps a foreign file out
+/// of memory.
 pub const FILE_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 
 const MAGIC: &[u8; 8] = b"MUSTSNAP";
@@ -50,7 +53,8 @@ pub struct Snapshot {
 #[derive(Clone, Debug)]
 pub struct Snapshots {
     directory: PathBuf,
-    /// One is saved at a time: one that was built and one that a leader sent may have the same name.
+    /// One is saved at a time: one that was built and one that a leader sent may have the same
+    /// name.
     saving: Arc<Mutex<()>>,
 }
 
@@ -83,10 +87,12 @@ impl Snapshots {
         Ok(())
     }
 
-    /// The newest snapshot that is whole, given where the log begins. A damaged one is reported and passed over.
+    /// The newest snapshot that is whole, given where the log begins. A damaged one is reported and
+    /// passed over.
     ///
     /// # Errors
-    /// [`Error::Damaged`] if records after the best snapshot were purged, so that state cannot be rebuilt; [`Error::Io`].
+    /// [`Error::Damaged`] if records after the best snapshot were purged, so that state cannot be
+    /// rebuilt; [`Error::Io`].
     pub fn newest(&self, purged: Option<u64>) -> Result<Option<Snapshot>, Error> {
         let mut reason = "there is none".to_owned();
         for index in self.indices()?.into_iter().rev() {
@@ -113,7 +119,8 @@ impl Snapshots {
         }
     }
 
-    /// Index of the older of the kept snapshots, to which the log must reach back so that it can stand in for the newest.
+    /// Index of the older of the kept snapshots, to which the log must reach back so that it can
+    /// stand in for the newest.
     ///
     /// # Errors
     /// [`Error::Io`].

@@ -1,8 +1,10 @@
 //! A number outside the log that tells how far it must reach.
 //!
-//! What is damaged at the end of the last segment looks like a write that was cut short, and is dropped. Each batch therefore carries a
-//! number, and after it was synchronised the number is written here too, before anything is acknowledged. It is not fsynced: after a power
-//! cut it may be behind the log, which is harmless, but never ahead of it. A log that is behind has lost what was acknowledged.
+//! What is damaged at the end of the last segment looks like a write that was cut short, and is
+//! dropped. Each batch therefore carries a number, and after it was synchronised the number is
+//! written here too, before anything is acknowledged. It is not fsynced: after a power cut it may
+//! be behind the log, which is harmless, but never ahead of it. A log that is behind has lost what
+//! was acknowledged.
 //!
 //! ```text
 //! WITNESS = "MUSTWITN" number:u64be sha256(all before)
@@ -27,8 +29,8 @@ pub struct Witness {
 }
 
 impl Witness {
-    /// Opens the witness at `path` and holds the log's number against it. One that is missing or unreadable bears witness
-    /// to nothing: it is made anew, and the log says so.
+    /// Opens the witness at `path` and holds the log's number against it. One that is missing or
+    /// unreadable bears witness to nothing: it is made anew, and the log says so.
     ///
     /// # Errors
     /// [`Error::Damaged`] if the log is behind, [`Error::Io`].
@@ -50,7 +52,8 @@ impl Witness {
         Ok(Self { path, file })
     }
 
-    /// Notes that the batch of this number is durable; call it between the sync and the acknowledgement.
+    /// Notes that the batch of this number is durable; call it between the sync and the
+    /// acknowledgement.
     ///
     /// # Errors
     /// [`Error::Io`].

@@ -75,7 +75,8 @@ pub(crate) struct Agent {
 }
 
 impl Agent {
-    /// All that a machine needs to attach to the node listener at `address`; it attaches once awaited.
+    /// All that a machine needs to attach to the node listener at `address`; it attaches once
+    /// awaited.
     pub(crate) fn prepared(
         address: &str,
         identity: &Identity,

@@ -1,21 +1,24 @@
 //! Muster and etcd side by side: the same clients, the same machine, the same run.
 //!
-//! `cargo bench -p muster-tests --bench fleet [-- --servers 3 --watchers 9000 --directory DIR]`. Three etcd members with TLS and
-//! client certificates and Muster's servers listen on loopback, write to the same disk with fsync on, and are loaded by this
-//! process, so what a client costs is paid by both. Three things are measured:
+//! `cargo bench -p muster-tests --bench fleet [-- --servers 3 --watchers 9000 --directory DIR]`.
+//! Three etcd members with TLS and client certificates and Muster's servers listen on loopback,
+//! write to the same disk with fsync on, and are loaded by this process, so what a client costs is
+//! paid by both. Three things are measured:
 //!
-//! - durable commands with 512 bytes: a put here, `CreateToken` there, which also writes an event and remembers the request, so
-//!   that a retry is done once. With `--in-place --seconds 60` each client overwrites one key, or locks and unlocks one node, so that
-//!   both sides take snapshots and compact their logs meanwhile;
-//! - attaching watchers: a TLS connection with a client certificate and one stream each, attached once it heard its first
-//!   message: "created" here; there the agent's identity is confirmed and its hello recorded in the log before the first
-//!   instruction comes;
-//! - one change of 2 KiB for each watcher: a put of the key that it watches, `LockNode` with a reason that becomes its instruction.
+//! - durable commands with 512 bytes: a put here, `CreateToken` there, which also writes an event
+//!   and remembers the request, so that a retry is done once. With `--in-place --seconds 60` each
+//!   client overwrites one key, or locks and unlocks one node, so that both sides take snapshots
+//!   and compact their logs meanwhile;
+//! - attaching watchers: a TLS connection with a client certificate and one stream each, attached
+//!   once it heard its first message: "created" here; there the agent's identity is confirmed and
+//!   its hello recorded in the log before the first instruction comes;
+//! - one change of 2 KiB for each watcher: a put of the key that it watches, `LockNode` with a
+//!   reason that becomes its instruction.
 //!
 //! With `--pages 10 --watchers 10000 --seconds 20` it measures `muster dashboard --web` instead.
 //!
-//! Rows are measured in turns, and the middle one of the rounds is printed. "CPU" is what the servers' processes used: unlike
-//! the rates it hardly depends on what else the machine does.
+//! Rows are measured in turns, and the middle one of the rounds is printed. "CPU" is what the
+//! servers' processes used: unlike the rates it hardly depends on what else the machine does.
 
 mod agents;
 mod etcd;
@@ -60,7 +63,8 @@ struct Args {
     /// Seconds of load in one row of commands
     #[arg(long, default_value_t = 3)]
     seconds: u64,
-    /// Let commands change the same things again and again, so that a row can last minutes, with snapshots in it
+    /// Let commands change the same things again and again, so that a row can last minutes, with
+    /// snapshots in it
     #[arg(long)]
     in_place: bool,
     /// The disk that is measured
@@ -75,7 +79,8 @@ struct Args {
     /// Leave the watchers out
     #[arg(long)]
     without_watchers: bool,
-    /// Measure so many pages of `muster dashboard --web` instead, of a fleet with as many machines as there would be watchers
+    /// Measure so many pages of `muster dashboard --web` instead, of a fleet with as many machines
+    /// as there would be watchers
     #[arg(long)]
     pages: Option<usize>,
     /// Given by cargo
@@ -124,7 +129,8 @@ async fn measure(args: &Args, home: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Both are there at the same time and take turns, so that what else the machine does harms them alike.
+/// Both are there at the same time and take turns, so that what else the machine does harms them
+/// alike.
 async fn measure_commands(args: &Args, home: &Path, beside: bool, clients: usize) -> Result<()> {
     let mut other = beside.then(|| Etcd::start(home)).transpose()?;
     if let Some(etcd) = &mut other {

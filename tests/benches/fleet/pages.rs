@@ -54,7 +54,8 @@ pub(crate) async fn measure(muster: &Muster, machines: usize, pages: usize, seco
     }
     let with = load(muster, seconds).await?;
     browser.close().await?;
-    // The same without a browser that takes the cores from the servers: what pages show is sent once, to the command that serves them.
+    // The same without a browser that takes the cores from the servers: what pages show is sent
+    // once, to the command that serves them.
     let alone = load(muster, seconds).await?;
     drop(dashboard);
     let after = load(muster, seconds).await?;

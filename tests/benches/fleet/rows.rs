@@ -13,7 +13,8 @@ use crate::system::{System, Watcher, Writer, cpu, memory, quiet};
 
 /// Clients that wait for an answer each before they send the next command; a row each.
 pub(crate) const CLIENTS: [usize; 3] = [1, 64, 1000];
-/// Connections of all writers together at most, as etcd's own benchmark is run; the rest share them.
+/// Connections of all writers together at most, as etcd's own benchmark is run; the rest share
+/// them.
 const CONNECTIONS_MAX: usize = 99;
 /// Writers that deliver changes.
 const DELIVERING: usize = 999;
@@ -174,8 +175,8 @@ async fn attach<S: System>(system: &S, count: usize) -> Result<(Vec<S::Watcher>,
     Ok((watchers.into_iter().map(|(_, watcher)| watcher).collect(), attach))
 }
 
-/// Changes something for each watcher and waits until all have heard of it. A wait is from before the change is asked for
-/// until the watcher has it.
+/// Changes something for each watcher and waits until all have heard of it. A wait is from before
+/// the change is asked for until the watcher has it.
 async fn deliver<S: System>(
     system: &S,
     writers: &[S::Writer],
@@ -222,7 +223,8 @@ async fn restore<W: Writer>(writers: &[W], count: usize) -> Result<()> {
     Ok(())
 }
 
-/// Does something for each number from zero on, by [`DELIVERING`] clients; gives the results in order.
+/// Does something for each number from zero on, by [`DELIVERING`] clients; gives the results in
+/// order.
 async fn in_turns<W, T, F, Fut>(writers: &[W], count: usize, work: F) -> Result<Vec<T>>
 where
     W: Writer,

@@ -19,7 +19,8 @@ pub(crate) trait System: Send + Sync {
     /// A client that waits for changes.
     type Watcher: Watcher;
 
-    /// A new connection for writers; they are spread over the servers, the first one is to the leader.
+    /// A new connection for writers; they are spread over the servers, the first one is to the
+    /// leader.
     fn writer(&self, number: usize) -> impl Future<Output = Result<Self::Writer>> + Send;
 
     /// What a watcher needs to attach; made beforehand, so that it is not measured.
@@ -34,7 +35,8 @@ pub(crate) trait Writer: Clone + Send + Sync + 'static {
     /// Has one command of [`COMMAND_BYTES`] made durable.
     fn command(&self) -> impl Future<Output = Result<()>> + Send;
 
-    /// The same, but what it leaves takes the place of what its last turn left: for rows of minutes. No two may use one number.
+    /// The same, but what it leaves takes the place of what its last turn left: for rows of
+    /// minutes. No two may use one number.
     fn replace(&self, number: usize, turn: usize) -> impl Future<Output = Result<()>> + Send;
 
     /// Has [`CHANGE_BYTES`] told to a watcher; `round` tells one change from another.
@@ -68,7 +70,8 @@ pub(crate) fn cpu(processes: &[u32]) -> Result<Duration> {
     let mut ticks = 0;
     for process in processes {
         let stat = std::fs::read_to_string(format!("/proc/{process}/stat")).context("a server has ended")?;
-        // After the name in brackets: state is the third field, utime and stime are the fourteenth and fifteenth.
+        // After the name in brackets: state is the third field, utime and stime are the fourteenth
+        // and fifteenth.
         let fields: Vec<&str> = stat.rsplit_once(')').context("no stat")?.1.split_whitespace().collect();
         let field = |at: usize| fields.get(at).and_then(|text| text.parse::<u64>().ok()).context("no CPU time");
         ticks += field(11)? + field(12)?;
@@ -90,7 +93,8 @@ pub(crate) fn memory(processes: &[u32]) -> Result<u64> {
     Ok(bytes)
 }
 
-/// Waits until the servers have nothing more to do: what they do after an answer must not be measured as part of the next row.
+/// Waits until the servers have nothing more to do: what they do after an answer must not be
+/// measured as part of the next row.
 ///
 /// # Errors
 /// If a server is gone.

@@ -1,4 +1,5 @@
-//! A target for each parser that meets bytes from outside. None may panic or hang. Its seeds are in `corpus/`, under its name.
+//! A target for each parser that meets bytes from outside. None may panic or hang. Its seeds are in
+//! `corpus/`, under its name.
 //!
 //! Checksums are put right first: an attacker can do that, and a fuzzer can't.
 

@@ -1,7 +1,7 @@
 //! Looks for every secret of a stopped server in files where none may be.
 //!
-//! Exit codes: 0 nothing was found, 1 a secret was found, 2 there is no secret to look for (or wrong usage), 3 it could
-//! not look.
+//! Exit codes: 0 nothing was found, 1 a secret was found, 2 there is no secret to look for (or
+//! wrong usage), 3 it could not look.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;

@@ -1,6 +1,8 @@
-//! A process to be killed: proposes serials through the real consensus on a real disk, and says which are acknowledged.
+//! A process to be killed: proposes serials through the real consensus on a real disk, and says
+//! which are acknowledged.
 //!
-//! `storage_load DIRECTORY` prints `have N` for each serial that is there after opening, `ready`, and then `ack N` for each that was acknowledged, until it is killed or standard input ends.
+//! `storage_load DIRECTORY` prints `have N` for each serial that is there after opening, `ready`,
+//! and then `ack N` for each that was acknowledged, until it is killed or standard input ends.
 
 use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};

@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use super::Variable;
 
-/// A fault of the disk of one process; synchronisations are fsync and fdatasync of files and directories, counted from 1.
+/// A fault of the disk of one process; synchronisations are fsync and fdatasync of files and
+/// directories, counted from 1.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fault {
     /// The power goes at the synchronisation of this number instead.
     CutAt(u64),
-    /// The synchronisation of this number fails with EIO, as on Linux: once for each handle of that file.
+    /// The synchronisation of this number fails with EIO, as on Linux: once for each handle of that
+    /// file.
     FailAt(u64),
     /// After so many bytes were written the disk is full, for ever.
     FullAt(u64),

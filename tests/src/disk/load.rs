@@ -1,4 +1,5 @@
-//! The program `storage_load`: proposes serials through the real consensus, and says which are acknowledged.
+//! The program `storage_load`: proposes serials through the real consensus, and says which are
+//! acknowledged.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -13,7 +14,8 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::Variable;
 
-/// How long one may live: one that hangs must fail its test, not hang it. Some take seconds on a busy machine.
+/// How long one may live: one that hangs must fail its test, not hang it. Some take seconds on a
+/// busy machine.
 const LIFE_MAX: Duration = Duration::from_secs(120);
 
 /// A running `storage_load`; killed when dropped, and when it lives too long.

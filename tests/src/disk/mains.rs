@@ -15,8 +15,9 @@ use crate::process::build_shim;
 /// A variable of a process' environment.
 pub type Variable = (&'static str, OsString);
 
-/// Where disks are plugged in. Cutting it cuts all of them at the same instant: from then on nothing becomes durable and no
-/// synchronisation returns, in any process, so that it does not matter when each of them is killed.
+/// Where disks are plugged in. Cutting it cuts all of them at the same instant: from then on
+/// nothing becomes durable and no synchronisation returns, in any process, so that it does not
+/// matter when each of them is killed.
 ///
 /// ```text
 /// let variables = mains.plug_in(&data_dir)?;      // once per process, set for each start of it
@@ -47,8 +48,8 @@ impl Mains {
         Ok(Self { shim, off: home.path().join("off"), disks: Vec::new(), home })
     }
 
-    /// Plugs in the disk that a data directory lies on; what is in it now counts as durable. Gives the variables that the
-    /// process on it needs, at each start.
+    /// Plugs in the disk that a data directory lies on; what is in it now counts as durable. Gives
+    /// the variables that the process on it needs, at each start.
     ///
     /// # Errors
     /// Those of the operating system.
@@ -67,8 +68,9 @@ impl Mains {
         Ok(variables)
     }
 
-    /// Gives the variables of a process on a disk that keeps its power and synchronises as it always did: for faults that only
-    /// take time. Nothing is remembered of it, so it costs nothing between them.
+    /// Gives the variables of a process on a disk that keeps its power and synchronises as it
+    /// always did: for faults that only take time. Nothing is remembered of it, so it costs nothing
+    /// between them.
     #[must_use]
     pub fn bypass(&self, data_dir: &Path) -> Vec<Variable> {
         vec![("LD_PRELOAD", self.shim.clone().into()), ("SHIM_ROOT", data_dir.into())]
@@ -93,7 +95,8 @@ impl Mains {
         Ok(fs::write(&self.off, [])?)
     }
 
-    /// Makes of each data directory what is left after the cut, and turns the power on. All processes must be dead.
+    /// Makes of each data directory what is left after the cut, and turns the power on. All
+    /// processes must be dead.
     ///
     /// # Errors
     /// Those of the operating system.

@@ -18,8 +18,8 @@ const PAGE_BYTES: usize = 4096;
 pub enum Cut {
     /// All of it is gone: bytes, lengths, and the entries of directories.
     Strict,
-    /// Each page of a file and its length survive or not, by chance, as on a disk that reorders; of each directory, either all
-    /// its new entries do or none.
+    /// Each page of a file and its length survive or not, by chance, as on a disk that reorders; of
+    /// each directory, either all its new entries do or none.
     Torn,
 }
 

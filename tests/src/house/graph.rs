@@ -1,4 +1,5 @@
-//! Who depends on whom, as cargo resolves it for Linux. Never touches the network if the registry's cache has what is needed.
+//! Who depends on whom, as cargo resolves it for Linux. Never touches the network if the registry's
+//! cache has what is needed.
 
 use std::collections::BTreeSet;
 use std::process::Command;

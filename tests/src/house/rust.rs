@@ -1,5 +1,5 @@
-//! Rust source as far as the house rules need it: code without comments and literals, functions and their length, and which
-//! rooms (top modules of the crate) a file enters.
+//! Rust source as far as the house rules need it: code without comments and literals, functions and
+//! their length, and which rooms (top modules of the crate) a file enters.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,8 @@ pub struct Function {
     pub lines: usize,
 }
 
-/// The text with every comment, string and character literal blanked; line breaks stay where they are.
+/// The text with every comment, string and character literal blanked; line breaks stay where they
+/// are.
 pub fn code(text: &str) -> String {
     let source: Vec<char> = text.chars().collect();
     let mut out = String::with_capacity(text.len());
@@ -148,7 +149,8 @@ pub fn functions(code: &str) -> Vec<Function> {
     for start in words(code, "fn") {
         let after = &code[start + 2..];
         let name: String = after.trim_start().chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect();
-        // `fn(` is a type; a `;` before the body is a declaration, but `;` also stands in `[u8; 4]`.
+        // `fn(` is a type; a `;` before the body is a declaration, but `;` also stands in
+        // `[u8; 4]`.
         if name.is_empty() {
             continue;
         }
@@ -160,7 +162,8 @@ pub fn functions(code: &str) -> Vec<Function> {
     found
 }
 
-/// Where the body begins, in a signature that begins with the name; `None` for a declaration without one.
+/// Where the body begins, in a signature that begins with the name; `None` for a declaration
+/// without one.
 fn body_start(signature: &str) -> Option<usize> {
     let mut depth = 0_i32;
     for (at, c) in signature.char_indices() {
@@ -188,7 +191,8 @@ pub fn names(code: &str, path: &str) -> bool {
     words(code, path).next().is_some()
 }
 
-/// The top modules of `package` (`crate` for its own) that `code` reaches, in `use` lines of any shape and in paths.
+/// The top modules of `package` (`crate` for its own) that `code` reaches, in `use` lines of any
+/// shape and in paths.
 pub fn modules_entered(code: &str, package: &str) -> BTreeSet<String> {
     let mut modules = BTreeSet::new();
     for at in words(code, package) {

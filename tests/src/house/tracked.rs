@@ -18,7 +18,8 @@ pub fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").canonicalize().expect("the package that is being tested exists")
 }
 
-/// Every file that git tracks, in order of path. Files that were deleted but not yet committed are left out.
+/// Every file that git tracks, in order of path. Files that were deleted but not yet committed are
+/// left out.
 pub fn all() -> Vec<Tracked> {
     let root = root();
     let output = Command::new("git")

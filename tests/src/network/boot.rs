@@ -1,5 +1,6 @@
-//! Machines without a disk that boot over a [`Network`]: QEMU's software emulation, DHCP by dnsmasq, kernel and image by busybox, and all else by
-//! Muster's own servers. `tests/network-boot` prepares kernel, image and agent.
+//! Machines without a disk that boot over a [`Network`]: QEMU's software emulation, DHCP by
+//! dnsmasq, kernel and image by busybox, and all else by Muster's own servers. `tests/network-boot`
+//! prepares kernel, image and agent.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -34,8 +35,8 @@ pub struct BootFiles {
     _made: Option<TempDir>,
 }
 
-/// The files, if they are there and this machine can boot others; else none, with a word on standard error. Where `MUSTER_TESTS_REQUIRE` names
-/// `network-boot`, as in CI, that is an error.
+/// The files, if they are there and this machine can boot others; else none, with a word on
+/// standard error. Where `MUSTER_TESTS_REQUIRE` names `network-boot`, as in CI, that is an error.
 ///
 /// # Errors
 /// See above.
@@ -60,7 +61,8 @@ pub fn boot_files() -> Result<Option<BootFiles>> {
     Ok(None)
 }
 
-/// A release with the agent of these tests, which is no static one and larger: the image has the same C library as Debian 12 here.
+/// A release with the agent of these tests, which is no static one and larger: the image has the
+/// same C library as Debian 12 here.
 fn release_of_tests() -> Result<TempDir> {
     let folder = tempfile::Builder::new().prefix("muster-boot-files-").tempdir()?;
     let (agent, release) = (folder.path().join("muster-agent"), folder.path().join("release"));
@@ -107,7 +109,8 @@ impl PoweredOn {
 }
 
 impl Network {
-    /// Turns on a machine that takes its address and `script`, a URL, by DHCP. `{files}` in the URL stands for where kernel and image are.
+    /// Turns on a machine that takes its address and `script`, a URL, by DHCP. `{files}` in the URL
+    /// stands for where kernel and image are.
     ///
     /// # Errors
     /// If a program of it does not start.

@@ -11,7 +11,8 @@ use anyhow::{Context as _, Result, ensure};
 use super::Faults;
 use crate::process::tool;
 
-/// Why this machine can't have a network of ours. Tried once: the tests of one process would meet in the namespace.
+/// Why this machine can't have a network of ours. Tried once: the tests of one process would meet
+/// in the namespace.
 pub(super) fn why_not() -> Option<String> {
     static TRIED: OnceLock<Option<String>> = OnceLock::new();
     TRIED.get_or_init(try_one).clone()

@@ -59,7 +59,8 @@ pub async fn call(channel: Channel, path: &str) -> Result<Outcome> {
 }
 
 fn outcome_of(status: Status) -> Outcome {
-    // A status that tonic made of a broken connection has a source; one that a server sent has none.
+    // A status that tonic made of a broken connection has a source; one that a server sent has
+    // none.
     if let Some(source) = std::error::Error::source(&status) {
         return Outcome::NotLetIn(format!("{source:?}"));
     }

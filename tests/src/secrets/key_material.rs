@@ -1,4 +1,5 @@
-//! What is secret in a private key: its private numbers. Modulus, point and algorithm are in every certificate.
+//! What is secret in a private key: its private numbers. Modulus, point and algorithm are in every
+//! certificate.
 
 use anyhow::{Context as _, Result, bail, ensure};
 use base64::Engine as _;
@@ -8,7 +9,8 @@ const INTEGER: u8 = 0x02;
 const OCTET_STRING: u8 = 0x04;
 const SEQUENCE: u8 = 0x30;
 
-/// The private numbers of the first private key in a PEM text, or of one in DER (PKCS#8, PKCS#1, SEC1).
+/// The private numbers of the first private key in a PEM text, or of one in DER (PKCS#8, PKCS#1,
+/// SEC1).
 pub(super) fn of(key: &[u8]) -> Result<Vec<(&'static str, Vec<u8>)>> {
     match std::str::from_utf8(key) {
         Ok(text) if text.contains("-----BEGIN") => of_der(&der_of_pem(text)?),

@@ -57,7 +57,8 @@ fn collect(path: &Path, files: &mut BTreeSet<PathBuf>) -> Result<()> {
     Ok(())
 }
 
-/// Without blanks and line breaks, the escaped ones of JSON and Debug too: so a PEM body or a list of numbers is one line.
+/// Without blanks and line breaks, the escaped ones of JSON and Debug too: so a PEM body or a list
+/// of numbers is one line.
 fn joined(content: &[u8]) -> Vec<u8> {
     let mut text = Vec::with_capacity(content.len());
     let mut rest = content;

@@ -70,7 +70,8 @@ fn add_bootstrap_token(inventory: &mut Inventory, sealer: &Sealer, token: &Boots
     Ok(())
 }
 
-/// The state of a stopped server with this id. Opening takes a lock and may write, so it is done with a copy.
+/// The state of a stopped server with this id. Opening takes a lock and may write, so it is done
+/// with a copy.
 ///
 /// # Errors
 /// If the data can't be read.

@@ -39,7 +39,8 @@ impl Background {
 pub struct Program {
     /// The file `muster` of another revision.
     pub file: Option<PathBuf>,
-    /// The newest version of the state that it plays to know: `muster_state::version` has what came with the next one then.
+    /// The newest version of the state that it plays to know: `muster_state::version` has what came
+    /// with the next one then.
     pub knows: Option<u8>,
 }
 
@@ -77,7 +78,8 @@ impl Default for ServerSettings {
 }
 
 impl Server {
-    /// The program `muster` where this server is: the one that somebody installed there, if there is one.
+    /// The program `muster` where this server is: the one that somebody installed there, if there
+    /// is one.
     pub(super) fn command(&self) -> Result<Command> {
         let installed = self.home.join(INSTALLED);
         let there = if installed.exists() { &installed } else { &binaries()?.muster };
@@ -107,7 +109,8 @@ impl Server {
         }
     }
 
-    /// Gives its host an operator of its own, as every voter's host has one, from the next start on.
+    /// Gives its host an operator of its own, as every voter's host has one, from the next start
+    /// on.
     pub fn operate_itself(&mut self) {
         self.operator = self.home.join("operator");
     }
@@ -187,7 +190,8 @@ impl Server {
         Ok(fs::write(self.settings_file(), text.replace("[server]\n", &line))?)
     }
 
-    /// Puts its data directory on a disk that may lose its power, from its next start on; what is in it counts as durable.
+    /// Puts its data directory on a disk that may lose its power, from its next start on; what is
+    /// in it counts as durable.
     ///
     /// # Errors
     /// As [`Mains::plug_in`].

@@ -1,4 +1,5 @@
-//! Many seeds on all cores, and what is kept of one that fails: enough to run it again and to see what happened.
+//! Many seeds on all cores, and what is kept of one that fails: enough to run it again and to see
+//! what happened.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -42,7 +43,8 @@ pub struct Record {
     pub violations: Vec<String>,
 }
 
-/// Runs seeds from `first` on, `count` of them, on all cores. Ends early after a failure if `until_failure`.
+/// Runs seeds from `first` on, `count` of them, on all cores. Ends early after a failure if
+/// `until_failure`.
 #[must_use]
 pub fn run_seeds(first: u64, count: u64, until_failure: bool) -> Summary {
     let began = Instant::now();
@@ -99,7 +101,8 @@ impl std::fmt::Display for Summary {
     }
 }
 
-/// Keeps a failure in a directory: `seed-<n>.json` to run again, `seed-<n>.log` to read. Gives the first.
+/// Keeps a failure in a directory: `seed-<n>.json` to run again, `seed-<n>.log` to read. Gives the
+/// first.
 ///
 /// # Errors
 /// Those of the file system.

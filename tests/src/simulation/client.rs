@@ -110,14 +110,16 @@ impl Client {
     async fn propose(&mut self, step: &Step, ask: Ask) -> Ended {
         let request = step.request.then(|| self.next_request());
         let Some(command) = commands::command(step.object, ask, request) else { return Ended::Nothing };
-        // A machine that comes again with the same key is known; nothing else tells a repetition from something new.
+        // A machine that comes again with the same key is known; nothing else tells a repetition
+        // from something new.
         let may_repeat = step.request || matches!(ask, Ask::Redeem { .. });
         let mut doubtful = false;
         for attempt in 0..ATTEMPTS {
             match self.attempt(step, attempt, command.clone()).await {
                 Attempt::Answered(reply) => {
                     let ended = self.answered(step, &command, reply).await;
-                    // Whatever this attempt was told, an earlier one that is not the same request may still be carried out.
+                    // Whatever this attempt was told, an earlier one that is not the same request
+                    // may still be carried out.
                     let is_settled = !doubtful || step.request || matches!(ended, Ended::Answered(_, Answer::Done));
                     return if is_settled { ended } else { Ended::Unknown };
                 }

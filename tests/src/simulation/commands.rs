@@ -1,4 +1,5 @@
-//! The clients' operations as Muster's own commands, and its replies as answers; and what must be there before they begin.
+//! The clients' operations as Muster's own commands, and its replies as answers; and what must be
+//! there before they begin.
 
 use std::collections::BTreeMap;
 
@@ -166,7 +167,8 @@ pub fn look(state: &State, object: Object) -> Value {
     }
 }
 
-/// Whether a state shows that an operation was done; `true` for those that leave nothing of their own.
+/// Whether a state shows that an operation was done; `true` for those that leave nothing of their
+/// own.
 #[must_use]
 pub fn shows(state: &State, object: Object, ask: Ask) -> bool {
     match (object, ask) {

@@ -1,5 +1,6 @@
-//! What only a leader does: a task in every server's process that proposes, while it leads, with its term as the fence. So one
-//! sees that nothing of an older term is carried out after something of a newer one.
+//! What only a leader does: a task in every server's process that proposes, while it leads, with
+//! its term as the fence. So one sees that nothing of an older term is carried out after something
+//! of a newer one.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -62,8 +63,8 @@ fn note(actions: &Actions, fenced: Fenced) -> usize {
     actions.len() - 1
 }
 
-/// Holds what leaders proposed against a state: each was carried out as often as its proposer was told, and never after
-/// something of a newer term.
+/// Holds what leaders proposed against a state: each was carried out as often as its proposer was
+/// told, and never after something of a newer term.
 #[must_use]
 pub fn judge(state: &State, actions: &[Fenced]) -> Vec<String> {
     let mut wrong = Vec::new();

@@ -1,4 +1,5 @@
-//! A simulated disk that carries one server's log: what was written and not synchronised may be gone after a power cut.
+//! A simulated disk that carries one server's log: what was written and not synchronised may be
+//! gone after a power cut.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -51,8 +52,8 @@ impl Disk {
         Box::new(Opened { disk: self.clone(), cut: platter.cuts, visible: platter.durable.clone() })
     }
 
-    /// Cuts the power: of the batches that were not synchronised the oldest `kept` survive, for a backend writes in order, and
-    /// each is whole or not there.
+    /// Cuts the power: of the batches that were not synchronised the oldest `kept` survive, for a
+    /// backend writes in order, and each is whole or not there.
     pub fn cut_power(&self, kept: usize) {
         let mut platter = self.platter();
         platter.cuts += 1;

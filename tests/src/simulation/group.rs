@@ -1,5 +1,5 @@
-//! The servers of a run, and who watches over them: restarts what ended, changes the group as it should be, and looks for
-//! what must never be.
+//! The servers of a run, and who watches over them: restarts what ended, changes the group as it
+//! should be, and looks for what must never be.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -22,8 +22,8 @@ const WATCH_EVERY: Duration = Duration::from_millis(100);
 /// How long one change of the group may take before another is tried.
 const CHANGE_WITHIN: Duration = Duration::from_secs(3);
 
-/// Entries that a learner may be behind to be given its vote, as in Muster itself: one that has nothing yet votes for nobody, and
-/// a group that needs its vote would wait for it.
+/// Entries that a learner may be behind to be given its vote, as in Muster itself: one that has
+/// nothing yet votes for nobody, and a group that needs its vote would wait for it.
 const LAG_MAX: u64 = 64;
 
 /// The group.
@@ -42,7 +42,8 @@ pub struct Group {
     seed: u64,
     snapshot_every: u64,
     inner: Mutex<Inner>,
-    /// Held while the group is changed: one who is let go must not be brought back by who has not heard of it.
+    /// Held while the group is changed: one who is let go must not be brought back by who has not
+    /// heard of it.
     changing: tokio::sync::Mutex<()>,
 }
 
@@ -86,7 +87,8 @@ impl Group {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Adds a server with a number that nobody ever had, the next one or, out of turn, the one after. Not started.
+    /// Adds a server with a number that nobody ever had, the next one or, out of turn, the one
+    /// after. Not started.
     pub fn add_server(&self, out_of_turn: bool) -> Arc<Server> {
         let mut inner = self.inner();
         let next = inner.servers.keys().next_back().map_or(1, |last| last + 1);
@@ -190,7 +192,8 @@ impl Group {
         }
     }
 
-    /// Restarts a server that ended itself for a reason, as its supervisor would, and notes what it is.
+    /// Restarts a server that ended itself for a reason, as its supervisor would, and notes what it
+    /// is.
     async fn look_after(&self, server: &Arc<Server>) {
         if let Some(why) = server.suicide() {
             self.journal.note(format_args!("server {} ended itself: {why}", server.id));
@@ -258,7 +261,8 @@ impl Group {
         self.journal.note(format_args!("members changed by server {}: {said}", leader.id));
     }
 
-    /// Takes a server out of the group and ends it, if it does not vote any more. Gives whether it is out.
+    /// Takes a server out of the group and ends it, if it does not vote any more. Gives whether it
+    /// is out.
     pub async fn remove(&self, leaving: &Arc<Server>) -> bool {
         let _changing = self.changing.lock().await;
         let Some((leader, status)) = self.leader().and_then(|leader| Some((leader.clone(), leader.status()?))) else {
@@ -278,7 +282,8 @@ impl Group {
         true
     }
 
-    /// Everybody runs, knows the same leader, has applied the same, and the group is as it should be.
+    /// Everybody runs, knows the same leader, has applied the same, and the group is as it should
+    /// be.
     #[must_use]
     pub fn is_whole(&self) -> bool {
         let servers = self.servers();

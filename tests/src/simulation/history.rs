@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use super::linearizability::{Span, Verdict, check};
 use super::objects::{Answer, Ask, Object, SingleCopy};
 
-/// One operation of one client. An attempt that is repeated under the same request is part of the same operation.
+/// One operation of one client. An attempt that is repeated under the same request is part of the
+/// same operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Operation {
     /// Number of the client.

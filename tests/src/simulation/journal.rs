@@ -1,4 +1,5 @@
-//! What happened in a run, in order: lines for whoever looks into a failure, and one number by which two runs are compared.
+//! What happened in a run, in order: lines for whoever looks into a failure, and one number by
+//! which two runs are compared.
 
 use std::fmt::Write as _;
 use std::sync::atomic::{AtomicU64, Ordering};

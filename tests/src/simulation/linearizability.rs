@@ -1,8 +1,9 @@
-//! Is there one order of these operations, each at a moment between its call and its return, in which a single copy of
-//! the object would have answered as it did? (Wing and Gong, with Lowe's memory of what was tried.)
+//! Is there one order of these operations, each at a moment between its call and its return, in
+//! which a single copy of the object would have answered as it did? (Wing and Gong, with Lowe's
+//! memory of what was tried.)
 //!
-//! Knows nothing of Muster: a [`Model`] says what a single copy does. Histories are to be cut by object first, for the
-//! search is exponential in the number of operations that overlap.
+//! Knows nothing of Muster: a [`Model`] says what a single copy does. Histories are to be cut by
+//! object first, for the search is exponential in the number of operations that overlap.
 
 use std::collections::HashSet;
 use std::hash::Hash;
@@ -25,7 +26,8 @@ pub trait Model {
 pub struct Span<I, O> {
     /// When it was called. Moments of one history are all different.
     pub called: u64,
-    /// When its answer came, and which; `None` if it never came. Then it may take place at any time after the call, or never.
+    /// When its answer came, and which; `None` if it never came. Then it may take place at any time
+    /// after the call, or never.
     pub returned: Option<(u64, O)>,
     /// The request.
     pub input: I,
@@ -36,14 +38,15 @@ pub struct Span<I, O> {
 pub enum Verdict {
     /// There is an order.
     Legal,
-    /// There is none. Holds the most operations that could be put in order, as indices into the history, so that one sees
-    /// after which of them it ends.
+    /// There is none. Holds the most operations that could be put in order, as indices into the
+    /// history, so that one sees after which of them it ends.
     Illegal(Vec<usize>),
     /// Given up after that many steps.
     Undecided,
 }
 
-/// Steps after which the search gives up: a fraction of a second. A history of the simulation takes a few thousand.
+/// Steps after which the search gives up: a fraction of a second. A history of the simulation takes
+/// a few thousand.
 pub const STEPS_MAX: usize = 1_000_000;
 
 /// Looks for an order.
@@ -119,8 +122,8 @@ impl<M: Model> Search<'_, M> {
         Verdict::Illegal(self.longest)
     }
 
-    /// What may come next: what was called before the first of the answers still missing came. Those with answers are tried
-    /// first, the earliest call before the others.
+    /// What may come next: what was called before the first of the answers still missing came.
+    /// Those with answers are tried first, the earliest call before the others.
     fn frame(&self, state: M::State, done: Vec<u64>, from: usize) -> Frame<M::State> {
         let passed = self.answered[from..].iter().take_while(|index| is_in(&done, **index)).count();
         let from = from + passed;

@@ -1,4 +1,5 @@
-//! The wire between simulated servers: messages are calls, and [`super::network_faults`] says what becomes of each.
+//! The wire between simulated servers: messages are calls, and [`super::network_faults`] says what
+//! becomes of each.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
@@ -71,14 +72,16 @@ impl Network {
         };
     }
 
-    /// The process of a server has died. Its machine is there, and ends its connections: those hear it whom it reaches.
+    /// The process of a server has died. Its machine is there, and ends its connections: those hear
+    /// it whom it reaches.
     pub fn hang_up(&self, id: ServerId) {
         let inner = self.inner();
         let reached = inner.servers.iter().filter(|(other, _)| inner.network_faults.passes(id, **other));
         reached.for_each(|(_, server)| server.handle.disconnected(id));
     }
 
-    /// These servers show voters' certificates from now on, as they do before they get the vote. Nobody takes them back.
+    /// These servers show voters' certificates from now on, as they do before they get the vote.
+    /// Nobody takes them back.
     pub fn certify(&self, voters: impl IntoIterator<Item = ServerId>) {
         self.inner().voters.extend(voters);
     }
@@ -149,7 +152,8 @@ pub struct Wire {
     pub network: Arc<Network>,
 }
 
-/// A connection on which nothing comes back for so long is given up: the wire looks whether its other end still lives.
+/// A connection on which nothing comes back for so long is given up: the wire looks whether its
+/// other end still lives.
 const BROKEN_AFTER: Duration = Duration::from_secs(3);
 
 fn unreachable<R>(why: &str) -> Answered<R> {
@@ -161,7 +165,8 @@ type Answered<R> = Result<R, TransportError>;
 type Slot<R> = Arc<Mutex<Option<oneshot::Sender<Answered<R>>>>>;
 
 impl Wire {
-    /// Sends a message, has each copy that arrives handled at the other end, and waits for the first answer that comes back.
+    /// Sends a message, has each copy that arrives handled at the other end, and waits for the
+    /// first answer that comes back.
     async fn call<R, F, H>(&self, to: ServerId, kind: Kind, within: Duration, handle: H) -> Answered<R>
     where
         R: Send + 'static,

@@ -28,8 +28,8 @@ pub enum Rule {
 /// How long a message takes where nothing is wrong, at least and at most.
 const CALM: (Duration, Duration) = (Duration::from_micros(200), Duration::from_millis(3));
 
-/// The rules in force, and a source of chance for each direction between two servers, so that one server's messages do not
-/// change the fate of another's.
+/// The rules in force, and a source of chance for each direction between two servers, so that one
+/// server's messages do not change the fate of another's.
 #[derive(Debug)]
 pub struct NetworkFaults {
     seed: u64,
@@ -82,7 +82,8 @@ impl NetworkFaults {
                 latest = latest.max(*delay);
             }
         }
-        // Drawn whether it is needed or not, so that a rule changes fates and not the order of draws.
+        // Drawn whether it is needed or not, so that a rule changes fates and not the order of
+        // draws.
         let (is_lost, is_doubled) = (random.u8(0..100) < lost, random.u8(0..100) < doubled);
         let [one, two] = [(); 2].map(|()| between(random, CALM.0, latest));
         match (is_lost, is_doubled) {

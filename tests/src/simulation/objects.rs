@@ -1,5 +1,5 @@
-//! What the clients of a simulation work on, cut into objects that can be judged one by one, and what a single copy of each
-//! would answer.
+//! What the clients of a simulation work on, cut into objects that can be judged one by one, and
+//! what a single copy of each would answer.
 
 use serde::{Deserialize, Serialize};
 

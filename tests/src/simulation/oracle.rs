@@ -1,4 +1,5 @@
-//! What must hold at the end: all servers hold the same bytes, in them is everything that was acknowledged, once, and their time is right.
+//! What must hold at the end: all servers hold the same bytes, in them is everything that was
+//! acknowledged, once, and their time is right.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +9,8 @@ use super::commands;
 use super::history::{Ended, History, Operation};
 use super::objects::{Answer, Ask, Object};
 
-/// How wrong the time in the state may be: two clocks that are off by minutes at the same moment are a majority of three.
+/// How wrong the time in the state may be: two clocks that are off by minutes at the same moment
+/// are a majority of three.
 const WRONG_MAX_MS: u64 = 10 * 60 * 1000;
 
 /// Compares the servers' states and holds the history and the true time against them.
@@ -48,7 +50,8 @@ fn difference((first, expected): (&u64, &[u8]), (id, bytes): (&u64, &[u8])) -> S
     format!("servers {first} and {id} hold different states, from byte {at}: {} / {}", around(expected), around(bytes))
 }
 
-/// What an operation must have left in the state, or must not have: how often, at least and at most.
+/// What an operation must have left in the state, or must not have: how often, at least and at
+/// most.
 fn misplaced(state: &State, operation: &Operation) -> Option<String> {
     let (least, most) = match operation.ended {
         Ended::Answered(_, Answer::Done) => (1, 1),

@@ -1,5 +1,5 @@
-//! What a seed means: who does what when, and what goes wrong when. Drawn before the run begins, so that nothing in the run
-//! changes it; it can be stored and run again.
+//! What a seed means: who does what when, and what goes wrong when. Drawn before the run begins, so
+//! that nothing in the run changes it; it can be stored and run again.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +13,8 @@ pub use faults::{Fault, Kind, Victim};
 /// Faults happen for this long, milliseconds of virtual time.
 pub const TROUBLE_MS: u64 = 20_000;
 
-/// Objects in every run. Eight counters, so that none is told of more often than its events are kept.
+/// Objects in every run. Eight counters, so that none is told of more often than its events are
+/// kept.
 pub const COUNTS: Counts = Counts { permits: 2, registers: 2, counters: 8 };
 
 /// Tokens in every run.
@@ -108,7 +109,8 @@ fn steps(random: &mut fastrand::Rng, client: u32, serial: &mut u32) -> Vec<Step>
 }
 
 fn operation(random: &mut fastrand::Rng, client: u32, serial: u32, at_ms: u64) -> (Object, Ask) {
-    // Which tokens are of interest moves on with time, so that each is fought over by several at once.
+    // Which tokens are of interest moves on with time, so that each is fought over by several at
+    // once.
     let token = u32::try_from(at_ms * u64::from(TOKENS) / (TROUBLE_MS + 1_000)).unwrap_or(0);
     match random.u32(0..20) {
         0..2 => (Object::Token(token), Ask::Mint),

@@ -1,4 +1,5 @@
-//! A simulated process: the tasks of one server, from a start to the end of it, that stop, go on and die together.
+//! A simulated process: the tasks of one server, from a start to the end of it, that stop, go on
+//! and die together.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Waker;

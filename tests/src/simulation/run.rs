@@ -63,7 +63,8 @@ pub struct Outcome {
 #[must_use]
 pub fn run(plan: &Plan) -> Outcome {
     let mut builder = tokio::runtime::Builder::new_current_thread();
-    // The driver has its turn when nothing else can run, so that nothing depends on how much was done before.
+    // The driver has its turn when nothing else can run, so that nothing depends on how much was
+    // done before.
     let runtime = builder.enable_time().start_paused(true).event_interval(EVENTS).build().expect("a runtime");
     runtime.block_on(async {
         let journal = Arc::new(Journal::new());

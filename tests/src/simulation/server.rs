@@ -1,4 +1,5 @@
-//! One simulated server: a disk, a clock and a directory that outlive its processes, and the process that runs now.
+//! One simulated server: a disk, a clock and a directory that outlive its processes, and the
+//! process that runs now.
 
 use std::future::Future;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -78,7 +79,8 @@ impl<R> Asked<R> {
 }
 
 impl Server {
-    /// A server with an empty disk, not running; with the seed of its run and the entries between two snapshots. Its files lie in memory where the machine has such a place.
+    /// A server with an empty disk, not running; with the seed of its run and the entries between
+    /// two snapshots. Its files lie in memory where the machine has such a place.
     ///
     /// # Panics
     /// If no directory can be made.
@@ -103,7 +105,8 @@ impl Server {
     /// Starts it, unless it runs, is held down, or is gone.
     ///
     /// # Errors
-    /// A sentence, if what lies on its disk is refused. After no fault of the simulation may that be so.
+    /// A sentence, if what lies on its disk is refused. After no fault of the simulation may that
+    /// be so.
     pub async fn start(&self) -> Result<(), String> {
         let (process, options, wire) = {
             let mut life = self.life();
@@ -147,8 +150,8 @@ impl Server {
         options
     }
 
-    /// Ends its process and keeps it down until [`Server::release`]. Of what was not synchronised the oldest `kept` batches
-    /// survive.
+    /// Ends its process and keeps it down until [`Server::release`]. Of what was not synchronised
+    /// the oldest `kept` batches survive.
     pub fn crash(&self, kept: usize) {
         self.life().held_down += 1;
         self.bury(kept);

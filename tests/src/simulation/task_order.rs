@@ -1,7 +1,9 @@
-//! The order in which the servers' tasks run that are ready at the same moment: that of their birth.
+//! The order in which the servers' tasks run that are ready at the same moment: that of their
+//! birth.
 //!
-//! tokio draws in which order it wakes those who wait for one value, and nobody can seed that draw. So a task that was woken
-//! takes a number here and waits until all that are ready have done the same; then they run one after the other, the oldest first.
+//! tokio draws in which order it wakes those who wait for one value, and nobody can seed that draw.
+//! So a task that was woken takes a number here and waits until all that are ready have done the
+//! same; then they run one after the other, the oldest first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
@@ -54,7 +56,8 @@ impl TaskOrder {
                 Poll::Ready(())
             })
             .await;
-            // Goes on only when no task is left that could run, so that all who are ready have come.
+            // Goes on only when no task is left that could run, so that all who are ready have
+            // come.
             tokio::task::yield_now().await;
             let ready = {
                 let mut inner = self.inner();

@@ -11,7 +11,8 @@ use super::server::Server;
 /// How long a hand-over may take.
 const HAND_OVER_WITHIN: Duration = Duration::from_secs(8);
 
-/// How long a power cut waits for a moment in which it can do harm: a healthy disk works one percent of the time.
+/// How long a power cut waits for a moment in which it can do harm: a healthy disk works one
+/// percent of the time.
 const HARM_WITHIN: Duration = Duration::from_secs(1);
 
 /// Tries to take a replaced server out before the end of the run does it.

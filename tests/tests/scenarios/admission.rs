@@ -1,5 +1,5 @@
-//! Who is let in and who is thrown out, with the real programs: a claim gets no keys, and no command that Muster prints removes a
-//! machine that works.
+//! Who is let in and who is thrown out, with the real programs: a claim gets no keys, and no
+//! command that Muster prints removes a machine that works.
 
 mod keys;
 mod leaving;

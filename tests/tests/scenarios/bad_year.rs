@@ -1,7 +1,8 @@
-//! A fleet of three servers and eight machines lives through a bad year: wrong clocks, a weekend, a broken disk, new addresses,
-//! 400 days in the dark, and the power is cut in each of them.
+//! A fleet of three servers and eight machines lives through a bad year: wrong clocks, a weekend, a
+//! broken disk, new addresses, 400 days in the dark, and the power is cut in each of them.
 //!
-//! Every machine is Ready at the end, and has joined its cluster once. Nobody types anything but what a screen has said.
+//! Every machine is Ready at the end, and has joined its cluster once. Nobody types anything but
+//! what a screen has said.
 
 use std::fs;
 
@@ -66,8 +67,8 @@ impl Year {
         Ok(Self { fleet, clock, mains, chance: Chance::new(), endpoint, cluster, machines: Vec::new() })
     }
 
-    /// Lines are printed for machines that have none that is good, and pasted on the next ones, until there are `count`; the power is
-    /// cut while they join.
+    /// Lines are printed for machines that have none that is good, and pasted on the next ones,
+    /// until there are `count`; the power is cut while they join.
     fn join(&mut self, count: usize) -> Result<()> {
         let lines = self.cluster.apply(&self.fleet.servers[0])?;
         let is_new = |line: &&Enrolment| self.machines.iter().all(|machine| machine.name() != line.node);
@@ -119,7 +120,8 @@ impl Year {
         self.all_are_ready()
     }
 
-    /// All servers have other addresses on the same day; machines find them by what they were told before.
+    /// All servers have other addresses on the same day; machines find them by what they were told
+    /// before.
     fn the_network_is_renumbered(&mut self) -> Result<()> {
         for number in 0..3 {
             self.fleet.servers[number].stop()?;
@@ -146,8 +148,8 @@ impl Year {
         self.all_are_ready()
     }
 
-    /// The leader's leaps while it leads. Nothing ends by it, and the list of servers says whose clock it is. The operator sits at the
-    /// first server, whose clock stays right.
+    /// The leader's leaps while it leads. Nothing ends by it, and the list of servers says whose
+    /// clock it is. The operator sits at the first server, whose clock stays right.
     fn one_clock_is_a_month_ahead(&mut self) -> Result<()> {
         let number = 1;
         let own = Clock::new()?;
@@ -164,7 +166,8 @@ impl Year {
             server["id"] == id.as_str() && ahead > 29 * DAY * 1000
         })?;
         self.all_are_ready()?;
-        // Its own certificate and its peers' are of another month now, so it stays out until its clock is right.
+        // Its own certificate and its peers' are of another month now, so it stays out until its
+        // clock is right.
         self.power_is_cut()?;
         self.all_are_ready()?;
         own.set(403 * DAY)?;
@@ -200,7 +203,8 @@ impl Year {
         self.fleet.servers.iter_mut().try_for_each(Server::wait_ready)
     }
 
-    /// Machines that are off come up as their unit starts them: without a token, and with the settings of the first day.
+    /// Machines that are off come up as their unit starts them: without a token, and with the
+    /// settings of the first day.
     fn boot(&mut self) -> Result<()> {
         for machine in &mut self.machines {
             if machine.ended()?.is_some() {

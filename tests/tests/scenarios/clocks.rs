@@ -1,4 +1,5 @@
-//! Clocks that are wrong, and what runs out while nobody looks: a fleet goes on by itself, under the pin it always had.
+//! Clocks that are wrong, and what runs out while nobody looks: a fleet goes on by itself, under
+//! the pin it always had.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -30,7 +31,8 @@ fn a_fleet_that_was_founded_in_1970_goes_on_when_its_clock_is_put_right() -> Res
     goes_on(&server, "early")?;
     let pin = server.endpoint()?.pin;
 
-    // While it runs: operators and machines find certificates that are valid now, under the same pin.
+    // While it runs: operators and machines find certificates that are valid now, under the same
+    // pin.
     clock.set(0)?;
     goes_on(&server, "late")?;
     assert_eq!(server.endpoint()?.pin, pin);

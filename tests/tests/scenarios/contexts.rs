@@ -26,7 +26,8 @@ fn a_context_learns_of_the_other_servers_and_survives_the_first_one() -> Result<
     assert!(server.muster(&["status", "--config", &config])?.code == 0);
     server.stop()?;
 
-    // The ports change while nobody asks. The host's own context knows it at the same start, not one later.
+    // The ports change while nobody asks. The host's own context knows it at the same start, not
+    // one later.
     let settings = server.settings_file();
     let text = fs::read_to_string(&settings)?;
     fs::write(&settings, text.replace("[log]", "[server.ports]\noperators = 9455\n[log]"))?;

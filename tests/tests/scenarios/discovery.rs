@@ -1,4 +1,5 @@
-//! Discovery files over HTTPS, from a real server, by a client that knows what kubeadm knows: a trust store, and no pin.
+//! Discovery files over HTTPS, from a real server, by a client that knows what kubeadm knows: a
+//! trust store, and no pin.
 
 use std::fs;
 
@@ -17,7 +18,8 @@ fn configure(server: &Server, lines: &str) -> Result<()> {
     Ok(fs::write(server.settings_file(), format!("{kept}[discovery]\nport = {PORT}\n{lines}"))?)
 }
 
-/// Status and body, if whoever answers shows a certificate for `name` that this authority vouches for.
+/// Status and body, if whoever answers shows a certificate for `name` that this authority vouches
+/// for.
 fn fetch(server: &Server, authority_pem: &str, name: &str) -> Result<(u16, String)> {
     let reply = HttpsClient::new(server, PORT, name, authority_pem)?.get(FILE)?;
     Ok((reply.code, reply.body))
@@ -40,7 +42,8 @@ fn the_fleets_own_certificate_is_trusted_by_who_has_its_root_alone() -> Result<(
     assert!(fetch(&server, &root, "join.example.org").is_err(), "a name that is not its own");
     let early = server.muster(&["join-command", "--cluster", "prod", "--discovery", "https"])?;
     assert!(early.code != 0 && early.stderr.contains("no control plane yet"), "{}", early.stderr);
-    // A name that a balancer has, and the certificate of the fleet: it stands in it after a restart.
+    // A name that a balancer has, and the certificate of the fleet: it stands in it after a
+    // restart.
     server.stop()?;
     configure(&server, &format!("url = \"{WEB_NAME}:443\"\n"))?;
     server.start()?;

@@ -1,4 +1,5 @@
-//! What an operations team reads and sends when something is wrong: `muster doctor` and `muster support`.
+//! What an operations team reads and sends when something is wrong: `muster doctor` and
+//! `muster support`.
 
 use std::fs;
 use std::net::TcpListener;

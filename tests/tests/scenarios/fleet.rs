@@ -125,7 +125,8 @@ fn a_fleet_gets_ready_and_repeats_no_finished_step_while_servers_and_agents_are_
     Ok(())
 }
 
-/// Waits until some machine has begun more steps than `before` (or all are Ready), and gives how many each has begun.
+/// Waits until some machine has begun more steps than `before` (or all are Ready), and gives how
+/// many each has begun.
 fn more_begun_than(before: &[usize], machines: &[(Machine, Enrolment)]) -> Result<Vec<usize>> {
     eventually("another step", SOON, || {
         let logs: Vec<String> = machines.iter().map(|(machine, _)| machine.log()).collect();

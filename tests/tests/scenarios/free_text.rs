@@ -1,4 +1,5 @@
-//! What people write freely: no secret gets into a cluster's spec, and no name or reason into an anonymous archive.
+//! What people write freely: no secret gets into a cluster's spec, and no name or reason into an
+//! anonymous archive.
 
 use std::fs;
 use std::process::Command;

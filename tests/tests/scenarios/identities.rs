@@ -1,4 +1,5 @@
-//! What certificates, statements and connections prove, asked by clients that do not keep to the rules.
+//! What certificates, statements and connections prove, asked by clients that do not keep to the
+//! rules.
 
 use anyhow::{Context as _, Result, bail};
 use muster_proto::join::v1::{Outcome as StepOutcome, Report};
@@ -275,7 +276,8 @@ async fn one_node_cannot_report_for_another() -> Result<()> {
         ..Report::default()
     };
     let mut stream = Attached::open(&server, &meddler, &worker_machine).await?;
-    // It is acknowledged, because sending it again would not change the answer; and it changes nothing.
+    // It is acknowledged, because sending it again would not change the answer; and it changes
+    // nothing.
     stream.report(report(1)).await?;
     let initialised = || -> Result<bool> {
         let list = server.json(&["cluster", "list"])?;

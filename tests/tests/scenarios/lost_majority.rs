@@ -1,4 +1,5 @@
-//! A fleet that has lost a majority of its servers for good: the one that is left gives a backup, and goes on alone.
+//! A fleet that has lost a majority of its servers for good: the one that is left gives a backup,
+//! and goes on alone.
 
 use anyhow::Result;
 use muster_tests::{ClusterFile, Fleet, Machine, Output, SOON, Server, WHILE, eventually};
@@ -29,7 +30,8 @@ fn the_survivor_of_a_lost_majority_gives_a_backup_and_goes_on_alone_with_its_mac
     let before = machine.rehearsed();
     let path = |name: &str| fleet.servers[0].home().join(name).display().to_string();
     let (file, key) = (path("fleet.muster"), path("backup.key"));
-    // The first call may come before the leader has noticed, and then nobody can say what became of it.
+    // The first call may come before the leader has noticed, and then nobody can say what became of
+    // it.
     eventually("a refusal that says what to do", SOON, || {
         match fleet.muster(&["backup", &file, "--key-file", &key]) {
             Ok(refused) if refused.code == 5 && refused.stderr.contains("muster storage backup") => Ok(()),

@@ -1,4 +1,5 @@
-//! A server of the fleet lies to operators, with its real key: a relay, or a voter that was removed.
+//! A server of the fleet lies to operators, with its real key: a relay, or a voter that was
+//! removed.
 
 use std::fs;
 

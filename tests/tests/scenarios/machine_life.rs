@@ -1,5 +1,6 @@
-//! What happens to machines in ordinary life, with the real programs: days off, a lock over a reboot, a server whose ports change, a copied
-//! disk, a closed terminal. A machine comes back by itself, or says what an operator has to do.
+//! What happens to machines in ordinary life, with the real programs: days off, a lock over a
+//! reboot, a server whose ports change, a copied disk, a closed terminal. A machine comes back by
+//! itself, or says what an operator has to do.
 
 use std::fs;
 use std::path::Path;
@@ -11,7 +12,8 @@ use serde_json::Value;
 /// What a rehearsed worker does from its enrolment until it is Ready.
 const JOINED: [&str; 2] = ["1 join", "1 ready"];
 
-/// A server with a cluster of one control plane, which has joined, and a pool that admits workers by token.
+/// A server with a cluster of one control plane, which has joined, and a pool that admits workers
+/// by token.
 fn with_control_plane(settings: &ServerSettings) -> Result<(Server, Machine)> {
     let mut server = Server::prepared_with(settings)?;
     server.start()?;
@@ -63,7 +65,8 @@ fn a_machine_that_was_off_for_days_proves_its_key_and_goes_on_where_it_was() -> 
     machine.kill()?;
 
     clock.set(2 * DAY)?;
-    // The server's own certificate has run out as well, and a leap of its clock counts after some seconds.
+    // The server's own certificate has run out as well, and a leap of its clock counts after some
+    // seconds.
     let endpoint =
         eventually("the server's new certificate", SOON, || server.endpoint().map_err(|error| format!("{error:#}")))?;
     machine.run(&endpoint, None, &[])?;

@@ -1,7 +1,9 @@
-//! Machines that join while servers die: the leader, the very server that a machine hangs on, and one that only stands still.
+//! Machines that join while servers die: the leader, the very server that a machine hangs on, and
+//! one that only stands still.
 //!
-//! Every agent has its current instruction again on another server, without a gap and without doing a finished step again; and
-//! what an old leader still wanted to do has come to nothing, for nobody was told anything twice.
+//! Every agent has its current instruction again on another server, without a gap and without doing
+//! a finished step again; and what an old leader still wanted to do has come to nothing, for nobody
+//! was told anything twice.
 
 use std::collections::BTreeSet;
 
@@ -96,7 +98,8 @@ fn steps_begun(machines: &[Machine]) -> Vec<usize> {
     machines.iter().map(|machine| machine.log().matches("step begins").count()).collect()
 }
 
-/// Waits until some machine has begun another step, or all are Ready; gives how many each has begun.
+/// Waits until some machine has begun another step, or all are Ready; gives how many each has
+/// begun.
 fn more_begun_than(before: Vec<usize>, machines: &[Machine]) -> Result<Vec<usize>> {
     eventually("another step", WHILE, || {
         let begun = steps_begun(machines);

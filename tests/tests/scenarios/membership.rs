@@ -85,7 +85,8 @@ fn any_server_answers_for_the_leader_and_a_removal_that_would_cost_the_majority_
         Ok(servers) if states(&servers).iter().all(|(id, _)| *id != "1") => Ok(()),
         other => Err(format!("{other:?}")),
     })?;
-    // The scenario's own context may be that of server 2 by now, and nobody removes their own access.
+    // The scenario's own context may be that of server 2 by now, and nobody removes their own
+    // access.
     let bob = fleet.servers[1].home().join("bob").display().to_string();
     eventually("another administrator", SOON, || {
         fleet.done(&["operator", "add", "bob", "--role", "administer", "--to", &bob]).map_err(|error| error.to_string())

@@ -1,4 +1,5 @@
-//! Alerts and graphs in `deploy`, with a real Prometheus that scrapes a fleet to which machines come; and traces.
+//! Alerts and graphs in `deploy`, with a real Prometheus that scrapes a fleet to which machines
+//! come; and traces.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -15,7 +16,8 @@ use tonic::{Request, Response, Status};
 
 const DEPLOY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy");
 
-/// All expressions of the panels, as they are when somebody looks at the last minute of the job `muster`.
+/// All expressions of the panels, as they are when somebody looks at the last minute of the job
+/// `muster`.
 fn expressions(dashboard: &Value) -> Result<Vec<String>> {
     let panels = dashboard["panels"].as_array().context("no panels")?;
     let targets = panels.iter().filter_map(|panel| panel["targets"].as_array()).flatten();

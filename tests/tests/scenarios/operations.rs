@@ -1,4 +1,5 @@
-//! The page for whoever is on call: each of its commands does what the page says, from top to bottom.
+//! The page for whoever is on call: each of its commands does what the page says, from top to
+//! bottom.
 
 use std::collections::VecDeque;
 use std::fs;
@@ -122,7 +123,8 @@ impl Scenario {
         }
     }
 
-    /// Puts sections into the settings of the server that the page speaks of, in the place of those of the same name.
+    /// Puts sections into the settings of the server that the page speaks of, in the place of those
+    /// of the same name.
     fn sets(&mut self, settings: &str) -> Result<()> {
         let settings: toml::Table = self.shell("server")?.led(settings)?.parse()?;
         let path: PathBuf = self.server("server")?.settings_file();

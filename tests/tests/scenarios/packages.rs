@@ -1,4 +1,5 @@
-//! What the packages of `deploy/package.sh` promise to whoever runs a fleet, as far as it can be read off their sources. `tests/packages/run.sh` installs them.
+//! What the packages of `deploy/package.sh` promise to whoever runs a fleet, as far as it can be
+//! read off their sources. `tests/packages/run.sh` installs them.
 
 use std::process::Command;
 

@@ -1,4 +1,5 @@
-//! The fleet's pages from a server, on another device of an operator's: a client that trusts the web, has no certificate, and keeps a cookie.
+//! The fleet's pages from a server, on another device of an operator's: a client that trusts the
+//! web, has no certificate, and keeps a cookie.
 
 use std::fs;
 use std::io::Read as _;

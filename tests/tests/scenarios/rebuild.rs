@@ -1,5 +1,5 @@
-//! What a lab does each week: a worker gets a new disk and comes back as what it was, the cluster is torn down, and built again under the
-//! same name with the same machines.
+//! What a lab does each week: a worker gets a new disk and comes back as what it was, the cluster
+//! is torn down, and built again under the same name with the same machines.
 
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::{ClusterFile, Machine, SOON, Server, eventually};

@@ -1,5 +1,5 @@
-//! Enrolments that must not succeed, with the real programs: each ends with a sentence that names the thing and the fix,
-//! and with its exit code.
+//! Enrolments that must not succeed, with the real programs: each ends with a sentence that names
+//! the thing and the fix, and with its exit code.
 
 use anyhow::{Context as _, Result};
 use muster_tests::{ClusterFile, EnrolmentEndpoint, MOMENT, Machine, SOON, Server, eventually};
@@ -130,7 +130,8 @@ fn a_token_that_is_spent_expired_revoked_malformed_unknown_or_for_somebody_else_
         rightful.run(&endpoint, Some(token), more)?;
         wait_phase(&server, &rightful.fingerprint_soon()?, "WaitingForInit")?;
     }
-    // Whoever came with a token that was used up, or had ended, was told of; the first on the winner's own page.
+    // Whoever came with a token that was used up, or had ended, was told of; the first on the
+    // winner's own page.
     let events = server.events()?;
     let misuses: Vec<&Value> = events.iter().filter(|event| event["reason"] == "TokenMisused").collect();
     assert_eq!(misuses.len(), 3, "{events:?}");

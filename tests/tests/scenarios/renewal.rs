@@ -93,7 +93,8 @@ async fn a_request_for_somebody_elses_name_binds_no_key() -> Result<()> {
     Ok(())
 }
 
-/// Hours by which the clocks are set forward: past two thirds of a certificate's day, before its end.
+/// Hours by which the clocks are set forward: past two thirds of a certificate's day, before its
+/// end.
 const HOURS_AHEAD: i64 = 18;
 
 #[test]

@@ -1,5 +1,5 @@
-//! A fleet that is backed up, lost, and goes on from the backup: what machines know of it stays right, what admitted
-//! somebody does not, and a backup shows nothing to whoever has no key.
+//! A fleet that is backed up, lost, and goes on from the backup: what machines know of it stays
+//! right, what admitted somebody does not, and a backup shows nothing to whoever has no key.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -11,7 +11,8 @@ use muster_tests::secrets::{Inventory, state_of};
 use muster_tests::{ClusterFile, Machine, SOON, Server, WHILE, eventually};
 use serde_json::Value;
 
-/// A fleet with two machines that have joined, a spent token and one that nobody used, and a backup of it.
+/// A fleet with two machines that have joined, a spent token and one that nobody used, and a backup
+/// of it.
 struct Fleet {
     server: Server,
     machines: Vec<Machine>,
@@ -123,7 +124,8 @@ async fn tokens_are_as_they_should_be(fleet: &Fleet) -> Result<()> {
     Ok(())
 }
 
-/// Each machine comes by itself, is shown as one that the backup has, and goes on once it was approved.
+/// Each machine comes by itself, is shown as one that the backup has, and goes on once it was
+/// approved.
 fn machines_come_back(fleet: &Fleet) -> Result<()> {
     let before: Vec<Vec<String>> = fleet.machines.iter().map(Machine::rehearsed).collect();
     let waiting = |node: &Value| node["next"].as_str().is_some_and(|next| next.contains("--replace"));

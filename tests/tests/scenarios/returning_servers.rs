@@ -1,4 +1,5 @@
-//! Servers that restart, are replaced, move and are copied: what happens to every fleet in its first years.
+//! Servers that restart, are replaced, move and are copied: what happens to every fleet in its
+//! first years.
 
 use std::fs;
 
@@ -50,7 +51,8 @@ fn a_host_whose_server_died_becomes_another_server_and_never_the_same_one() -> R
     Ok(())
 }
 
-/// Waits until the fleet lists a server at the address that it has now, as one that follows or leads.
+/// Waits until the fleet lists a server at the address that it has now, as one that follows or
+/// leads.
 fn is_found(fleet: &Fleet, number: usize) -> Result<()> {
     let (id, address) = (fleet.id(number).to_string(), format!("{}:9446", fleet.servers[number].address()));
     fleet.wait_server("a server that moved", |server| {

@@ -1,5 +1,5 @@
-//! Keys and certificates take the place of others while a fleet of three goes on: no command fails, no machine is let down, and
-//! what was replaced opens nothing any more.
+//! Keys and certificates take the place of others while a fleet of three goes on: no command fails,
+//! no machine is let down, and what was replaced opens nothing any more.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,8 @@ use muster_tests::secrets::state_of;
 use muster_tests::{ClusterFile, Fleet, Machine, SOON, Server, ServerSettings, WHILE, eventually};
 use serde_json::Value;
 
-/// A fleet of three with a cluster that has a control plane, so that there are secrets, and a use for them.
+/// A fleet of three with a cluster that has a control plane, so that there are secrets, and a use
+/// for them.
 fn founded() -> Result<(Fleet, Machine)> {
     let fleet = Fleet::of(3)?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]);
@@ -120,7 +121,8 @@ fn each_server_changes_its_seal_key_by_a_restart_and_the_one_before_is_destroyed
         restart(server)?;
         fleet.done(&["join-command", "--cluster", "prod"])?;
     }
-    // Each of them opens what it holds: the leader goes, and whoever leads next makes another join line.
+    // Each of them opens what it holds: the leader goes, and whoever leads next makes another join
+    // line.
     for _ in 0..2 {
         let leader = fleet.leader()?;
         restart(&mut fleet.servers[leader])?;

@@ -1,4 +1,5 @@
-//! Without its own seal key a server serves nobody and changes nothing; and a data directory has one server.
+//! Without its own seal key a server serves nobody and changes nothing; and a data directory has
+//! one server.
 
 use std::fs;
 use std::net::{SocketAddr, TcpStream};
@@ -26,8 +27,9 @@ fn write_key(path: &Path, text: &str) -> Result<()> {
     Ok(file.write_all(text.as_bytes())?)
 }
 
-/// What a missing or wrong key must not change: all but the clock, and what follows from a start. Each is recorded, with an event, counts for
-/// the weight of the state, and may have filled a window of the log, which is compared then.
+/// What a missing or wrong key must not change: all but the clock, and what follows from a start.
+/// Each is recorded, with an event, counts for the weight of the state, and may have filled a
+/// window of the log, which is compared then.
 fn secrets_of(state: State) -> Result<Value> {
     let mut state = serde_json::to_value(state)?;
     let fields = state.as_object_mut().context("a state is an object")?;

@@ -1,5 +1,5 @@
-//! No secret of a fleet is anywhere but where it belongs: not on a server's disk, not in a log, an event, a metric, an
-//! argument list, nor on a machine that has no use for it.
+//! No secret of a fleet is anywhere but where it belongs: not on a server's disk, not in a log, an
+//! event, a metric, an argument list, nor on a machine that has no use for it.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -62,7 +62,8 @@ impl Dashboard<'_> {
         Ok(seen)
     }
 
-    /// Presses every kind of button, for a machine that waits. What shows a token on purpose goes to `shown_once`; gives the enrolment token.
+    /// Presses every kind of button, for a machine that waits. What shows a token on purpose goes
+    /// to `shown_once`; gives the enrolment token.
     fn press_all(&mut self, id: &str, shown_once: &Path) -> Result<String> {
         let page = self.telephone.get(&format!("/machine/{id}"))?.body;
         let packed = page.split_once(r#"name="machine" value=""#).and_then(|(_, rest)| rest.split('"').next());
@@ -89,7 +90,8 @@ impl Dashboard<'_> {
     }
 }
 
-/// Looks at all of the dashboard. Gives the enrolment token that it made, and what opened it: a code and a cookie.
+/// Looks at all of the dashboard. Gives the enrolment token that it made, and what opened it: a
+/// code and a cookie.
 fn look_at_the_pages(
     server: &Server,
     authority: &WebAuthority,
@@ -274,7 +276,8 @@ fn planted_ones_are_found(collected: &Collected, inventory: &Inventory) -> Resul
     };
     let (code, words) = scan(&[&collected.collection])?;
     assert_eq!(code, Some(0), "{words}");
-    // The seal key lies beside the data directory, where it belongs; told to look there, the program finds it.
+    // The seal key lies beside the data directory, where it belongs; told to look there, the
+    // program finds it.
     let (code, words) = scan(&[&collected.collection, &collected.server.seal_key()])?;
     assert_eq!(code, Some(1), "{words}");
     assert!(words.contains("seal key"), "{words}");

@@ -1,4 +1,5 @@
-//! An enrolment token works exactly once, however many come with it at the same time and whatever dies meanwhile.
+//! An enrolment token works exactly once, however many come with it at the same time and whatever
+//! dies meanwhile.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -60,7 +61,8 @@ async fn all_at_once(
     half_when_told(server, machines, token, at_once).await
 }
 
-/// The same, but every other machine hears its challenge and then waits with its proof until it is told.
+/// The same, but every other machine hears its challenge and then waits with its proof until it is
+/// told.
 async fn half_when_told(
     server: &Arc<impl Enrolling>,
     machines: &[Arc<Applicant>],
@@ -138,7 +140,8 @@ async fn a_server_that_is_killed_while_64_redeem_one_token_lets_in_no_second_one
     let (mut server, machines) = (Arc::new(server), applicants()?);
     let (tell, told) = watch::channel(false);
     let first = half_when_told(&server, &machines, &token, told);
-    // Some answers are out by then, and as many machines send their proofs at the very moment of the kill.
+    // Some answers are out by then, and as many machines send their proofs at the very moment of
+    // the kill.
     let (victim, log) = (Arc::clone(&server), server.log_file());
     let killed = async move {
         let refused = eventually_async("the first refusal", SOON, async || {
@@ -159,7 +162,8 @@ async fn a_server_that_is_killed_while_64_redeem_one_token_lets_in_no_second_one
 
     let restarted = Arc::get_mut(&mut server).context("somebody still uses the server")?;
     restarted.kill_and_restart()?;
-    // Everybody comes again with the same key and the same token: the winner gets the same answer, nobody else any.
+    // Everybody comes again with the same key and the same token: the winner gets the same answer,
+    // nobody else any.
     let answers = all_at_once(&server, &machines, &token).await?;
     one_node(&server, &machines[one_winner(&early, &answers)?])
 }

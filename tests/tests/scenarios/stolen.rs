@@ -1,5 +1,5 @@
-//! Somebody has a server of the fleet in hand: a relay with its disk, memory and certificate, or a voter that was removed. No machine, token,
-//! cluster or operator is theirs.
+//! Somebody has a server of the fleet in hand: a relay with its disk, memory and certificate, or a
+//! voter that was removed. No machine, token, cluster or operator is theirs.
 
 use std::fs;
 use std::io::{Read as _, Seek as _, SeekFrom};
@@ -19,7 +19,8 @@ fn operate_itself(server: &mut Server) -> Result<()> {
     server.wait_ready()
 }
 
-/// A fleet with a relay, to which one of two machines that joined is attached, and a token that lets others in.
+/// A fleet with a relay, to which one of two machines that joined is attached, and a token that
+/// lets others in.
 fn with_relay() -> Result<(Fleet, Vec<Machine>, String)> {
     let mut fleet = Fleet::of(1)?;
     fleet.add_learner(&ServerSettings::default())?;
@@ -63,7 +64,8 @@ async fn a_relays_disk_and_memory_hold_no_secret_of_the_fleet_and_its_host_comma
     let bytes = dump_memory(relay.process_id().context("it runs")?, &relay.home().join("memory"))?;
     ensure!(bytes > 1_000_000, "{bytes} bytes of memory");
 
-    // Whoever is root on its host has its certificate and its folder of an operator, if there is one.
+    // Whoever is root on its host has its certificate and its folder of an operator, if there is
+    // one.
     let attempts: [&[&str]; 5] = [
         &["token", "create", "--cluster", "prod", "--pool", "worker"],
         &["join-command", "--cluster", "prod"],

@@ -1,8 +1,10 @@
-//! Three servers are upgraded one after the other, while operators and machines are at work: the earlier program beside the later one, one
-//! server back again, and in the end a new version of the state that only the later program knows.
+//! Three servers are upgraded one after the other, while operators and machines are at work: the
+//! earlier program beside the later one, one server back again, and in the end a new version of the
+//! state that only the later program knows.
 //!
-//! Both are the program that is built here, and play that renewing an enrolment token came with the later version. `tests/upgrade.sh` has the
-//! servers and machines begin with the programs of an earlier revision instead.
+//! Both are the program that is built here, and play that renewing an enrolment token came with the
+//! later version. `tests/upgrade.sh` has the servers and machines begin with the programs of an
+//! earlier revision instead.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -1,5 +1,6 @@
-//! Random lives of an agent: servers that lag and forget, streams that break, agents that die at any moment. After each
-//! input the promises are checked; at the end everything heals, and the join must come to its end.
+//! Random lives of an agent: servers that lag and forget, streams that break, agents that die at
+//! any moment. After each input the promises are checked; at the end everything heals, and the join
+//! must come to its end.
 
 use std::collections::{BTreeMap, BTreeSet};
 

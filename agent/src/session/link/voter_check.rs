@@ -11,8 +11,8 @@ use rustls_pki_types::UnixTime;
 use crate::clock::unix_ms;
 use crate::error::LinkError;
 
-/// Checks that an instruction comes from a voter, since the machine carries it out as root: either the server at the other end is one, or a voter has signed
-/// it.
+/// Checks that an instruction comes from a voter, since the machine carries it out as root: either
+/// the server at the other end is one, or a voter has signed it.
 pub(super) struct VoterCheck {
     /// Whether the server at the other end is a voter.
     pub(super) is_voter: bool,

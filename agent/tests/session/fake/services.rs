@@ -142,7 +142,8 @@ impl Service {
     }
 }
 
-/// As a real server would: the statement answers the challenge and is signed with the key of the request.
+/// As a real server would: the statement answers the challenge and is signed with the key of the
+/// request.
 fn check(proof: &enrolment::Proof) -> Result<(enrolment::Statement, Vec<u8>), Status> {
     let read =
         enrolment::Statement::decode(proof.statement.as_slice()).map_err(|_| Status::invalid_argument("statement"))?;

@@ -12,12 +12,14 @@ use crate::x509;
 pub enum Anchor {
     /// The SHA-256 of the fleet root's key; the root itself comes with the server's chain.
     Pin(Pin),
-    /// The fleet root as it was when this end learned of it. Its key is what counts: the certificate may have been made anew since.
+    /// The fleet root as it was when this end learned of it. Its key is what counts: the
+    /// certificate may have been made anew since.
     Root(CertificateDer<'static>),
 }
 
 impl Anchor {
-    /// The root that this anchor stands for. `shown` are the certificates that the server sent after its leaf.
+    /// The root that this anchor stands for. `shown` are the certificates that the server sent
+    /// after its leaf.
     pub(super) fn root<'a>(
         &self,
         shown: &'a [CertificateDer<'a>],
@@ -62,8 +64,8 @@ fn pinned<'a>(wanted: Pin, shown: &'a [CertificateDer<'a>]) -> Result<&'a Certif
     }
 }
 
-/// Whether the certificate names itself as issuer and bears its own key's signature, which makes its dates and
-/// constraints the word of the pinned key's holder.
+/// Whether the certificate names itself as issuer and bears its own key's signature, which makes
+/// its dates and constraints the word of the pinned key's holder.
 pub(super) fn is_self_signed(certificate: &x509_parser::prelude::X509Certificate<'_>) -> bool {
     certificate.subject().as_raw() == certificate.issuer().as_raw() && certificate.verify_signature(None).is_ok()
 }

@@ -17,7 +17,8 @@ use crate::verify::role::RoleVerifier;
 
 type Check = dyn Fn(&CertificateDer<'_>, &[CertificateDer<'_>], UnixTime) -> Result<Peer, VerifyError> + Send + Sync;
 
-/// Whom a listener lets in. It is decided anew at each handshake, because authorities may be exchanged while the listener runs.
+/// Whom a listener lets in. It is decided anew at each handshake, because authorities may be
+/// exchanged while the listener runs.
 #[derive(Clone)]
 pub struct CallerVerifier {
     check: Arc<Check>,

@@ -7,10 +7,12 @@ use x509_parser::prelude::X509Certificate;
 
 use crate::verify::error::VerifyError;
 
-/// Leaf, intermediate and root, with room for a root that is being rotated; more is somebody making us work.
+/// Leaf, intermediate and root, with room for a root that is being rotated; more is somebody making
+/// us work.
 const CHAIN_CERTIFICATES_MAX: usize = 8;
 
-/// The extended key usage that this end needs. It must be present in the leaf and in its intermediate.
+/// The extended key usage that this end needs. It must be present in the leaf and in its
+/// intermediate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Usage {
     Server,

@@ -13,7 +13,8 @@ use crate::pin::Pin;
 use crate::spiffe::{Role, SpiffeError};
 use crate::x509::{self, NotACertificate};
 
-/// Why a peer was not believed. `Debug` equals `Display`, because rustls prints the cause of a failed handshake with `Debug`.
+/// Why a peer was not believed. `Debug` equals `Display`, because rustls prints the cause of a
+/// failed handshake with `Debug`.
 #[derive(Clone, PartialEq, Eq, thiserror::Error)]
 pub enum VerifyError {
     /// The peer showed nothing.
@@ -173,7 +174,8 @@ impl VerifyError {
         Some(UnixTime::since_unix_epoch(Duration::from_secs(then_s)))
     }
 
-    /// For a certificate that is out of date by this machine's clock: the day that the clock shows, such as `2016-12-19`.
+    /// For a certificate that is out of date by this machine's clock: the day that the clock shows,
+    /// such as `2016-12-19`.
     #[must_use]
     pub fn day_of_clock(&self) -> Option<String> {
         match self {
@@ -182,10 +184,11 @@ impl VerifyError {
         }
     }
 
-    /// Finds the reason in the error of a failed connection, however deep tonic, tokio or rustls wrapped it.
+    /// Finds the reason in the error of a failed connection, however deep tonic, tokio or rustls
+    /// wrapped it.
     ///
-    /// Expired and not yet valid certificates are found too, although rustls keeps its own form of them so that the other
-    /// end gets the alert "certificate expired".
+    /// Expired and not yet valid certificates are found too, although rustls keeps its own form of
+    /// them so that the other end gets the alert "certificate expired".
     pub fn find(error: &(dyn StdError + 'static)) -> Option<VerifyError> {
         causes(error).find_map(Self::in_one)
     }

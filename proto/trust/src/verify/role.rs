@@ -12,8 +12,8 @@ use crate::verify::chain::{self, Target, Usage};
 use crate::verify::error::VerifyError;
 use crate::x509;
 
-/// Lets in only holders of one role's certificates. Its anchors are that role's intermediates and not the root, so that
-/// another role's certificate does not even lead up to an anchor.
+/// Lets in only holders of one role's certificates. Its anchors are that role's intermediates and
+/// not the root, so that another role's certificate does not even lead up to an anchor.
 #[derive(Debug, Clone)]
 pub struct RoleVerifier {
     role: Role,
@@ -23,7 +23,8 @@ pub struct RoleVerifier {
 }
 
 impl RoleVerifier {
-    /// Admits `role` of `fleet`, certified by one of `intermediates` (one, or two while the intermediate is rotated).
+    /// Admits `role` of `fleet`, certified by one of `intermediates` (one, or two while the
+    /// intermediate is rotated).
     ///
     /// # Errors
     /// If there is no intermediate, or one cannot be read or is no certificate authority.
@@ -35,8 +36,8 @@ impl RoleVerifier {
         Ok(Self { role, fleet: fleet.to_owned(), anchors, provider: provider() })
     }
 
-    /// Verifies a client's certificate. It must be signed by an anchored intermediate itself; what the client sent after it
-    /// is not looked at.
+    /// Verifies a client's certificate. It must be signed by an anchored intermediate itself; what
+    /// the client sent after it is not looked at.
     ///
     /// # Errors
     /// The first check that failed.
@@ -67,7 +68,8 @@ impl RoleVerifier {
             usage: Usage::Client,
             intermediates: 0,
         };
-        // The dates of the anchor do not matter: it is certified anew under the same key, and nothing it issues outlives it.
+        // The dates of the anchor do not matter: it is certified anew under the same key, and
+        // nothing it issues outlives it.
         chain::check_path(leaf, &[], &target, &self.provider.signature_verification_algorithms, now)
     }
 

@@ -1,5 +1,5 @@
-//! How a caller decides that it talks to a server of its fleet, and whether that server's word counts. Agents, command lines and hosts that
-//! join all ask here.
+//! How a caller decides that it talks to a server of its fleet, and whether that server's word
+//! counts. Agents, command lines and hosts that join all ask here.
 
 use std::fmt;
 use std::sync::Arc;
@@ -16,8 +16,8 @@ use crate::verify::anchor::Anchor;
 use crate::verify::chain::{self, Target, Usage};
 use crate::verify::error::VerifyError;
 
-/// Lets a caller talk only to a server of the anchored fleet. The name or address that was dialled does not matter: a
-/// server's identity is its SPIFFE id.
+/// Lets a caller talk only to a server of the anchored fleet. The name or address that was dialled
+/// does not matter: a server's identity is its SPIFFE id.
 #[derive(Debug, Clone)]
 pub struct ServerVerifier {
     anchors: Vec<Anchor>,
@@ -36,19 +36,22 @@ impl ServerVerifier {
         Self { anchors: vec![anchor], fleet, server, removed, voters_only, at_any_time, provider: provider() }
     }
 
-    /// The servers to which a machine or an operator with a certificate of `fleet` speaks: those of that fleet, and none that was removed.
+    /// The servers to which a machine or an operator with a certificate of `fleet` speaks: those of
+    /// that fleet, and none that was removed.
     pub fn of_fleet(anchor: Anchor, fleet: &str, removed: impl IntoIterator<Item = String>) -> Self {
         Self::new(anchor).expecting_fleet(fleet).refusing(removed)
     }
 
-    /// Only servers whose word counts. The handshake with a relay fails, so nothing is sent to it, not even the caller's certificate.
+    /// Only servers whose word counts. The handshake with a relay fails, so nothing is sent to it,
+    /// not even the caller's certificate.
     #[must_use]
     pub fn voters_only(mut self) -> Self {
         self.voters_only = true;
         self
     }
 
-    /// Whether the word of a server counts whose certificate was verified: it votes in this fleet, and was not removed.
+    /// Whether the word of a server counts whose certificate was verified: it votes in this fleet,
+    /// and was not removed.
     ///
     /// # Errors
     /// Why it does not.
@@ -57,7 +60,8 @@ impl ServerVerifier {
         if peer.votes { Ok(()) } else { Err(VerifyError::NotAVoter) }
     }
 
-    /// The same fleet by another anchor, too: while its authorities are exchanged, some servers may be known by the old root only.
+    /// The same fleet by another anchor, too: while its authorities are exchanged, some servers may
+    /// be known by the old root only.
     #[must_use]
     pub fn or(mut self, anchor: Anchor) -> Self {
         self.anchors.push(anchor);
@@ -71,22 +75,25 @@ impl ServerVerifier {
         self
     }
 
-    /// Only the server with this id, as peers must ask for: a wrong address may reach the wrong member.
+    /// Only the server with this id, as peers must ask for: a wrong address may reach the wrong
+    /// member.
     #[must_use]
     pub fn expecting_server(mut self, id: &str) -> Self {
         self.server = Some(id.to_owned());
         self
     }
 
-    /// None of these servers, by their ids: they were removed from the fleet, and their certificates may not have run out yet.
+    /// None of these servers, by their ids: they were removed from the fleet, and their
+    /// certificates may not have run out yet.
     #[must_use]
     pub fn refusing(mut self, removed: impl IntoIterator<Item = String>) -> Self {
         self.removed = removed.into_iter().collect();
         self
     }
 
-    /// Also a server whose certificate is good at another time than this machine's clock says. Whoever has stolen a server's key
-    /// passes for that server then, long after its certificate has run out: nothing may be taken from it, and nothing secret told.
+    /// Also a server whose certificate is good at another time than this machine's clock says.
+    /// Whoever has stolen a server's key passes for that server then, long after its certificate
+    /// has run out: nothing may be taken from it, and nothing secret told.
     #[must_use]
     pub fn at_any_time(mut self) -> Self {
         self.at_any_time = true;
@@ -109,7 +116,8 @@ impl ServerVerifier {
         };
         // Nobody is told to set a clock by who has no certificate of the fleet at all.
         let mut when = error.when_valid();
-        // The chain's certificates began one after the other: the latest of them is found within as many steps.
+        // The chain's certificates began one after the other: the latest of them is found within as
+        // many steps.
         for _ in 0..=rest.len() {
             let Some(then) = when else { break };
             when = match self.check_at(leaf, rest, then) {

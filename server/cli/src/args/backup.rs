@@ -40,7 +40,8 @@ pub struct VerifyBackupArgs {
 /// What opens a backup. Without either, a passphrase is asked for.
 #[derive(Debug, Clone, Default, Args)]
 pub struct BackupKeyArgs {
-    /// Key file (32 bytes or 64 hexadecimal digits, mode 0600); `muster backup` makes one if it is missing
+    /// Key file (32 bytes or 64 hexadecimal digits, mode 0600); `muster backup` makes one if it is
+    /// missing
     #[arg(long, value_name = "FILE", conflicts_with = "passphrase_file")]
     pub key_file: Option<PathBuf>,
     /// File (mode 0600) with a passphrase in its first line; - for standard input
@@ -57,7 +58,8 @@ pub struct RestoreArgs {
     /// The key file or passphrase that opens the backup.
     #[command(flatten)]
     pub key: BackupKeyArgs,
-    /// Settings of the server that goes on with it [default: /etc/muster/server.toml, if it is there]
+    /// Settings of the server that goes on with it [default: /etc/muster/server.toml, if it is
+    /// there]
     // As for `serve`.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,

@@ -14,9 +14,11 @@ use super::values;
 pub enum ClusterCommand {
     /// Make a cluster's PKI, pin and settings before any machine exists
     Create(CreateArgs),
-    /// Extend a cluster that Muster did not make, by a kubeconfig; with its PKI also by control planes
+    /// Extend a cluster that Muster did not make, by a kubeconfig; with its PKI also by control
+    /// planes
     Import(ImportArgs),
-    /// Create or change a cluster from a file; prints a line to paste per machine that is known by name
+    /// Create or change a cluster from a file; prints a line to paste per machine that is known by
+    /// name
     Apply(ApplyArgs),
     /// Replace the kubeconfig by which a cluster was brought in
     Credentials(CredentialsArgs),
@@ -24,8 +26,8 @@ pub enum ClusterCommand {
     Rbac {
         /// Name or id
         name: String,
-        /// Also what the kubeconfig's own user needs, and an admission policy that holds it to that: user:NAME, group:NAME or
-        /// serviceaccount:NAMESPACE:NAME
+        /// Also what the kubeconfig's own user needs, and an admission policy that holds it to
+        /// that: user:NAME, group:NAME or serviceaccount:NAMESPACE:NAME
         #[arg(long, value_name = "WHO")]
         link: Option<Subject>,
     },
@@ -36,7 +38,8 @@ pub enum ClusterCommand {
         /// Name or id
         name: String,
     },
-    /// Forget a cluster with its nodes, tokens and the keys of its authorities; its machines are left as they are
+    /// Forget a cluster with its nodes, tokens and the keys of its authorities; its machines are
+    /// left as they are
     Delete(DeleteClusterArgs),
 }
 
@@ -87,14 +90,16 @@ pub struct ImportArgs {
     /// Name of the cluster: a DNS-1123 label
     #[arg(required_unless_present = "kubeadm")]
     pub name: Option<String>,
-    /// Import nothing: print a cluster file made from this kubeadm file, without its tokens and keys; - for standard input. Give the
-    /// cluster a name as well: kubeadm's own is "kubernetes" everywhere
+    /// Import nothing: print a cluster file made from this kubeadm file, without its tokens and
+    /// keys; - for standard input. Give the cluster a name as well: kubeadm's own is "kubernetes"
+    /// everywhere
     #[arg(long, value_name = "FILE", conflicts_with_all = ["pki", "kubeconfig", "endpoint", "kubernetes"])]
     pub kubeadm: Option<PathBuf>,
     /// Its PKI directory, as on a control plane: /etc/kubernetes/pki
     #[arg(long, value_name = "DIR")]
     pub pki: Option<PathBuf>,
-    /// Way to its API, with inline credentials; - for standard input. Only this is needed to add workers
+    /// Way to its API, with inline credentials; - for standard input. Only this is needed to add
+    /// workers
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
     /// Stable endpoint of the control plane, host:port [with a kubeconfig: the cluster's own]
@@ -103,7 +108,8 @@ pub struct ImportArgs {
     /// Kubernetes version, e.g. v1.36.2 [with a kubeconfig: the cluster's own]
     #[arg(long, value_name = "VERSION")]
     pub kubernetes: Option<String>,
-    /// Who approves certificate requests of joining nodes: muster, strict or auto [with a kubeconfig: muster]
+    /// Who approves certificate requests of joining nodes: muster, strict or auto [with a
+    /// kubeconfig: muster]
     #[arg(long, value_name = "WHO", requires = "kubeconfig")]
     pub csr_approval: Option<CsrApproval>,
     /// Addresses of pods, as the cluster has them
@@ -153,11 +159,12 @@ pub struct JoinCommandArgs {
     /// worker or control-plane [default: as the cluster file says of the node, otherwise worker]
     #[arg(long, value_parser = ["worker", "control-plane"])]
     pub role: Option<String>,
-    /// The one node that the line is for: it joins under that name, and Muster approves its certificate request
+    /// The one node that the line is for: it joins under that name, and Muster approves its
+    /// certificate request
     #[arg(long, value_name = "NAME")]
     pub node_name: Option<String>,
-    /// How the machine finds the cluster: by token in cluster-info, or in a file that the server serves ([discovery] in its
-    /// settings), with the token beside it or embedded in the URL
+    /// How the machine finds the cluster: by token in cluster-info, or in a file that the server
+    /// serves ([discovery] in its settings), with the token beside it or embedded in the URL
     #[arg(long, default_value = "token", value_parser = ["token", "https", "https-embedded"])]
     pub discovery: String,
     /// How long the line works

@@ -7,7 +7,8 @@ use clap::Subcommand;
 /// Commands on the fleets that this machine commands. None of them calls a server.
 #[derive(Debug, Clone, Subcommand)]
 pub enum ContextCommand {
-    /// Take in a folder that `muster operator add` has made; beside other contexts none is current then
+    /// Take in a folder that `muster operator add` has made; beside other contexts none is current
+    /// then
     Add {
         /// What you call that fleet, e.g. prod
         name: String,

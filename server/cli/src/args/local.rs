@@ -1,4 +1,5 @@
-//! Commands that are no call to a server, or hardly: serve, rehearse, storage, pin, snippet, completion, manual, version, help.
+//! Commands that are no call to a server, or hardly: serve, rehearse, storage, pin, snippet,
+//! completion, manual, version, help.
 
 use std::path::PathBuf;
 
@@ -34,7 +35,8 @@ pub struct RehearseArgs {
     /// What goes wrong half-way [default: leader-killed, if others can take over]
     #[arg(long)]
     pub fault: Option<Fault>,
-    /// Start no servers: rehearse on the fleet of the context, in a cluster of its own that is deleted at the end
+    /// Start no servers: rehearse on the fleet of the context, in a cluster of its own that is
+    /// deleted at the end
     #[arg(long, conflicts_with_all = ["servers", "keep"])]
     pub on_fleet: bool,
     /// Keep its directory, and go on until interrupted
@@ -58,7 +60,8 @@ pub enum Fault {
 /// What can be done to the disk of a server that does not run.
 #[derive(Debug, Clone, Subcommand)]
 pub enum StorageCommand {
-    /// A backup by a server that does not run, when a majority is lost for good and `muster backup` finds no leader
+    /// A backup by a server that does not run, when a majority is lost for good and `muster backup`
+    /// finds no leader
     Backup(StoppedBackupArgs),
     /// Make this server the only one of its fleet, when a majority is lost for good
     LeadAlone(LeadAloneArgs),
@@ -144,7 +147,8 @@ pub struct SnippetArgs {
     /// What to print
     #[arg(value_enum)]
     pub kind: SnippetKind,
-    /// File with an enrolment token to put in; - for standard input. Without one, machines wait for approval
+    /// File with an enrolment token to put in; - for standard input. Without one, machines wait for
+    /// approval
     #[arg(long, value_name = "FILE")]
     pub token_file: Option<PathBuf>,
     /// Refused: an argument can be read by everyone on this machine
@@ -164,8 +168,8 @@ pub struct DashboardArgs {
     /// Port of the pages on 127.0.0.1; 0 takes a free one
     #[arg(long, default_value_t = 0, requires = "web")]
     pub port: u16,
-    /// Print a link that opens them on another device, a telephone for instance: once, within ten minutes, from a server that has [dashboard] in its
-    /// settings
+    /// Print a link that opens them on another device, a telephone for instance: once, within ten
+    /// minutes, from a server that has [dashboard] in its settings
     #[arg(long, conflicts_with_all = ["web", "port"])]
     pub link: bool,
 }

@@ -9,7 +9,8 @@ use ipnet::IpNet;
 /// Commands on nodes.
 #[derive(Debug, Subcommand)]
 pub enum NodeCommand {
-    /// Let a machine in, after comparing its key fingerprint with the one on its console; or all that the cluster file knows
+    /// Let a machine in, after comparing its key fingerprint with the one on its console; or all
+    /// that the cluster file knows
     Approve(ApproveArgs),
     /// Reserve names and places for machines from an inventory. It admits nobody
     Import(ImportNodesArgs),
@@ -17,7 +18,8 @@ pub enum NodeCommand {
     Deny(NodeArgs),
     /// Try a failed node again
     Retry(NodeArgs),
-    /// Forget a node; its certificate is void from then on. Or clear the queue of machines that wait
+    /// Forget a node; its certificate is void from then on. Or clear the queue of machines that
+    /// wait
     Remove(RemoveNodeArgs),
     /// Stop a node: it gets no instruction and no secret until it is unlocked
     Lock(NodeArgs),
@@ -31,18 +33,20 @@ pub struct ApproveArgs {
     /// Id, unique prefix of it, or name
     #[arg(required_unless_present_any = ["matching", "returned"])]
     pub node: Option<String>,
-    /// All machines that wait and are the ones that the cluster file names: it lists them, and in what each differs from the file
+    /// All machines that wait and are the ones that the cluster file names: it lists them, and in
+    /// what each differs from the file
     #[arg(long, conflicts_with_all = ["node", "fingerprint", "role", "pool", "name", "replace", "beside"])]
     pub matching: bool,
-    /// All workers that have lost their keys and are to be the nodes that they were: machines without a disk after a power cut, or a rack that was
-    /// installed anew. It lists them, and in what each differs from what it was
+    /// All workers that have lost their keys and are to be the nodes that they were: machines
+    /// without a disk after a power cut, or a rack that was installed anew. It lists them, and in
+    /// what each differs from what it was
     #[arg(long, conflicts_with_all = ["matching", "node", "fingerprint", "role", "pool", "name", "replace", "beside"])]
     pub returned: bool,
     /// The key fingerprint that the machine's console shows, in full; no question is asked then
     #[arg(long, value_name = "sha256:HEX")]
     pub fingerprint: Option<String>,
-    /// With --matching or --returned: lines of `NAME sha256:HEX`, read from the machines' consoles. A control plane is let in only
-    /// with such a line, or with a token that was made for it
+    /// With --matching or --returned: lines of `NAME sha256:HEX`, read from the machines' consoles.
+    /// A control plane is let in only with such a line, or with a token that was made for it
     #[arg(long, value_name = "FILE", conflicts_with = "node")]
     pub fingerprints: Option<PathBuf>,
     /// Role: picks the pool if the cluster has one pool of that role
@@ -57,10 +61,12 @@ pub struct ApproveArgs {
     /// The machine was re-imaged: its new keys replace those of the node with the same hardware
     #[arg(long)]
     pub replace: bool,
-    /// It is another machine than the node of the same hardware, which stays: makers give one UUID or serial to many
+    /// It is another machine than the node of the same hardware, which stays: makers give one UUID
+    /// or serial to many
     #[arg(long, conflicts_with = "replace")]
     pub beside: bool,
-    /// It was removed by mistake and is unchanged: it goes on as the node that it was, without a new join
+    /// It was removed by mistake and is unchanged: it goes on as the node that it was, without a
+    /// new join
     #[arg(long, conflicts_with_all = ["matching", "returned", "replace", "beside"])]
     pub undo: bool,
     /// Replace even a node that answers: a working machine loses its place
@@ -74,8 +80,9 @@ pub struct ApproveArgs {
 /// An inventory.
 #[derive(Debug, Args)]
 pub struct ImportNodesArgs {
-    /// CSV with a header, or a JSON list of objects; - for standard input. Columns: name, pool, address, and what tells the machine:
-    /// mac, serial, uuid, hostname, asset, product, manufacturer, board-serial, label.NAME
+    /// CSV with a header, or a JSON list of objects; - for standard input. Columns: name, pool,
+    /// address, and what tells the machine: mac, serial, uuid, hostname, asset, product,
+    /// manufacturer, board-serial, label.NAME
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
     /// Say what would change, and change nothing

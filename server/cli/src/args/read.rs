@@ -38,9 +38,11 @@ pub struct GetArgs {
     /// What to list
     #[arg(value_enum)]
     pub kind: Kind,
-    /// Only this one: id, unique prefix of it, or name; of nodes also the host name that the machine claims
+    /// Only this one: id, unique prefix of it, or name; of nodes also the host name that the
+    /// machine claims
     pub id: Option<String>,
-    /// Only those with these labels, e.g. rack=r1,zone!=b,disk; of nodes those that the machine claims
+    /// Only those with these labels, e.g. rack=r1,zone!=b,disk; of nodes those that the machine
+    /// claims
     #[arg(short = 'l', long, value_name = "LABELS", value_parser = LabelQuery::parse)]
     pub selector: Option<LabelQuery>,
     /// Only nodes of this pool, also those that wait to be let in there

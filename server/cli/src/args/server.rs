@@ -10,24 +10,28 @@ use super::values;
 /// Commands on Muster's own servers.
 #[derive(Debug, Clone, Subcommand)]
 pub enum ServerCommand {
-    /// Make this host ask to become one of a fleet's servers, and wait until an operator approves it
+    /// Make this host ask to become one of a fleet's servers, and wait until an operator approves
+    /// it
     Join(JoinServerArgs),
     /// List servers: what each is, how far it is, and how far behind the leader
     List(ListServersArgs),
     /// Make tokens with which servers ask to join
     #[command(subcommand)]
     Token(ServerTokenCommand),
-    /// Let a server in as a learner, after comparing its key fingerprint with the one on its own console
+    /// Let a server in as a learner, after comparing its key fingerprint with the one on its own
+    /// console
     Approve(ApproveServerArgs),
     /// Let a learner vote: it gets the data keys and its vote once it has kept up for a while
     Promote(ServerArgs),
     /// Take a server out for good: its id is never used again, and secrets get a new data key
     Remove(RemoveServerArgs),
-    /// Print the certificate of the fleet root, for a machine that fetches discovery files and trusts nothing else
+    /// Print the certificate of the fleet root, for a machine that fetches discovery files and
+    /// trusts nothing else
     Ca,
     /// Have the leader step down for another voter, before its machine is maintained
     TransferLeader(TransferLeaderArgs),
-    /// End an upgrade of the servers: put in force what only the new program knows, after which none can go back
+    /// End an upgrade of the servers: put in force what only the new program knows, after which
+    /// none can go back
     FinishUpgrade(FinishUpgradeArgs),
     /// Have the called server put its state into a snapshot, which shortens its log
     Snapshot,
@@ -64,7 +68,8 @@ pub struct JoinServerArgs {
     /// Pin of the fleet root, as `muster status` shows it
     #[arg(long, value_name = "sha256:…")]
     pub ca: String,
-    /// File with a token of `muster server token create`; - for standard input. Not needed to go on after an interruption
+    /// File with a token of `muster server token create`; - for standard input. Not needed to go on
+    /// after an interruption
     #[arg(long, value_name = "FILE")]
     pub token_file: Option<PathBuf>,
     /// Give up the fleet that this machine founded by itself, if nobody has used it
@@ -82,7 +87,8 @@ pub struct JoinServerArgs {
     pub config: Option<PathBuf>,
 }
 
-/// Commands on server tokens. They are listed and revoked like others: `muster token list`, `muster token revoke`.
+/// Commands on server tokens. They are listed and revoked like others: `muster token list`,
+/// `muster token revoke`.
 #[derive(Debug, Clone, Subcommand)]
 pub enum ServerTokenCommand {
     /// Make a token on this machine; the servers get only its hash, so it is printed once
@@ -92,7 +98,8 @@ pub enum ServerTokenCommand {
 /// A list of servers.
 #[derive(Debug, Clone, Default, Args)]
 pub struct ListServersArgs {
-    /// What the called server has, a relay too, without asking a majority: works without a leader, and may lie in the past
+    /// What the called server has, a relay too, without asking a majority: works without a leader,
+    /// and may lie in the past
     // The same id as the global `--stale`, which it sets too.
     #[arg(long)]
     pub stale: bool,
@@ -123,7 +130,8 @@ pub struct ApproveServerArgs {
     /// Id, as `muster server list` shows it
     #[arg(value_parser = values::server, value_name = "ID")]
     pub id: u64,
-    /// The key fingerprint that `muster server join` shows on its machine, in full; no question is asked then
+    /// The key fingerprint that `muster server join` shows on its machine, in full; no question is
+    /// asked then
     #[arg(long, value_name = "sha256:HEX")]
     pub fingerprint: Option<String>,
     /// Approve what the fleet shows without comparing the fingerprint
@@ -140,7 +148,8 @@ pub struct RemoveServerArgs {
     /// Why; kept with the event
     #[arg(long)]
     pub reason: Option<String>,
-    /// Even if the voters that remain may not be enough to go on, or if you are the operator of its host
+    /// Even if the voters that remain may not be enough to go on, or if you are the operator of its
+    /// host
     #[arg(long)]
     pub force: bool,
     /// Do not ask
@@ -180,9 +189,11 @@ pub enum OperatorCommand {
     List,
     /// Let somebody command the fleet; makes a folder for that person, with a key
     Add(AddOperatorArgs),
-    /// Take that back for good, on all servers within seconds; lists what that operator made and still counts
+    /// Take that back for good, on all servers within seconds; lists what that operator made and
+    /// still counts
     Revoke(RevokeOperatorArgs),
-    /// Another certificate for the key that is there; commands do so by themselves when two thirds of its life are over
+    /// Another certificate for the key that is there; commands do so by themselves when two thirds
+    /// of its life are over
     Renew,
 }
 
@@ -204,7 +215,8 @@ pub struct AddOperatorArgs {
 pub struct RevokeOperatorArgs {
     /// Name of the operator
     pub name: String,
-    /// Also end the tokens and join lines of this operator, the operators it added, and theirs; you yourself stay
+    /// Also end the tokens and join lines of this operator, the operators it added, and theirs; you
+    /// yourself stay
     #[arg(long)]
     pub with_all: bool,
     /// Even if it is you

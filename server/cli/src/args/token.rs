@@ -31,8 +31,8 @@ pub struct CreateTokenArgs {
     /// How long it lives
     #[arg(long, default_value = "24h", value_parser = values::duration, value_name = "DURATION")]
     pub ttl: Duration,
-    /// How many machines may use it [default: 1]. With --node: how often that machine may come back without its keys, as one without a disk
-    /// does at each reboot
+    /// How many machines may use it [default: 1]. With --node: how often that machine may come back
+    /// without its keys, as one without a disk does at each reboot
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..), value_name = "N")]
     pub uses: Option<u32>,
     /// Only machines that claim this, e.g. mac=52:54:00:12:34:56 or label.rack=r1; may be repeated

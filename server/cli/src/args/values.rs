@@ -1,11 +1,13 @@
-//! The small languages inside arguments: durations, `kind/id`, conditions, label queries, selectors.
+//! The small languages inside arguments: durations, `kind/id`, conditions, label queries,
+//! selectors.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use muster_cluster::Selector;
 
-/// Longest duration an argument may name: ten years, beyond which a typing error is likelier than a wish.
+/// Longest duration an argument may name: ten years, beyond which a typing error is likelier than a
+/// wish.
 const DURATION_MAX: Duration = Duration::from_secs(10 * 366 * 24 * 3600);
 
 /// Parses durations as kubectl and kubeadm write them: `30s`, `5m`, `1h30m`, `7d`, `500ms`.

@@ -139,8 +139,9 @@ pub(super) async fn connect(server: &Uri, tls: Arc<Tls>, limit: Duration) -> Res
     endpoint.connect_with_connector(connector).await.map_err(|error| failure_of(server, &error))
 }
 
-/// Why a server hangs up on this operator, if it refuses the certificate. It judges that after the handshake, says so, and closes: who has
-/// sent a request by then may read the end and not the reason. Here nothing is sent.
+/// Why a server hangs up on this operator, if it refuses the certificate. It judges that after the
+/// handshake, says so, and closes: who has sent a request by then may read the end and not the
+/// reason. Here nothing is sent.
 pub(super) async fn refusal(server: &Uri, tls: Arc<Tls>) -> Option<Failure> {
     let listen = async { dial(server, tls.config.clone()).await?.read_u8().await };
     let error = tokio::time::timeout(REFUSAL_WITHIN, listen).await.ok()?.err()?;

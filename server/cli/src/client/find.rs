@@ -9,7 +9,8 @@ use crate::console::plain;
 use crate::exit::{Exit, Failure};
 
 impl Session {
-    /// The node that is to be changed, by its id, a unique prefix of it, or its name. A host name is only what a machine calls itself.
+    /// The node that is to be changed, by its id, a unique prefix of it, or its name. A host name
+    /// is only what a machine calls itself.
     ///
     /// # Errors
     /// If there is none, or more than one.
@@ -25,7 +26,8 @@ impl Session {
             .with_next(format!("muster describe node {id}, then repeat with its id")))
     }
 
-    /// The node with this id, unique prefix of an id, name, or host name; `node/` before it is ignored.
+    /// The node with this id, unique prefix of an id, name, or host name; `node/` before it is
+    /// ignored.
     ///
     /// # Errors
     /// If there is none, or more than one.

@@ -41,7 +41,8 @@ impl Session {
                 }
                 Ok(None) => return Ok(ControlFlow::Continue(())),
                 Err(status) => {
-                    // No word of the server's, but a connection that broke: the next one says why, if there is a reason.
+                    // No word of the server's, but a connection that broke: the next one says why,
+                    // if there is a reason.
                     let is_broken = status.code() == Code::Unknown && status.source().is_some();
                     let failure = Failure::of_status(&status);
                     return Err(if is_broken { Failure { exit: Exit::Unreachable, ..failure } } else { failure });
@@ -50,8 +51,8 @@ impl Session {
         }
     }
 
-    /// Opens a stream and reads it until `each` breaks off; a stream that ends or breaks is opened again. Whoever calls
-    /// must expect to see again what it saw before.
+    /// Opens a stream and reads it until `each` breaks off; a stream that ends or breaks is opened
+    /// again. Whoever calls must expect to see again what it saw before.
     ///
     /// # Errors
     /// If the first opening fails, later ones fail too often, the server refuses, or `each` fails.

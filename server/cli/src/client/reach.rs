@@ -1,4 +1,5 @@
-//! Whether a program listens at an address, and pages in the clear: what can be had without a certificate.
+//! Whether a program listens at an address, and pages in the clear: what can be had without a
+//! certificate.
 
 use std::fmt;
 use std::io::ErrorKind;

@@ -1,5 +1,5 @@
-//! An operator's certificate is renewed by the command line that shows it, for the key that is there: only one file is replaced,
-//! so that nothing can come between a key and its certificate.
+//! An operator's certificate is renewed by the command line that shows it, for the key that is
+//! there: only one file is replaced, so that nothing can come between a key and its certificate.
 
 use std::path::Path;
 
@@ -57,7 +57,8 @@ fn end_of(peer: &Peer) -> Timestamp {
     Timestamp::from_millisecond(i64::try_from(peer.not_after_ms).unwrap_or(i64::MAX)).unwrap_or(Timestamp::MAX)
 }
 
-/// Renews the certificate if two thirds of its life are over. What goes wrong is said and keeps no command from its end.
+/// Renews the certificate if two thirds of its life are over. What goes wrong is said and keeps no
+/// command from its end.
 pub(crate) async fn when_due(context: &Context, session: &Session, console: &mut Console) {
     let now_ms = u64::try_from(console.now().as_millisecond()).unwrap_or_default();
     let Ok((_, peer)) = read(context) else { return };
@@ -70,10 +71,12 @@ pub(crate) async fn when_due(context: &Context, session: &Session, console: &mut
     }
 }
 
-/// Asks for another certificate and puts it in the place of the present one. Gives when it ends, milliseconds since 1970.
+/// Asks for another certificate and puts it in the place of the present one. Gives when it ends,
+/// milliseconds since 1970.
 ///
 /// # Errors
-/// If the key can't be read, no voter signs, what comes is for somebody else, or the file can't be replaced.
+/// If the key can't be read, no voter signs, what comes is for somebody else, or the file can't be
+/// replaced.
 pub(crate) async fn renew(context: &Context, session: &Session) -> Result<u64, Failure> {
     let (_, before) = read(context)?;
     let request = RenewOperatorRequest { request_id: request_id(), csr_der: request_for_file(&context.key)? };

@@ -1,4 +1,5 @@
-//! A sealed server has no key for TLS. On its port for operators it answers plain HTTP then, with its health: why it is sealed.
+//! A sealed server has no key for TLS. On its port for operators it answers plain HTTP then, with
+//! its health: why it is sealed.
 
 use std::time::Duration;
 
@@ -13,7 +14,8 @@ const LINE: &str = "[-]seal failed: ";
 /// Longest reason that is shown, in characters: nobody vouches for it.
 const REASON_MAX: usize = 300;
 
-/// Why a server that speaks no TLS is sealed, by its own word, for which nothing vouches. Nothing of the operator's is sent.
+/// Why a server that speaks no TLS is sealed, by its own word, for which nothing vouches. Nothing
+/// of the operator's is sent.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the server is sealed: {0} (said without TLS: anybody at that address could say it)")]
 pub(super) struct Sealed(pub(super) String);

@@ -26,7 +26,8 @@ const ANSWER_MAX: Duration = Duration::from_secs(30);
 /// Largest answer in bytes: ten thousand nodes with their facts and steps are about 30 MiB.
 const MESSAGE_MAX: usize = 64 << 20;
 
-/// What a server gets at least of that time: a fail-over takes about a second, an answer on a bad line a few.
+/// What a server gets at least of that time: a fail-over takes about a second, an answer on a bad
+/// line a few.
 const SHARE_MIN: Duration = Duration::from_secs(5);
 
 /// Stands before all that a relay says, its refusals too.
@@ -35,8 +36,8 @@ const FROM_RELAY: &str = "stale: a relay answers, and no voter vouches for it. I
 /// A client of the admin API.
 pub type Client = AdminServiceClient<Channel>;
 
-/// A way to the servers of a context. One connection at a time; the next server is tried when one says that it cannot
-/// serve now.
+/// A way to the servers of a context. One connection at a time; the next server is tried when one
+/// says that it cannot serve now.
 pub struct Session {
     servers: Vec<Server>,
     current: Cell<usize>,
@@ -59,7 +60,8 @@ struct Server {
 enum NoAnswer {
     /// It said why, or was not reached.
     Failed(Failure),
-    /// It took the request and said nothing in time. Another server answers the same request id once.
+    /// It took the request and said nothing in time. Another server answers the same request id
+    /// once.
     Silent(Failure),
 }
 
@@ -114,7 +116,8 @@ impl Session {
         }
     }
 
-    /// Over a connection that is there: to the server of this very process, which others know by that URL.
+    /// Over a connection that is there: to the server of this very process, which others know by
+    /// that URL.
     pub fn inside(server: Uri, channel: Channel) -> Self {
         let channel = tokio::sync::OnceCell::new_with(Some(channel));
         Self { servers: vec![Server { uri: server, channel }], ..Self::new(Vec::new(), None, None) }
@@ -135,7 +138,8 @@ impl Session {
         self.tls.as_ref().is_some_and(|tls| tls.has_met_relay())
     }
 
-    /// The fleet's pin by the context, whatever answers say. Only inside of a server, where there is no context, it is `answered`.
+    /// The fleet's pin by the context, whatever answers say. Only inside of a server, where there
+    /// is no context, it is `answered`.
     pub(crate) fn pin_or(&self, answered: &str) -> String {
         self.tls.as_ref().map_or_else(|| answered.to_owned(), |tls| tls.pin().to_string())
     }
@@ -168,11 +172,11 @@ impl Session {
         self.server().trim_end_matches('/').to_owned()
     }
 
-    /// Makes one call, to each server in turn until one can serve it. For a stream this is its opening. A server that does not
-    /// answer in its share of the time is left for the next one.
+    /// Makes one call, to each server in turn until one can serve it. For a stream this is its
+    /// opening. A server that does not answer in its share of the time is left for the next one.
     ///
-    /// `call` may be called several times and must then send the same request, its id included, so that a change whose
-    /// answer was lost is not made twice.
+    /// `call` may be called several times and must then send the same request, its id included, so
+    /// that a change whose answer was lost is not made twice.
     ///
     /// # Errors
     /// What the last server said, or why none was reached.

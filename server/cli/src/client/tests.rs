@@ -1,4 +1,5 @@
-//! Real handshakes with servers of this process: who is trusted, who is let in, and which server is asked next.
+//! Real handshakes with servers of this process: who is trusted, who is let in, and which server is
+//! asked next.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
-//! What a server says beside its answers: where the voters are, who was removed, and that no majority has confirmed what it shows.
+//! What a server says beside its answers: where the voters are, who was removed, and that no
+//! majority has confirmed what it shows.
 
 use tonic::metadata::MetadataMap;
 
@@ -19,7 +20,8 @@ const SERVERS_MAX: usize = 64;
 pub(crate) struct ResponseMetadata {
     /// The fleet's servers; none if it did not say, or if what it says may be old.
     pub(crate) servers: Vec<String>,
-    /// `FLEET/NUMBER` of each server that was removed. That is for good, so an old answer may say it too.
+    /// `FLEET/NUMBER` of each server that was removed. That is for good, so an old answer may say
+    /// it too.
     pub(crate) removed: Vec<String>,
     pub(crate) unconfirmed_ms: Option<u64>,
 }

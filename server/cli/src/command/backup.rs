@@ -1,5 +1,6 @@
-//! `muster backup`: a file that holds the whole fleet and that only the operator's key opens. Nothing is ever written to the
-//! disk in the clear; the key pair that the server seals to is made here.
+//! `muster backup`: a file that holds the whole fleet and that only the operator's key opens.
+//! Nothing is ever written to the disk in the clear; the key pair that the server seals to is made
+//! here.
 
 use std::io::BufWriter;
 use std::ops::ControlFlow;

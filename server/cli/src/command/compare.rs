@@ -1,5 +1,5 @@
-//! An operator's word for exactly the keys that were seen: the fingerprint that a server shows is compared with the one on the other
-//! console.
+//! An operator's word for exactly the keys that were seen: the fingerprint that a server shows is
+//! compared with the one on the other console.
 
 use muster_trust::Pin;
 
@@ -19,10 +19,12 @@ pub(super) struct Applicant<'a> {
     pub(super) refuse: String,
 }
 
-/// Compares the fingerprint that was typed, or lets the operator compare it, unless `yes` was said beforehand.
+/// Compares the fingerprint that was typed, or lets the operator compare it, unless `yes` was said
+/// beforehand.
 ///
 /// # Errors
-/// [`Exit::Invalid`] for what is no fingerprint, [`Exit::Conflict`] for another one, and whatever the answer is but yes.
+/// [`Exit::Invalid`] for what is no fingerprint, [`Exit::Conflict`] for another one, and whatever
+/// the answer is but yes.
 pub(super) fn compare(
     applicant: &Applicant<'_>,
     typed: Option<&str>,
@@ -40,7 +42,8 @@ pub(super) fn compare(
     console.confirm(&format!("Does the {kind}'s own console show exactly this key fingerprint?"), yes)
 }
 
-/// Refuses unless both are whole and the same. `whose` names the other side in a sentence, `next` what to do if they differ.
+/// Refuses unless both are whole and the same. `whose` names the other side in a sentence, `next`
+/// what to do if they differ.
 ///
 /// # Errors
 /// [`Exit::Invalid`] for what is no fingerprint, [`Exit::Conflict`] for another one.

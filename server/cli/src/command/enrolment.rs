@@ -1,4 +1,5 @@
-//! The line that is pasted on a machine: which server, which pin, and a token that is in no argument list.
+//! The line that is pasted on a machine: which server, which pin, and a token that is in no
+//! argument list.
 
 use std::collections::BTreeMap;
 
@@ -79,7 +80,8 @@ impl EnrolmentEndpoint {
         self.pin
     }
 
-    /// The line for one machine. `echo` is a part of every shell, so the token is in no argument list of a process.
+    /// The line for one machine. `echo` is a part of every shell, so the token is in no argument
+    /// list of a process.
     pub(crate) fn line(&self, token: &MusterToken) -> Zeroizing<String> {
         let arguments: Vec<String> = self.arguments().iter().map(|argument| quoted(argument)).collect();
         Zeroizing::new(format!("echo {} | muster-agent run {} --token-file -", token.expose(), arguments.join(" ")))
@@ -113,7 +115,8 @@ impl BootFiles {
     }
 }
 
-/// Prints a token that was made on this machine, and the line to paste. Its text is in no protobuf message, because it is never sent.
+/// Prints a token that was made on this machine, and the line to paste. Its text is in no protobuf
+/// message, because it is never sent.
 ///
 /// # Errors
 /// If standard output cannot be written.

@@ -19,7 +19,8 @@ use crate::console::Console;
 use crate::exit::{Exit, Failure};
 use crate::show::{PoolItem, label};
 
-/// How often a list is asked for again with `--watch`, where the server has no stream of its changes.
+/// How often a list is asked for again with `--watch`, where the server has no stream of its
+/// changes.
 const POLL: Duration = Duration::from_secs(2);
 
 pub(super) async fn run(

@@ -168,7 +168,8 @@ struct RootCertificate {
     pem: String,
 }
 
-/// Written anew from what was read, so that nothing else than a certificate comes to standard output.
+/// Written anew from what was read, so that nothing else than a certificate comes to standard
+/// output.
 async fn ca(session: &Session, console: &mut Console) -> Result<(), Failure> {
     let status = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
     let root = CertificateDer::from_pem_slice(status.root_certificate.as_bytes()).map_err(|_| {

@@ -13,7 +13,8 @@ use crate::console::{Console, plain, span};
 use crate::exit::{Exit, Failure};
 use crate::show;
 
-/// How long is waited if `--timeout` does not say: a fleet that boots from the network takes minutes.
+/// How long is waited if `--timeout` does not say: a fleet that boots from the network takes
+/// minutes.
 const WAIT: Duration = Duration::from_secs(30 * 60);
 /// How often is asked, for what no stream tells.
 const POLL: Duration = Duration::from_secs(1);
@@ -67,7 +68,8 @@ async fn node(
     seen: &RefCell<String>,
     console: &mut Console,
 ) -> Result<(), Failure> {
-    // The server knows the phases there are, and says which one is meant: nobody waits for one that never comes.
+    // The server knows the phases there are, and says which one is meant: nobody waits for one that
+    // never comes.
     let request = ListNodesRequest { node: id.to_owned(), phase: phase.to_owned(), ..ListNodesRequest::default() };
     match session.call(async |mut client| client.list_nodes(request.clone()).await).await {
         Err(failure) if failure.exit == Exit::Invalid && failure.message.starts_with("phase: ") => return Err(failure),
@@ -142,7 +144,8 @@ impl NodeCounts {
     }
 }
 
-/// Waits until so many nodes are Ready. The server's own count decides; the stream of nodes only shows what moves.
+/// Waits until so many nodes are Ready. The server's own count decides; the stream of nodes only
+/// shows what moves.
 async fn cluster(
     name: &str,
     wanted: NodeCounts,

@@ -1,4 +1,5 @@
-//! The way to people: standard error, shared by all who have something to say; and text from elsewhere, made harmless for a terminal.
+//! The way to people: standard error, shared by all who have something to say; and text from
+//! elsewhere, made harmless for a terminal.
 
 use std::cell::RefCell;
 use std::fmt::Write as _;
@@ -34,7 +35,8 @@ impl Write for Words {
     }
 }
 
-/// `text` with every control, invisible and direction-changing character written as `\u{…}`, line ends included.
+/// `text` with every control, invisible and direction-changing character written as `\u{…}`, line
+/// ends included.
 pub(crate) fn plain(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
@@ -48,7 +50,8 @@ pub(crate) fn plain(text: &str) -> String {
     out
 }
 
-/// Characters that show nothing, or change the order of their neighbours. U+2800 is Braille without dots.
+/// Characters that show nothing, or change the order of their neighbours. U+2800 is Braille without
+/// dots.
 fn is_invisible(c: char) -> bool {
     static INVISIBLE: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r"[\p{Format}\p{Default_Ignorable_Code_Point}\p{Zl}\p{Zp}\u{2800}]")

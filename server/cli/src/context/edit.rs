@@ -1,4 +1,5 @@
-//! The configuration file is changed as a person would: one place in it, and all else stays, comments included.
+//! The configuration file is changed as a person would: one place in it, and all else stays,
+//! comments included.
 
 use std::fs;
 use std::io;
@@ -35,8 +36,9 @@ pub enum EditError {
     },
 }
 
-/// Changes what the file at `path` says of the context `name`: adds it or changes it, and which one is current. The file is made
-/// with mode 0600 (and its folders with 0700) if it is not there. The result is read back before it replaces the file, as a whole.
+/// Changes what the file at `path` says of the context `name`: adds it or changes it, and which one
+/// is current. The file is made with mode 0600 (and its folders with 0700) if it is not there. The
+/// result is read back before it replaces the file, as a whole.
 ///
 /// # Errors
 /// If the file cannot be read, understood or written.
@@ -104,7 +106,8 @@ fn unseen_table() -> Item {
     Item::Table(table)
 }
 
-/// Gives `table` what `new` has under `key`. Where `old` has the same, the line stays as it is written, with its comment.
+/// Gives `table` what `new` has under `key`. Where `old` has the same, the line stays as it is
+/// written, with its comment.
 fn update(table: &mut dyn TableLike, key: &str, old: &Item, new: &Item) {
     if old.get(key).map(Item::to_string) == new.get(key).map(Item::to_string) {
         return;

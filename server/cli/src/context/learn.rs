@@ -1,4 +1,5 @@
-//! The fleet's servers, kept in the context that a command was run with: the next command finds one though the first is dead.
+//! The fleet's servers, kept in the context that a command was run with: the next command finds one
+//! though the first is dead.
 
 use super::edit::{EditError, edit};
 use super::{name_of, path_of};
@@ -6,8 +7,9 @@ use crate::args::Globals;
 use crate::client::ResponseMetadata;
 use crate::environment::Environment;
 
-/// Writes down the voters that the fleet named, and who was removed, in the context of this command. `answered` is the one that did: if others had to be
-/// tried before it, it comes first from now on. Gives whether that was news.
+/// Writes down the voters that the fleet named, and who was removed, in the context of this
+/// command. `answered` is the one that did: if others had to be tried before it, it comes first
+/// from now on. Gives whether that was news.
 ///
 /// # Errors
 /// If the file can't be changed. Nothing is lost by that but the news.
@@ -51,8 +53,8 @@ pub(crate) fn follow_root(globals: &Globals, environment: &Environment, pin: &st
     })
 }
 
-/// The list to keep: what the fleet names, in the order that was there, and who answered first. One that answers is kept although the
-/// fleet does not name it: it may be the only way there is.
+/// The list to keep: what the fleet names, in the order that was there, and who answered first. One
+/// that answers is kept although the fleet does not name it: it may be the only way there is.
 fn learned(before: &[String], told: &[String], answered: &str) -> Vec<String> {
     let stays = |url: &&String| told.contains(url) || *url == answered;
     let known = before.iter().filter(stays);

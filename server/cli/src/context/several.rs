@@ -16,8 +16,9 @@ use crate::exit::{Exit, Failure};
 /// The settings in a folder that `muster operator add` has made.
 const IN_FOLDER: &str = "config.toml";
 
-/// Copies an operator's folder into the file `path` and beside it, as the context `name`. A new one beside others leaves none current: neither
-/// a person who means the new fleet nor a script that means the old one is to reach the other.
+/// Copies an operator's folder into the file `path` and beside it, as the context `name`. A new one
+/// beside others leaves none current: neither a person who means the new fleet nor a script that
+/// means the old one is to reach the other.
 ///
 /// # Errors
 /// If the folder can't be used, the name is taken and not to be replaced, or the disk refuses.
@@ -78,7 +79,8 @@ pub(crate) fn all(path: &Path) -> Result<Vec<(String, Context, bool)>, Failure> 
     Ok(config.contexts.into_iter().map(one).collect())
 }
 
-/// `cp -r` and `scp -r` put a folder inside of one that is there. Whoever did that believes that commands go to its fleet now.
+/// `cp -r` and `scp -r` put a folder inside of one that is there. Whoever did that believes that
+/// commands go to its fleet now.
 pub(super) fn refuse_folder_inside(path: &Path, config: &Config) -> Result<(), Failure> {
     let fleet_of = |context: Context| Some(renewal::operator(&context).ok()?.spiffe.fleet().to_owned());
     let known = || config.contexts.values().filter_map(|context| fleet_of(context.clone().in_file(path)));

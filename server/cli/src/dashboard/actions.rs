@@ -1,4 +1,5 @@
-//! What an operator can have done from the dashboard. Each action is one call, or one for each machine, and says what was on the screen.
+//! What an operator can have done from the dashboard. Each action is one call, or one for each
+//! machine, and says what was on the screen.
 
 use std::rc::Rc;
 
@@ -33,7 +34,8 @@ pub(super) enum Action {
     ReadLog(String),
 }
 
-/// Lets a machine in by what is shown of it: the server refuses it if key or claims are others by then.
+/// Lets a machine in by what is shown of it: the server refuses it if key or claims are others by
+/// then.
 pub(super) fn approval(node: &Node) -> ApproveNodeRequest {
     ApproveNodeRequest {
         request_id: request_id(),
@@ -75,13 +77,15 @@ impl Actions {
     }
 }
 
-/// The two ends of a queue: actions are asked for at the first, and [`run`] takes them from the second.
+/// The two ends of a queue: actions are asked for at the first, and [`run`] takes them from the
+/// second.
 pub fn queue() -> (Actions, mpsc::Receiver<ActionRequest>) {
     let (actions, asked) = mpsc::channel(WAITING);
     (Actions(actions), asked)
 }
 
-/// Does what is asked for, with the rights of whoever calls that fleet, until nobody can ask any more.
+/// Does what is asked for, with the rights of whoever calls that fleet, until nobody can ask any
+/// more.
 pub async fn run(fleet: Rc<Fleet>, mut asked: mpsc::Receiver<ActionRequest>) {
     while let Some(ActionRequest { action, reply }) = asked.recv().await {
         let fleet = Rc::clone(&fleet);

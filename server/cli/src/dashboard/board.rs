@@ -1,4 +1,5 @@
-//! What the pages show: a copy of the fleet's records, kept up to date by one stream of nodes and one of events, however many pages are open.
+//! What the pages show: a copy of the fleet's records, kept up to date by one stream of nodes and
+//! one of events, however many pages are open.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
@@ -184,7 +185,8 @@ impl Records {
         format!("{answering} of {} servers, server {leader_id} leads", servers.len())
     }
 
-    /// What must be known before the rest is believed, and the last error. It stays the same while nothing changes, so that it is read out once.
+    /// What must be known before the rest is believed, and the last error. It stays the same while
+    /// nothing changes, so that it is read out once.
     pub(super) fn doubt(&self) -> Option<(String, &str)> {
         match &self.silent {
             Some((since, why)) => {
@@ -202,7 +204,8 @@ impl Records {
         }
     }
 
-    /// What the operator may do who reads these records. Until a server has said it, everything is offered, and the server refuses.
+    /// What the operator may do who reads these records. Until a server has said it, everything is
+    /// offered, and the server refuses.
     pub(super) fn role(&self) -> Role {
         match self.status.role() {
             OperatorRole::Look => Role::Look,

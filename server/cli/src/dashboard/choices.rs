@@ -8,7 +8,8 @@ use super::gate::Role;
 use crate::command::{self, Fingerprints, Known, NodeAction};
 use crate::show;
 
-/// An answer to a question: the words that are shown, and what they mean. Without a meaning nothing is chosen yet.
+/// An answer to a question: the words that are shown, and what they mean. Without a meaning nothing
+/// is chosen yet.
 pub(super) type Choice = (String, String);
 
 /// If there are several answers, the first one means nothing: somebody has to choose.
@@ -19,7 +20,8 @@ fn to_choose(mut answers: Vec<Choice>) -> Vec<Choice> {
     answers
 }
 
-/// What it takes to let a machine of that role in, or to unlock it: a control plane gets the keys of its cluster.
+/// What it takes to let a machine of that role in, or to unlock it: a control plane gets the keys
+/// of its cluster.
 pub(super) fn role_to_admit(role_of_node: &str) -> Role {
     if role_of_node == muster_cluster::Role::ControlPlane.word() { Role::Administer } else { Role::Approve }
 }

@@ -1,5 +1,5 @@
-//! Who may ask for pages: the rules are the same wherever they are served. Whoever has no cookie gets the page to sign in, and no other site's page
-//! gets anything done.
+//! Who may ask for pages: the rules are the same wherever they are served. Whoever has no cookie
+//! gets the page to sign in, and no other site's page gets anything done.
 
 use axum::extract::{Request, State};
 use axum::middleware::Next;
@@ -78,7 +78,8 @@ pub trait Gate: Clone + Send + Sync + 'static {
     /// Where the pages are.
     fn site(&self) -> &Site;
 
-    /// Takes a code, which then works no more, and gives the cookie that stands for whoever showed it. `request`: what is known of the request.
+    /// Takes a code, which then works no more, and gives the cookie that stands for whoever showed
+    /// it. `request`: what is known of the request.
     ///
     /// # Errors
     /// [`NotIn`].
@@ -104,7 +105,8 @@ impl Site {
         pairs.find(|(name, _)| *name == self.cookie).map(|(_, value)| value)
     }
 
-    /// The request is for this very place, and what changes something was sent by one of its own pages.
+    /// The request is for this very place, and what changes something was sent by one of its own
+    /// pages.
     fn is_own(&self, request: &Request) -> bool {
         let of = |name| request.headers().get(name).and_then(|value| value.to_str().ok());
         let Some(host) = of(header::HOST) else { return false };
@@ -115,7 +117,8 @@ impl Site {
     }
 }
 
-/// Lets requests through from those who have signed in; others get the page to do so. Browsers are told to keep no page.
+/// Lets requests through from those who have signed in; others get the page to do so. Browsers are
+/// told to keep no page.
 pub(super) async fn check<G: Gate>(State(gate): State<G>, mut request: Request, next: Next) -> Response {
     let site = gate.site();
     let is_open = ["/sign-in", "/page.css"].contains(&request.uri().path());

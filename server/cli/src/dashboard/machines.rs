@@ -80,7 +80,8 @@ pub(super) fn since(node: &Node) -> i64 {
     node.phase_since.as_ref().or(node.created.as_ref()).map_or(0, |at| at.seconds)
 }
 
-/// What is known of who it is, line by line. Host name, product, numbers and addresses are its own word.
+/// What is known of who it is, line by line. Host name, product, numbers and addresses are its own
+/// word.
 pub(super) fn identity(node: &Node) -> Vec<(&'static str, String)> {
     let none = Facts::default();
     let facts = node.facts.as_ref().unwrap_or(&none);
@@ -134,7 +135,8 @@ pub(super) fn all_of(records: &Records, cluster: &Cluster, role: Role, wanted: u
     wanted.max(records.nodes.values().filter(is_one).count().try_into().unwrap_or(u32::MAX))
 }
 
-/// When the machines that are on their way will be ready, at the pace of the last ones. Nobody knows when a person decides.
+/// When the machines that are on their way will be ready, at the pace of the last ones. Nobody
+/// knows when a person decides.
 pub(super) fn outlook(records: &Records, cluster: &Cluster) -> String {
     let name = show::cluster_name(cluster);
     let own = records.nodes.values().filter(|node| node.cluster == name);
@@ -248,8 +250,9 @@ fn has(node: &Node, word: &str) -> bool {
 /// One line of a table: machines of a pool that are equally far, or one.
 pub(super) type Row<'a> = Vec<&'a Node>;
 
-/// What a search finds, each row with the title of its part: who waits for a person first, one by one and the longest first, then who is on the way,
-/// then who is ready. Equal ones are one row, unless somebody looks for some of them or wants them `apart`.
+/// What a search finds, each row with the title of its part: who waits for a person first, one by
+/// one and the longest first, then who is on the way, then who is ready. Equal ones are one row,
+/// unless somebody looks for some of them or wants them `apart`.
 pub(super) fn table<'a>(records: &'a Records, search: &Search, apart: bool) -> Vec<(&'static str, Row<'a>)> {
     let now = now().as_second();
     let (asking, others): (Vec<_>, Vec<_>) = search.found(records).partition(|node| needs_person(node, now));

@@ -1,6 +1,8 @@
-//! The pages, rendered here: they can be read without scripts, and a small one only fetches them anew when something has changed.
+//! The pages, rendered here: they can be read without scripts, and a small one only fetches them
+//! anew when something has changed.
 //!
-//! All that machines and servers say is strangers' text: maud escapes it, and [`plain`] shows what would move its neighbours.
+//! All that machines and servers say is strangers' text: maud escapes it, and [`plain`] shows what
+//! would move its neighbours.
 
 mod access;
 mod approve;
@@ -106,7 +108,8 @@ pub fn router<G: Gate>(gate: G) -> Router {
         .with_state(gate)
 }
 
-/// Sends nothing to a page that is open already and shows all that would be sent: pages ask often, from telephones, too.
+/// Sends nothing to a page that is open already and shows all that would be sent: pages ask often,
+/// from telephones, too.
 async fn only_if_changed(request: Request, next: Next) -> Response {
     let Some(shown) = request.headers().get(header::IF_NONE_MATCH).cloned() else { return next.run(request).await };
     let (mut head, body) = next.run(request).await.into_parts();
@@ -310,7 +313,8 @@ fn answer(it: &Viewer, done: Result<ActionOutcome, Failure>) -> Response {
     (status, page(title, &it.view(), &content)).into_response()
 }
 
-/// One word for each change, and no more than two in a second, until whoever hears them is signed out.
+/// One word for each change, and no more than two in a second, until whoever hears them is signed
+/// out.
 async fn changes(Extension(it): Extension<Viewer>) -> Sse<impl Stream<Item = Result<Event, Infallible>>> {
     let events = stream::unfold(it.board.watch(), async |mut changed| {
         tokio::time::sleep(PACE).await;

@@ -1,5 +1,6 @@
-//! The gate of `muster dashboard --web`: whoever has the link that the command printed. Other users of this machine reach the port as well, and so
-//! does every page that the operator's browser shows.
+//! The gate of `muster dashboard --web`: whoever has the link that the command printed. Other users
+//! of this machine reach the port as well, and so does every page that the operator's browser
+//! shows.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -38,8 +39,9 @@ impl SignIn {
             aws_lc_rs::rand::fill(&mut bytes).map_err(|_| Failure::new(Exit::Failed, "no randomness is to be had"))?;
             Ok::<_, Failure>(hex::encode(bytes))
         };
-        // A browser sends a cookie to every port of its host (RFC 6265, 8.5), so the host has a name that nobody else knows. All names below
-        // `localhost` are this machine (RFC 6761, 6.3).
+        // A browser sends a cookie to every port of its host (RFC 6265, 8.5), so the host has a
+        // name that nobody else knows. All names below `localhost` are this machine (RFC 6761,
+        // 6.3).
         let host = format!("{}.localhost:{port}", &secret()?[..NAME_DIGITS]);
         let site = Site {
             scheme: "http://",

@@ -1,7 +1,9 @@
-//! `muster dashboard`: the fleet in a terminal, with the same records, reckoning and actions as the pages.
+//! `muster dashboard`: the fleet in a terminal, with the same records, reckoning and actions as the
+//! pages.
 //!
-//! Reading order: `screen` is what is shown and what keys do; `fleet` and `list`, `machine`, `time`, `access` and `known` are its parts; `form` asks
-//! before something is done. All of them are tried without a terminal. This file has the terminal.
+//! Reading order: `screen` is what is shown and what keys do; `fleet` and `list`, `machine`,
+//! `time`, `access` and `known` are its parts; `form` asks before something is done. All of them
+//! are tried without a terminal. This file has the terminal.
 
 mod access;
 mod fleet;
@@ -86,7 +88,8 @@ impl TerminalGuard {
     fn take() -> Result<Self, Failure> {
         let tell = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |panic| {
-            // ratatui's own hook, which runs before this one, gives back the rest. There may be no terminal left to tell.
+            // ratatui's own hook, which runs before this one, gives back the rest. There may be no
+            // terminal left to tell.
             let _ = execute!(stdout(), DisableBracketedPaste, Show);
             tell(panic);
         }));

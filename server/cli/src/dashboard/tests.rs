@@ -1,4 +1,5 @@
-//! The pages as a browser gets them, without a fleet behind them: who may see them, what strangers' text does there, and ten thousand machines.
+//! The pages as a browser gets them, without a fleet behind them: who may see them, what strangers'
+//! text does there, and ten thousand machines.
 
 use std::time::{Duration, Instant};
 

@@ -1,5 +1,5 @@
-//! A picture of time before it is drawn: a row for each machine and a bar for each phase, so that one sees what ran in parallel and what held up the
-//! rest.
+//! A picture of time before it is drawn: a row for each machine and a bar for each phase, so that
+//! one sees what ran in parallel and what held up the rest.
 
 use std::collections::BTreeMap;
 
@@ -48,7 +48,8 @@ pub(super) enum Begin {
 }
 
 impl Picture {
-    /// The timelines of the machines of a cluster, or of all if `cluster` is empty; about `rows_max` at the most. None if no machine has begun.
+    /// The timelines of the machines of a cluster, or of all if `cluster` is empty; about
+    /// `rows_max` at the most. None if no machine has begun.
     pub(super) fn of(records: &Records, cluster: &str, begin: Begin, rows_max: usize) -> Option<Self> {
         // How long a person takes says nothing of the others.
         let has_begun = |node: &&Node| !node.assurance.is_empty() && (cluster.is_empty() || node.cluster == cluster);

@@ -1,4 +1,5 @@
-//! Asks the fleet, and the server on this host, for what a diagnosis needs. One that does not answer is an answer, too.
+//! Asks the fleet, and the server on this host, for what a diagnosis needs. One that does not
+//! answer is an answer, too.
 
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt as _;
@@ -40,7 +41,8 @@ pub(crate) struct Measurements {
 #[derive(Debug)]
 pub(crate) struct NoContext {
     pub(crate) failure: Failure,
-    /// There is a file of contexts, or an option that wants one: something is wrong, and not only missing yet.
+    /// There is a file of contexts, or an option that wants one: something is wrong, and not only
+    /// missing yet.
     pub(crate) is_wanted: bool,
 }
 
@@ -74,7 +76,8 @@ pub(crate) async fn ask_all(
     Measurements { host, fleet, session }
 }
 
-/// The context, if its certificate and key can be used. Otherwise each server would be blamed for that.
+/// The context, if its certificate and key can be used. Otherwise each server would be blamed for
+/// that.
 fn usable_context(globals: &Globals, environment: &Environment, now: Timestamp) -> Result<Context, Failure> {
     let context = context::choose(globals, environment)?;
     renewal::refuse_run_out(&context, now)?;

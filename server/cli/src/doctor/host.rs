@@ -24,7 +24,8 @@ pub const AS_SERVER: &str = "type this as root, or as the server's user: sudo -u
 /// What a look at this host gave.
 #[derive(Debug, Clone)]
 pub enum HostLook {
-    /// It has no data of a server, and a context: an operator's own machine, whichever packages are installed.
+    /// It has no data of a server, and a context: an operator's own machine, whichever packages are
+    /// installed.
     NoServer,
     /// The settings can't be used, for this reason.
     BadSettings(String),
@@ -100,7 +101,8 @@ pub struct Host {
     pub disk: Disk,
     /// Whether the kernel's clock follows another one; `None` if nobody can say.
     pub clock_is_set: Option<bool>,
-    /// How many open files a server would have that is started from here; `None` where the service manager starts it.
+    /// How many open files a server would have that is started from here; `None` where the service
+    /// manager starts it.
     pub open_files: Option<u64>,
 }
 

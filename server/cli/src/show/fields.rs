@@ -37,7 +37,8 @@ impl Fields {
         self
     }
 
-    /// Lines that are laid out already and safe, e.g. a table; indented below the section before them.
+    /// Lines that are laid out already and safe, e.g. a table; indented below the section before
+    /// them.
     pub(crate) fn block(&mut self, text: &str) -> &mut Self {
         self.lines.push(Row::Block(text.to_owned()));
         self

@@ -61,8 +61,8 @@ pub(crate) fn shown_phase(node: &Node) -> String {
     format!("{}{mark}", node.phase)
 }
 
-/// Also says where no agent is attached, since what it reported last may be no longer so. Before it was ever attached, and while it is locked,
-/// the phase says so itself.
+/// Also says where no agent is attached, since what it reported last may be no longer so. Before it
+/// was ever attached, and while it is locked, the phase says so itself.
 fn phase_in_table(node: &Node) -> String {
     let has_agent =
         ["Discovered", "PendingApproval", "Denied", "Approved", "Locked"].iter().all(|phase| !is_phase(node, phase));

@@ -1,4 +1,5 @@
-//! Parts of clusters that are listed on their own: pools, and permits, of which nodes hold one while they do a serial step.
+//! Parts of clusters that are listed on their own: pools, and permits, of which nodes hold one
+//! while they do a serial step.
 
 use jiff::Timestamp;
 use muster_cluster::{Admission, Pool};

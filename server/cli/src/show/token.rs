@@ -9,7 +9,8 @@ use crate::console::{Paint, Table, age, span};
 const COLUMNS: Columns =
     Columns { all: "ID KIND STATE IN-CLUSTER CLUSTER POOL NODE USES TTL ROLE NODE-ID AGE SELECTOR", narrow: 9 };
 
-/// How often a token may still be used, of how often at first; nothing for one that has no such limit.
+/// How often a token may still be used, of how often at first; nothing for one that has no such
+/// limit.
 pub(crate) fn uses(token: &Token) -> String {
     if token.uses == 0 { String::new() } else { format!("{}/{}", token.uses_left, token.uses) }
 }

@@ -25,7 +25,8 @@ impl Voters {
         Self { count, answering: Some(count) }
     }
 
-    /// Of so many that answer: how many more may be lost before nothing can be decided any more; `None` if it is so already.
+    /// Of so many that answer: how many more may be lost before nothing can be decided any more;
+    /// `None` if it is so already.
     fn spare(self, answering: usize) -> Option<usize> {
         answering.checked_sub(self.count / 2 + 1)
     }

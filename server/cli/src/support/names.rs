@@ -1,4 +1,5 @@
-//! Stand-ins for what only the sender should know: names, addresses, serial numbers. The same thing has the same one everywhere.
+//! Stand-ins for what only the sender should know: names, addresses, serial numbers. The same thing
+//! has the same one everywhere.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write as _;

@@ -1,4 +1,5 @@
-//! Where the servers' sentences have what somebody wrote after `--reason`. `tests/tests/scenarios/free_text.rs` holds this against a server.
+//! Where the servers' sentences have what somebody wrote after `--reason`.
+//! `tests/tests/scenarios/free_text.rs` holds this against a server.
 
 use muster_proto::admin::v1::{Event, Node};
 

@@ -1,4 +1,5 @@
-//! Takes secrets out of texts. No server sends any and no log has one; this is for what people and other programs wrote into them.
+//! Takes secrets out of texts. No server sends any and no log has one; this is for what people and
+//! other programs wrote into them.
 
 use std::sync::LazyLock;
 
@@ -13,7 +14,8 @@ const SECRET_WORDS: [&str; 5] = ["token", "password", "passwd", "secret", "key"]
 /// How secrets look. What the groups hold stays, so that it can be seen what was there.
 static SECRETS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
     let mut patterns = Vec::new();
-    // `password=…`, `"clientSecret": "…"`, `--token …`, also in JSON within JSON. Of a token the public id stays.
+    // `password=…`, `"clientSecret": "…"`, `--token …`, also in JSON within JSON. Of a token the
+    // public id stays.
     for (name, public) in [
         ("(?i:password|passwd|passphrase|secret|api[-_]?key)", ""),
         ("(?i:token)", r"(?:mst-[a-z0-9]{8}-|[a-z0-9]{6}\.)?"),
@@ -38,7 +40,8 @@ static SECRETS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
     // Tokens of Muster, also cut off ones, and of kubeadm.
     patterns.push(r"(mst-[a-z0-9]{8}-)[A-Za-z0-9.-]+".to_owned());
     patterns.push(r"((?:\b|\\[a-z])[a-z0-9]{6}\.)[a-z0-9]{16}\b".to_owned());
-    // `://user:password@host`. The last @ counts. A password may have a slash in it: only a port ends before one.
+    // `://user:password@host`. The last @ counts. A password may have a slash in it: only a port
+    // ends before one.
     let (any, no_slash) = (r#"(?:[^\s"'<>\\]|\\[^nrt"'])"#, r#"(?:[^\s"'<>\\/?#]|\\[^nrt"'])"#);
     let with_password = format!(r#"[^\s"'<>\\/?#@:\[]*:[0-9]*[^\s"'<>\\/?#@0-9]{any}*"#);
     patterns.push(format!("(://)(?:{with_password}|{no_slash}+)(@)"));
@@ -54,15 +57,16 @@ pub(super) fn without(text: &str) -> String {
     text
 }
 
-/// The letter of an escape such as `\n`, after which a word begins, and what follows it; `None` where `from` does not go on with one.
+/// The letter of an escape such as `\n`, after which a word begins, and what follows it; `None`
+/// where `from` does not go on with one.
 pub(super) fn escape<'a>(before: &str, from: &'a str) -> Option<(&'a str, &'a str)> {
     let backslashes = before.bytes().rev().take_while(|byte| *byte == b'\\').count();
     let letter = from.chars().next().map_or(0, char::len_utf8);
     (backslashes % 2 == 1).then(|| from.split_at(letter))
 }
 
-/// The text without the bodies of PEM blocks of a kind, also where line ends are escaped as in JSON. Of one that is cut off, all that may belong
-/// to it goes.
+/// The text without the bodies of PEM blocks of a kind, also where line ends are escaped as in
+/// JSON. Of one that is cut off, all that may belong to it goes.
 pub(super) fn without_pem(text: &str, kind: &str) -> String {
     let edge = format!("{kind}-----");
     let mut out = String::with_capacity(text.len());

@@ -17,13 +17,16 @@ use crate::state_machine::Shared;
 use crate::transport::{Transport, in_time};
 use crate::types::{Raft, ServerId};
 
-/// How often this machine's own clock is looked at, so that it is known since when it has been as it is.
+/// How often this machine's own clock is looked at, so that it is known since when it has been as
+/// it is.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// How often other servers are asked: their clocks go as fast as this one, so that only one that was set is news.
+/// How often other servers are asked: their clocks go as fast as this one, so that only one that
+/// was set is news.
 const ASK_EVERY: Duration = Duration::from_secs(5);
 
-/// The same while a majority of the voters' clocks is not known: an election takes longer, so a new leader mostly knows them.
+/// The same while a majority of the voters' clocks is not known: an election takes longer, so a new
+/// leader mostly knows them.
 const ASK_SOON: Duration = Duration::from_millis(200);
 
 /// How long an answer may take. Half of it is how wrong a clock may be understood.
@@ -109,7 +112,8 @@ impl<M: Machine> Timekeeper<M> {
         }
     }
 
-    /// Asks the voters, and as their leader everybody: an operator wants to know whose clock is wrong.
+    /// Asks the voters, and as their leader everybody: an operator wants to know whose clock is
+    /// wrong.
     fn ask(self: &Arc<Self>, transport: &Arc<dyn Transport<M>>) {
         let group = self.raft.server_metrics().borrow().clone();
         let members = group.membership_config.membership();

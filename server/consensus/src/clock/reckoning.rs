@@ -1,20 +1,22 @@
-//! The fleet's time, from clocks that may be wrong. Pure: `at` is when something happens, in milliseconds of a clock that nobody
-//! sets and that began at 0 with this value.
+//! The fleet's time, from clocks that may be wrong. Pure: `at` is when something happens, in
+//! milliseconds of a clock that nobody sets and that began at 0 with this value.
 //!
-//! All clocks go at the same pace, so each is known by its *origin*: what it showed, or would have shown, at 0.
+//! All clocks go at the same pace, so each is known by its *origin*: what it showed, or would have
+//! shown, at 0.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::types::ServerId;
 
-/// A clock that differs from itself by no more was corrected, as time synchronisation does all the time. Milliseconds.
+/// A clock that differs from itself by no more was corrected, as time synchronisation does all the
+/// time. Milliseconds.
 const CORRECTION_MAX_MS: u64 = 1_000;
 
 /// How long a clock must stay where it has leapt to before the fleet's time follows it.
 const SETTLES_MS: u64 = 10_000;
 
-/// A clock that is so much further than the last entry is not believed at once after a start either: no fleet is off for a year, or
-/// hardly any.
+/// A clock that is so much further than the last entry is not believed at once after a start
+/// either: no fleet is off for a year, or hardly any.
 const OFF_MAX_MS: u64 = 366 * 24 * 3600 * 1000;
 
 /// Milliseconds since 1970 that a clock showed at 0.
@@ -97,7 +99,8 @@ impl Reckoning {
 
     /// Takes in what this machine's clock shows, how far the state is, and who votes.
     ///
-    /// The fleet's clock goes on by itself. It moves only where a majority of the voters' clocks are all ahead of it, or all behind.
+    /// The fleet's clock goes on by itself. It moves only where a majority of the voters' clocks
+    /// are all ahead of it, or all behind.
     pub(super) fn look(&mut self, at: u64, shown_ms: u64, latest_ms: u64, voters: &BTreeSet<ServerId>) {
         self.heard(at, self.id, shown_ms);
         if self.latest.0 == 0 && latest_ms > 0 {
@@ -113,7 +116,8 @@ impl Reckoning {
         self.right = self.corrected(shown, |clock| clock.shown, voters).unwrap_or(shown);
     }
 
-    /// What is as near to `clock` as a majority of the voters' clocks allow; nothing if they are not known.
+    /// What is as near to `clock` as a majority of the voters' clocks allow; nothing if they are
+    /// not known.
     fn corrected(&self, clock: Origin, of: fn(&Steady) -> Origin, voters: &BTreeSet<ServerId>) -> Option<Origin> {
         let mut clocks: Vec<Origin> = voters.iter().filter_map(|id| self.clocks.get(id).map(of)).collect();
         clocks.sort_unstable();
@@ -122,8 +126,8 @@ impl Reckoning {
         Some(clock.clamp(clocks[least], clocks[majority - 1]))
     }
 
-    /// Time in the state never goes back, and never stands still, for what is to end must end: where it is ahead of the clocks it goes
-    /// half as fast until they have caught up.
+    /// Time in the state never goes back, and never stands still, for what is to end must end:
+    /// where it is ahead of the clocks it goes half as fast until they have caught up.
     fn floor(&self, at: u64) -> u64 {
         let (latest_ms, since) = self.latest;
         latest_ms.saturating_add(at.saturating_sub(since) / 2)
@@ -139,8 +143,8 @@ impl Reckoning {
         shown(self.right, at)
     }
 
-    /// By how much a server's clock is ahead of what it should show, or behind if negative, in milliseconds; nothing if either is not
-    /// known.
+    /// By how much a server's clock is ahead of what it should show, or behind if negative, in
+    /// milliseconds; nothing if either is not known.
     pub(super) fn offset(&self, id: ServerId) -> Option<i64> {
         self.clocks.get(&id).filter(|_| self.is_known).map(|clock| clock.shown.saturating_sub(self.right))
     }

@@ -10,7 +10,8 @@ use crate::machine::Machine;
 use crate::proposal::{Proposal, ProposalHeader, ProposalId};
 use crate::types::{Batch, Part};
 
-/// A command whose JSON was rendered when it was proposed, so that its size is known and nothing is rendered twice.
+/// A command whose JSON was rendered when it was proposed, so that its size is known and nothing is
+/// rendered twice.
 pub struct Rendered<M: Machine> {
     command: M::Command,
     json: String,

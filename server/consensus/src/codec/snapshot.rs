@@ -5,7 +5,8 @@
 //! header = {"format":2,"left":[3],"sessions":{"2":{"generation":4,"first_pending":7,"replies":{"8":[…]}}}}
 //! ```
 //!
-//! `left` are the servers that were members once, `sessions` the [client sessions](crate::client_sessions).
+//! `left` are the servers that were members once, `sessions` the [client
+//! sessions](crate::client_sessions).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

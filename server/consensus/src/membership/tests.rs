@@ -118,7 +118,8 @@ async fn a_leader_that_stops_while_others_write_hands_over_and_does_not_wait_for
     until(|| (texts(&group.server(2)).len() > 100).then_some(())).await;
     let stopped = tokio::time::timeout(STOP_WAIT_MAX, group.server(1).shutdown()).await;
     assert!(stopped.is_ok(), "what others send never ends");
-    // One of them leads already, or they elect: a leader as young as this one may not be let go at once.
+    // One of them leads already, or they elect: a leader as young as this one may not be let go at
+    // once.
     until(|| [2, 3].iter().any(|id| group.server(*id).status().role == Role::Leader).then_some(())).await;
     let there = texts(&group.server(2)).len();
     until(|| (texts(&group.server(2)).len() > there + 100).then_some(())).await;

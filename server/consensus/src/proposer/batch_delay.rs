@@ -1,7 +1,8 @@
 //! How long the first commands of an entry wait for more.
 //!
-//! An entry costs its messages, its fsyncs and its wake-ups on every server, however many commands are in it. Whoever was just answered
-//! asks again at once, so as many commands are about to come as went last time: those are waited for, shortly. A lone caller never waits.
+//! An entry costs its messages, its fsyncs and its wake-ups on every server, however many commands
+//! are in it. Whoever was just answered asks again at once, so as many commands are about to come
+//! as went last time: those are waited for, shortly. A lone caller never waits.
 
 use std::time::Duration;
 

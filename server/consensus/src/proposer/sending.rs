@@ -22,11 +22,13 @@ use crate::proposal::{Forwarded, Proposal};
 use crate::transport::{TransportError, in_time};
 use crate::types::{Peer, Raft, ServerId, ServerMetrics, WriteAnswer};
 
-/// How long an entry may be under way before this server goes on without it. openraft's own wait has no end, and a minority
-/// leader accepts entries for ever; those who wait have their own, shorter, deadlines.
+/// How long an entry may be under way before this server goes on without it. openraft's own wait
+/// has no end, and a minority leader accepts entries for ever; those who wait have their own,
+/// shorter, deadlines.
 const ENTRY_WITHIN: Duration = Duration::from_secs(10);
 
-/// How long the leader may take over a proposal before it is sent again. A leader that is gone is noticed sooner.
+/// How long the leader may take over a proposal before it is sent again. A leader that is gone is
+/// noticed sooner.
 const FORWARD_WITHIN: Duration = Duration::from_secs(5);
 
 /// After a leader was not reached, or had no room.
@@ -53,7 +55,8 @@ enum Waiter {
 pub(super) enum EntryEnd {
     /// It was applied, at this index.
     Applied(u64),
-    /// This server does not lead, and the entry never got into its log. Holds the leader's number, if one is known.
+    /// This server does not lead, and the entry never got into its log. Holds the leader's number,
+    /// if one is known.
     Refused(Option<ServerId>),
     /// It may be in a log.
     Unknown,
@@ -86,7 +89,8 @@ pub(super) async fn front<M: Machine>(raft: &Raft<M>, entries: &mut VecDeque<Wri
         biased;
         answer = answer => match answer {
             Ok(Ok(written)) => EntryEnd::Applied(written.log_id.index),
-            // Once appended it may still commit under another leader, even after openraft gave it up here.
+            // Once appended it may still commit under another leader, even after openraft gave it
+            // up here.
             Ok(Err(ClientWriteError::ForwardToLeader(to))) if !appended.load(Ordering::Acquire) => {
                 EntryEnd::Refused(to.leader_id)
             }
@@ -183,7 +187,8 @@ impl<M: Machine> Running<M> {
         }
     }
 
-    /// Takes waiting commands with the same fence, as many as fit. Refuses those with a fence of another term than `term`.
+    /// Takes waiting commands with the same fence, as many as fit. Refuses those with a fence of
+    /// another term than `term`.
     fn take_batch(&mut self, term: Option<u64>, size: &mut EntrySize) -> Option<(Option<u64>, Vec<Waiting<M>>)> {
         let mut taken: Option<(Option<u64>, Vec<Waiting<M>>)> = None;
         while let Some(waiting) = self.next_waiting() {
@@ -297,8 +302,8 @@ async fn moved(group: &mut watch::Receiver<ServerMetrics>, leader: ServerId) {
     let _ = group.wait_for(|group| group.current_leader != Some(leader)).await;
 }
 
-/// Returns what the answer to a forwarded proposal means, and how long to wait before it is sent again. Without an answer the leader has
-/// changed.
+/// Returns what the answer to a forwarded proposal means, and how long to wait before it is sent
+/// again. Without an answer the leader has changed.
 fn forward_outcome(
     answer: Option<&Result<Result<Forwarded, ForwardError>, TransportError>>,
 ) -> (ForwardOutcome, Duration) {

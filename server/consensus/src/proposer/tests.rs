@@ -73,7 +73,8 @@ async fn a_command_whose_answer_was_lost_is_sent_again_and_carried_out_once() {
 async fn a_command_is_answered_from_a_snapshot_that_came_instead_of_its_entry() {
     let group = Group::of(&[1, 2, 3], 10).await;
     group.mesh.lose_answers_to(3);
-    // The leader can be called, its own messages do not arrive: what is forwarded does, what is appended does not.
+    // The leader can be called, its own messages do not arrive: what is forwarded does, what is
+    // appended does not.
     group.mesh.cut(1, 3);
     let sent = tokio::spawn({
         let server = group.server(3);

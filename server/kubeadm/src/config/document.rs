@@ -59,7 +59,8 @@ pub(super) fn settle_phases(tree: &mut Map<String, Value>, api: ConfigApi) -> Ve
     names
 }
 
-/// Writes the documents as one file. Every occurrence of one of `secrets` is masked in the copy for people.
+/// Writes the documents as one file. Every occurrence of one of `secrets` is masked in the copy for
+/// people.
 pub(super) fn write(
     documents: Vec<Map<String, Value>>,
     skip_phases: Vec<String>,
@@ -74,8 +75,8 @@ pub(super) fn write(
     Ok(Rendered { file, masked, skip_phases })
 }
 
-/// Block style, and no folded text: a reader sees each value on one line. The writer quotes whatever YAML 1.1, which
-/// Kubernetes' parser follows, would take for something else than text.
+/// Block style, and no folded text: a reader sees each value on one line. The writer quotes
+/// whatever YAML 1.1, which Kubernetes' parser follows, would take for something else than text.
 fn yaml(tree: &Map<String, Value>) -> Result<String, ConfigError> {
     let options = serde_saphyr::ser_options! { prefer_block_scalars: false };
     serde_saphyr::to_string_with_options(tree, options).map_err(|error| ConfigError::Yaml(error.to_string()))

@@ -14,7 +14,8 @@ use crate::version::{ConfigApi, KubernetesVersion};
 /// The kubelet's flag for the addresses that its Node registers with.
 pub(super) const NODE_IP: &str = "node-ip";
 
-/// Port of the API servers themselves, which is not the endpoint's where a load balancer runs beside them.
+/// Port of the API servers themselves, which is not the endpoint's where a load balancer runs
+/// beside them.
 #[must_use]
 pub fn api_port(fields: &KubeadmFields) -> u16 {
     let port = fields.init["localAPIEndpoint"]["bindPort"].as_u64();
@@ -33,7 +34,8 @@ pub fn certificate_lifetime(fields: &KubeadmFields) -> Option<Duration> {
     fields.cluster["certificateValidityPeriod"].as_str().and_then(go_duration)
 }
 
-/// The files by which control planes speak to an etcd outside of the cluster; `None` where there is none, or it needs none.
+/// The files by which control planes speak to an etcd outside of the cluster; `None` where there is
+/// none, or it needs none.
 #[must_use]
 pub fn external_etcd_files(fields: &KubeadmFields) -> Option<String> {
     let external = &fields.cluster["etcd"]["external"];
@@ -42,14 +44,15 @@ pub fn external_etcd_files(fields: &KubeadmFields) -> Option<String> {
     (!files.is_empty()).then(|| files.join(", "))
 }
 
-/// Whether kubeadm of that version knows one of its own feature gates, as far as Muster can tell: of a version whose sources
-/// were not read, the answer is yes.
+/// Whether kubeadm of that version knows one of its own feature gates, as far as Muster can tell:
+/// of a version whose sources were not read, the answer is yes.
 #[must_use]
 pub fn has_feature_gate(version: &KubernetesVersion, name: &str) -> bool {
     feature_gates::why_not_kubeadms(name, version.minor()).is_none()
 }
 
-/// Whether kubelets wait for a cloud controller manager to initialise their Nodes (`cloud-provider: external`).
+/// Whether kubelets wait for a cloud controller manager to initialise their Nodes
+/// (`cloud-provider: external`).
 #[must_use]
 pub fn has_cloud_provider(fields: &KubeadmFields) -> bool {
     let args = |tree: &Value| read_args(&tree["nodeRegistration"]["kubeletExtraArgs"]).unwrap_or_default();
@@ -96,8 +99,8 @@ impl fmt::Display for ExtraProblems {
 
 impl std::error::Error for ExtraProblems {}
 
-/// Checks a cluster file's own fields for a Kubernetes version: unknown fields, fields of another API, wrong shapes,
-/// and fields that Muster owns. All problems are reported at once.
+/// Checks a cluster file's own fields for a Kubernetes version: unknown fields, fields of another
+/// API, wrong shapes, and fields that Muster owns. All problems are reported at once.
 pub fn validate_extra(version: &KubernetesVersion, extra: &KubeadmFields) -> Result<(), ExtraProblems> {
     check(version.config_api(), version, extra)
 }
@@ -293,14 +296,15 @@ pub(super) struct Arg {
 }
 
 impl Arg {
-    /// The kubelet's `--node-ip` names a family with an address that no node has; any other is one node's.
+    /// The kubelet's `--node-ip` names a family with an address that no node has; any other is one
+    /// node's.
     fn is_for_all_nodes(&self) -> bool {
         self.name == NODE_IP && self.value.parse().is_ok_and(|address: IpAddr| address.is_unspecified())
     }
 }
 
-/// Arguments in either shape: the newest API's list, or the earlier map. `None` if neither. Numbers and flags are taken
-/// as their text, except fractions, whose text is not certain.
+/// Arguments in either shape: the newest API's list, or the earlier map. `None` if neither. Numbers
+/// and flags are taken as their text, except fractions, whose text is not certain.
 pub(super) fn read_args(value: &Value) -> Option<Vec<Arg>> {
     let text = |value: &Value| match value {
         Value::String(text) => Some(text.clone()),

@@ -1,5 +1,5 @@
-//! The file of `kubeadm init`: `InitConfiguration`, `ClusterConfiguration` and, if asked for, `KubeletConfiguration` and
-//! `KubeProxyConfiguration`.
+//! The file of `kubeadm init`: `InitConfiguration`, `ClusterConfiguration` and, if asked for,
+//! `KubeletConfiguration` and `KubeProxyConfiguration`.
 
 use serde_json::{Map, Value, json};
 
@@ -18,7 +18,8 @@ pub fn render_init(inputs: &InitInputs) -> Result<Rendered, ConfigError> {
     render_for(inputs.version.config_api(), inputs)
 }
 
-/// As `render_init`, for a given API: a kubeadm reads earlier APIs too, and one program can so check two of them.
+/// As `render_init`, for a given API: a kubeadm reads earlier APIs too, and one program can so
+/// check two of them.
 pub(super) fn render_for(api: ConfigApi, inputs: &InitInputs) -> Result<Rendered, ConfigError> {
     check(api, &inputs.version, &inputs.extra)?;
     require_absolute("certificatesDir", &inputs.certificates_dir)?;

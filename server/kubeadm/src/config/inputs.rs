@@ -16,7 +16,8 @@ use muster_cluster::{KeyAlgorithm, KubeadmFields};
 /// Where kubeadm keeps certificates unless told otherwise.
 pub const DEFAULT_CERTIFICATES_DIR: &str = "/etc/kubernetes/pki";
 
-/// Most bootstrap tokens in one init configuration: kubeadm's throttled client takes about 0.4 s for each.
+/// Most bootstrap tokens in one init configuration: kubeadm's throttled client takes about 0.4 s
+/// for each.
 pub const MAX_INIT_TOKENS: usize = 8;
 
 /// For `kubeadm init` on a cluster's first control plane.
@@ -30,7 +31,8 @@ pub struct InitInputs {
     pub endpoint: Endpoint,
     /// The cluster's networks.
     pub networking: Networking,
-    /// The kind of keys; rendered where the API knows the field (`v1beta4`), otherwise kubeadm makes RSA leafs.
+    /// The kind of keys; rendered where the API knows the field (`v1beta4`), otherwise kubeadm
+    /// makes RSA leafs.
     pub key_algorithm: KeyAlgorithm,
     /// An absolute path.
     pub certificates_dir: String,
@@ -38,7 +40,8 @@ pub struct InitInputs {
     pub node: NodeInputs,
     /// Where its API server listens.
     pub local_api: LocalApi,
-    /// At most `MAX_INIT_TOKENS`. If there is none, kubeadm makes one of its own up, in its default group, for 24 h.
+    /// At most `MAX_INIT_TOKENS`. If there is none, kubeadm makes one of its own up, in its default
+    /// group, for 24 h.
     pub tokens: Vec<InitToken>,
     /// Set when `--upload-certs` is to use this key.
     pub certificate_key: Option<CertificateKey>,
@@ -59,7 +62,8 @@ pub struct JoinInputs {
     pub node: NodeInputs,
     /// How it finds the cluster.
     pub discovery: Discovery,
-    /// The token it authenticates with, if that is neither the discovery token nor in the discovery file.
+    /// The token it authenticates with, if that is neither the discovery token nor in the discovery
+    /// file.
     pub tls_bootstrap_token: Option<BootstrapToken>,
     /// `Some` for a control plane.
     pub control_plane: Option<JoinControlPlane>,
@@ -85,7 +89,8 @@ pub struct JoinControlPlane {
 /// How a joining machine finds its cluster.
 #[derive(Debug, Clone)]
 pub enum Discovery {
-    /// By a kubeconfig: an absolute path on the machine, or an `https://` URL checked against the host's own CAs.
+    /// By a kubeconfig: an absolute path on the machine, or an `https://` URL checked against the
+    /// host's own CAs.
     File {
         /// The path or URL.
         path: String,
@@ -197,8 +202,9 @@ pub struct InitToken {
     pub description: Option<String>,
 }
 
-/// kubeadm's time limits; its own defaults apply to what is `None`. Before `v1beta4` only `discovery` (join) and
-/// `control_plane_component_health_check` (init) can be said; the others are then left out.
+/// kubeadm's time limits; its own defaults apply to what is `None`. Before `v1beta4` only
+/// `discovery` (join) and `control_plane_component_health_check` (init) can be said; the others are
+/// then left out.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Timeouts {
     /// For a control-plane component to become healthy (4 min).
@@ -207,7 +213,8 @@ pub struct Timeouts {
     pub kubelet_health_check: Option<Duration>,
     /// For one API call with its retries (1 min).
     pub kubernetes_api_call: Option<Duration>,
-    /// For one etcd call with its retries (2 min): queueing for the learner's place happens in here.
+    /// For one etcd call with its retries (2 min): queueing for the learner's place happens in
+    /// here.
     pub etcd_api_call: Option<Duration>,
     /// For the kubelet's certificate, its approval included (5 min).
     pub tls_bootstrap: Option<Duration>,

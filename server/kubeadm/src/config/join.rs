@@ -16,7 +16,8 @@ pub fn render_join(inputs: &JoinInputs) -> Result<Rendered, ConfigError> {
     render_for(inputs.version.config_api(), inputs)
 }
 
-/// A line for any POSIX shell in which stock kubeadm reads the same from its standard input: some of it has no flag. Secret as a whole.
+/// A line for any POSIX shell in which stock kubeadm reads the same from its standard input: some
+/// of it has no flag. Secret as a whole.
 pub fn render_join_line(inputs: &JoinInputs) -> Result<SecretText, ConfigError> {
     let api = inputs.version.config_api();
     let (tree, skip_phases) = tree(api, inputs)?;

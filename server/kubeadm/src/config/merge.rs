@@ -1,6 +1,8 @@
-//! Puts a cluster file's own fields into what Muster renders, and takes the result down to an API's shapes.
+//! Puts a cluster file's own fields into what Muster renders, and takes the result down to an API's
+//! shapes.
 //!
-//! The fields have been checked before (`extra`), so that what does not fit cannot occur here and is passed over.
+//! The fields have been checked before (`extra`), so that what does not fit cannot occur here and
+//! is passed over.
 
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -10,11 +12,12 @@ use super::extra::{Arg, NODE_IP, read_args};
 use super::schema::{self, Field, Shape};
 use crate::version::ConfigApi;
 
-/// Arguments whose value is a comma-separated list of `key=value`, where both sides have something to say.
+/// Arguments whose value is a comma-separated list of `key=value`, where both sides have something
+/// to say.
 const LIST_ARGS: [&str; 1] = ["node-labels"];
 
-/// Merges `theirs` into `ours`: theirs wins, objects are merged, phases and similar lists united, arguments merged by
-/// name. Null means absent.
+/// Merges `theirs` into `ours`: theirs wins, objects are merged, phases and similar lists united,
+/// arguments merged by name. Null means absent.
 pub(super) fn merge(ours: &mut Map<String, Value>, theirs: &Value, fields: &'static [Field]) {
     for (name, value) in theirs.as_object().into_iter().flatten() {
         let Some(field) = schema::find(fields, name) else {
@@ -57,7 +60,8 @@ pub(super) fn merge(ours: &mut Map<String, Value>, theirs: &Value, fields: &'sta
     }
 }
 
-/// Both lists without repetition, ours first. `all`, which kubeadm refuses beside other names, stands alone.
+/// Both lists without repetition, ours first. `all`, which kubeadm refuses beside other names,
+/// stands alone.
 fn unite(ours: Option<&Value>, theirs: &Value) -> Value {
     let lists = [ours, Some(theirs)];
     let mut united: Vec<Value> = Vec::new();
@@ -73,7 +77,8 @@ fn unite(ours: Option<&Value>, theirs: &Value) -> Value {
     }
 }
 
-/// Ours that theirs does not name, then theirs; a list argument on both sides gets both contents, theirs last.
+/// Ours that theirs does not name, then theirs; a list argument on both sides gets both contents,
+/// theirs last.
 fn merge_args(ours: Vec<Arg>, theirs: Vec<Arg>) -> Vec<Arg> {
     let mut merged = Vec::new();
     let mut theirs = theirs;
@@ -105,7 +110,8 @@ pub(super) fn write_args(args: impl IntoIterator<Item = Arg>) -> Value {
     Value::Array(list.collect())
 }
 
-/// Turns lists of arguments into maps where the target's API wants maps. `path` is where the tree stands.
+/// Turns lists of arguments into maps where the target's API wants maps. `path` is where the tree
+/// stands.
 pub(super) fn take_down(
     tree: &mut Map<String, Value>,
     fields: &'static [Field],

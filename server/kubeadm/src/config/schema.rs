@@ -1,8 +1,9 @@
-//! The fields of kubeadm's configuration types, as data: which exist in which API, their shapes, and which are
-//! Muster's own.
+//! The fields of kubeadm's configuration types, as data: which exist in which API, their shapes,
+//! and which are Muster's own.
 //!
-//! Source: `apis/kubeadm/{v1beta2,v1beta3,v1beta4}/types.go` and `apis/bootstraptoken/v1/types.go` of kubeadm 1.36
-//! (`v1beta2` of 1.26, the last that had it), and the field lists in the `doc.go` of `v1beta4` for later additions.
+//! Source: `apis/kubeadm/{v1beta2,v1beta3,v1beta4}/types.go` and `apis/bootstraptoken/v1/types.go`
+//! of kubeadm 1.36 (`v1beta2` of 1.26, the last that had it), and the field lists in the `doc.go`
+//! of `v1beta4` for later additions.
 
 mod kubelet;
 mod proxy;
@@ -52,8 +53,8 @@ pub(super) enum Shape {
     Union,
     /// Flag names with `true` or `false`.
     Gates,
-    /// Arguments of a program: a list of name and value, or a map before `v1beta4`. The names listed are Muster's own,
-    /// each with the reason.
+    /// Arguments of a program: a list of name and value, or a map before `v1beta4`. The names
+    /// listed are Muster's own, each with the reason.
     Args(&'static [(&'static str, &'static str)]),
     /// An object.
     Tree(&'static [Field]),

@@ -8,9 +8,10 @@
 //! all chunks' plaintext = count:u32be (epoch:u32be key:32)… length:u64be state audit-log
 //! ```
 //!
-//! A random content key, sealed to the operator's public key (`muster-trust`'s HPKE), encrypts the chunks with AES-256-GCM.
-//! It is used for this archive only, so a nonce may count. The associated data of a chunk names the header, the chunk's
-//! number and whether it is the last: none can be left out, moved, taken from elsewhere or cut off without being noticed.
+//! A random content key, sealed to the operator's public key (`muster-trust`'s HPKE), encrypts the
+//! chunks with AES-256-GCM. It is used for this archive only, so a nonce may count. The associated
+//! data of a chunk names the header, the chunk's number and whether it is the last: none can be
+//! left out, moved, taken from elsewhere or cut off without being noticed.
 
 use std::fmt;
 
@@ -136,8 +137,8 @@ pub struct Archive {
 }
 
 impl Archive {
-    /// Seals `state` (a snapshot), the data keys of its secrets and the audit log (a line for each record) to `public`. Nothing is encrypted
-    /// before it is asked for.
+    /// Seals `state` (a snapshot), the data keys of its secrets and the audit log (a line for each
+    /// record) to `public`. Nothing is encrypted before it is asked for.
     ///
     /// # Errors
     /// [`BackupError::Seal`] if the public key is not usable, [`BackupError::TooLarge`].

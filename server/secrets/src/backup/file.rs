@@ -28,8 +28,8 @@ pub const FORMAT: u32 = 2;
 const MAGIC: &[u8; 8] = b"MUSTBKUP";
 const DIGEST_BYTES: usize = 32;
 
-/// A backup being written. Every part is opened before it is kept, so that what was written is known to open; the
-/// plaintext is dropped at once.
+/// A backup being written. Every part is opened before it is kept, so that what was written is
+/// known to open; the plaintext is dropped at once.
 #[derive(Debug)]
 pub struct Writer<W> {
     out: W,
@@ -183,8 +183,8 @@ struct Parts {
     chunks: Vec<Range<usize>>,
 }
 
-/// Where the parts lie. A file that ends before its end mark was cut off; what follows from lengths that are no parts' is
-/// left to the checksum.
+/// Where the parts lie. A file that ends before its end mark was cut off; what follows from lengths
+/// that are no parts' is left to the checksum.
 fn parts(bytes: &[u8]) -> Result<Parts, BackupError> {
     let head = bytes.split_first_chunk::<8>().filter(|(magic, _)| *magic == MAGIC);
     let Some((_, rest)) = head else {

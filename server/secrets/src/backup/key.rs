@@ -1,5 +1,5 @@
-//! What an operator keeps to open a backup: a passphrase or a key file, and under it the private half of the backup's own
-//! key pair.
+//! What an operator keeps to open a backup: a passphrase or a key file, and under it the private
+//! half of the backup's own key pair.
 
 use std::fmt;
 use std::io::Read;
@@ -70,7 +70,8 @@ impl BackupKey {
         SealKey::from_passphrase(SecretText::from(passphrase)).map(Self)
     }
 
-    /// Locks the private half of a backup's key pair. With a passphrase it takes a third of a second.
+    /// Locks the private half of a backup's key pair. With a passphrase it takes a third of a
+    /// second.
     ///
     /// # Errors
     /// If the system has no randomness.
@@ -80,7 +81,8 @@ impl BackupKey {
         Ok(Lock { public, private: kept.map_err(|_| BackupError::Seal)? })
     }
 
-    /// The private half that [`BackupKey::lock`] locked. With a passphrase it takes a third of a second.
+    /// The private half that [`BackupKey::lock`] locked. With a passphrase it takes a third of a
+    /// second.
     ///
     /// # Errors
     /// [`BackupError::WrongKey`], [`BackupError::OtherKind`], [`BackupError::NotABackup`].

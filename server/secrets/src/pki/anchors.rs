@@ -1,4 +1,5 @@
-//! The public half of a fleet's authorities: what peers are verified with. Every server knows it, relays included.
+//! The public half of a fleet's authorities: what peers are verified with. Every server knows it,
+//! relays included.
 
 use std::sync::{Arc, PoisonError, RwLock};
 
@@ -59,8 +60,8 @@ impl FleetAnchors {
     /// The fleet with this root, and with these intermediates by role.
     ///
     /// # Errors
-    /// If the fleet's id cannot stand in an identity, an intermediate is missing, was not signed by the root, or may not be
-    /// used for its role.
+    /// If the fleet's id cannot stand in an identity, an intermediate is missing, was not signed by
+    /// the root, or may not be used for its role.
     pub fn new(
         fleet: &str,
         root: CertificateDer<'static>,

@@ -16,13 +16,15 @@ pub(super) const AUTHORITY_LIFETIME_MS: u64 = 10 * 365 * 24 * 3600 * 1000;
 /// An authority that ends sooner is certified anew: nothing that is issued lives longer.
 const RENEW_BEFORE_MS: u64 = 366 * 24 * 3600 * 1000;
 
-/// Whether an authority's certificate is not valid at `now_ms`, or ends soon: a wrong clock made it, or it is old.
+/// Whether an authority's certificate is not valid at `now_ms`, or ends soon: a wrong clock made
+/// it, or it is old.
 pub(super) fn is_due(authority: &CertificateDer<'_>, now_ms: u64) -> bool {
     let dates = parse(authority).map(|parsed| dates_ms(&parsed));
     dates.map_or(true, |(from_ms, until_ms)| now_ms < from_ms || until_ms < now_ms.saturating_add(RENEW_BEFORE_MS))
 }
 
-/// Parameters with a subject of `common_name` alone (empty: no subject), the dates, and a random serial number.
+/// Parameters with a subject of `common_name` alone (empty: no subject), the dates, and a random
+/// serial number.
 pub(super) fn params(common_name: &str, not_before_ms: u64, not_after_ms: u64) -> Result<CertificateParams, PkiError> {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();

@@ -1,7 +1,9 @@
-//! The PKI of a Kubernetes cluster, made before any machine of it exists, exactly as kubeadm would have made it.
+//! The PKI of a Kubernetes cluster, made before any machine of it exists, exactly as kubeadm would
+//! have made it.
 //!
-//! kubeadm finds these files, prints "Using existing … certificate authority" and signs its leaves with them. Since they
-//! are known beforehand, so are the discovery pins, and all machines can boot at once.
+//! kubeadm finds these files, prints "Using existing … certificate authority" and signs its leaves
+//! with them. Since they are known beforehand, so are the discovery pins, and all machines can boot
+//! at once.
 
 use std::collections::BTreeMap;
 
@@ -30,7 +32,8 @@ pub mod file {
     pub const ETCD_CA_CRT: &str = "etcd/ca.crt";
     /// Key of etcd's authority.
     pub const ETCD_CA_KEY: &str = "etcd/ca.key";
-    /// Certificate by which API servers speak to etcd; shared only where etcd is outside of the cluster.
+    /// Certificate by which API servers speak to etcd; shared only where etcd is outside of the
+    /// cluster.
     pub const ETCD_CLIENT_CRT: &str = "apiserver-etcd-client.crt";
     /// Its key.
     pub const ETCD_CLIENT_KEY: &str = "apiserver-etcd-client.key";
@@ -113,7 +116,8 @@ impl PkiFile {
     }
 }
 
-/// The files of a cluster's PKI that control planes share, by their names under `/etc/kubernetes/pki`.
+/// The files of a cluster's PKI that control planes share, by their names under
+/// `/etc/kubernetes/pki`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterPki {
     /// Content by name; the names are those in [`file`].
@@ -121,7 +125,8 @@ pub struct ClusterPki {
 }
 
 impl ClusterPki {
-    /// Makes all eight files; the authorities live for ten years, as kubeadm's do. See [`ClusterPki::generate_for`].
+    /// Makes all eight files; the authorities live for ten years, as kubeadm's do. See
+    /// [`ClusterPki::generate_for`].
     ///
     /// # Errors
     /// The same.
@@ -129,7 +134,8 @@ impl ClusterPki {
         Self::generate_for(algorithm, now_ms, AUTHORITY_LIFETIME_MS)
     }
 
-    /// Makes all eight files, with authorities that live for `lifetime_ms`. It occupies a thread, for seconds with the longer RSA keys: call it where that is allowed.
+    /// Makes all eight files, with authorities that live for `lifetime_ms`. It occupies a thread,
+    /// for seconds with the longer RSA keys: call it where that is allowed.
     ///
     /// # Errors
     /// If the system has no randomness or the time cannot stand in a certificate.
@@ -149,8 +155,9 @@ impl ClusterPki {
         Ok(Self { files })
     }
 
-    /// Another certificate, PEM, for the key of an authority that this program made, with a life as long as the present one's; `key` is its PEM. Nothing if the present one is valid
-    /// at `now_ms` and for a good while after it.
+    /// Another certificate, PEM, for the key of an authority that this program made, with a life as
+    /// long as the present one's; `key` is its PEM. Nothing if the present one is valid at `now_ms`
+    /// and for a good while after it.
     ///
     /// # Errors
     /// If the two can't be read.
@@ -167,7 +174,8 @@ impl ClusterPki {
         Ok(Some(pem::encode("CERTIFICATE", &certificate).to_string()))
     }
 
-    /// The discovery pins: one for each certificate of `ca.crt`, in the order of the file. Empty if there is none.
+    /// The discovery pins: one for each certificate of `ca.crt`, in the order of the file. Empty if
+    /// there is none.
     ///
     /// # Errors
     /// If the file holds something that is no certificate.
@@ -180,7 +188,8 @@ impl ClusterPki {
 }
 
 fn private(key: &KeyPair) -> PkiFile {
-    // kubeadm writes PKCS#1 and SEC1; client-go's keyutil reads PKCS#8 as well (ParsePrivateKeyPEM).
+    // kubeadm writes PKCS#1 and SEC1; client-go's keyutil reads PKCS#8 as well
+    // (ParsePrivateKeyPEM).
     PkiFile::Secret(pem::encode("PRIVATE KEY", key.serialized_der()).into())
 }
 

@@ -1,4 +1,5 @@
-//! Certificates by which the leader shows itself to a cluster's API server: of one group, for an hour, never stored.
+//! Certificates by which the leader shows itself to a cluster's API server: of one group, for an
+//! hour, never stored.
 
 mod issuer_name;
 
@@ -21,8 +22,8 @@ pub struct LinkTerms<'a> {
     pub group: &'a str,
 }
 
-/// Makes a P-256 key and certifies it with a cluster's authority. `authority` is `ca.crt`, of which the first certificate signs;
-/// `key` is `ca.key`.
+/// Makes a P-256 key and certifies it with a cluster's authority. `authority` is `ca.crt`, of which
+/// the first certificate signs; `key` is `ca.key`.
 ///
 /// # Errors
 /// If the two can't be read, do not belong together or are out of date.

@@ -1,4 +1,5 @@
-//! The fleet's own authorities: one root that machines know by its pin, one intermediate for each role.
+//! The fleet's own authorities: one root that machines know by its pin, one intermediate for each
+//! role.
 
 use std::fmt;
 
@@ -71,8 +72,8 @@ impl fmt::Debug for Authority {
     }
 }
 
-/// A fleet that was just made. The root's key is apart from the rest, because nothing needs it until an intermediate is
-/// rotated: seal it and let it go.
+/// A fleet that was just made. The root's key is apart from the rest, because nothing needs it
+/// until an intermediate is rotated: seal it and let it go.
 #[derive(Debug)]
 pub struct NewFleet {
     /// What a running server holds.
@@ -107,8 +108,9 @@ pub struct FleetPki {
 pub struct Successor {
     /// The new ones, root and intermediates, with keys of their own.
     pub fleet: NewFleet,
-    /// What servers show besides, so that whoever knows the old root alone believes them and learns of the new one: the new authority for
-    /// servers and the new root's key, both certified by the old root, which they show after these.
+    /// What servers show besides, so that whoever knows the old root alone believes them and learns
+    /// of the new one: the new authority for servers and the new root's key, both certified by the
+    /// old root, which they show after these.
     pub crossing: Vec<CertificateDer<'static>>,
 }
 
@@ -124,8 +126,8 @@ impl FleetPki {
         Ok(NewFleet { pki: Self::below(&root, fleet, now_ms)?, root_key: root.key() })
     }
 
-    /// The authorities of a restored fleet: new intermediates below the root that its machines know by its pin. Nothing that
-    /// the old intermediates certified is of this fleet.
+    /// The authorities of a restored fleet: new intermediates below the root that its machines know
+    /// by its pin. Nothing that the old intermediates certified is of this fleet.
     ///
     /// # Errors
     /// If the fleet's id cannot stand in an identity, or the system has no randomness.
@@ -134,7 +136,8 @@ impl FleetPki {
         Self::with_keys(root, fleet, |_| mk_key(), now_ms)
     }
 
-    /// Whether an authority is not valid at `now_ms`, or ends before what it issues now: it was made by a wrong clock, or is old.
+    /// Whether an authority is not valid at `now_ms`, or ends before what it issues now: it was
+    /// made by a wrong clock, or is old.
     pub fn is_due(&self, now_ms: u64) -> bool {
         let parts = &self.parts;
         let certificates =
@@ -142,8 +145,8 @@ impl FleetPki {
         certificates.into_iter().any(|der| certificate::is_due(der, now_ms))
     }
 
-    /// The same authorities, certified anew for ten years. Their keys stay, and so does all that hangs on them: the pin by which machines
-    /// know the fleet, and what was issued.
+    /// The same authorities, certified anew for ten years. Their keys stay, and so does all that
+    /// hangs on them: the pin by which machines know the fleet, and what was issued.
     ///
     /// # Errors
     /// If `root_key` is not the root's, or the system has no randomness.
@@ -168,7 +171,8 @@ impl FleetPki {
         Ok(Successor { fleet, crossing })
     }
 
-    /// The same, and its servers show this after their own certificates: [`Successor::crossing`] and the old root.
+    /// The same, and its servers show this after their own certificates: [`Successor::crossing`]
+    /// and the old root.
     #[must_use]
     pub fn with_crossing(self, crossing: Vec<CertificateDer<'static>>) -> Self {
         Self { crossing, ..self }

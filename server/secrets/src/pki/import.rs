@@ -1,7 +1,8 @@
 //! Taking over the PKI of a cluster that exists already.
 //!
-//! Everything is checked before anything is kept, and what is wrong with any pair of files is told at once. What is kept is
-//! what was checked: each file is written anew from the parsed blocks, so that no unread text rides along.
+//! Everything is checked before anything is kept, and what is wrong with any pair of files is told
+//! at once. What is kept is what was checked: each file is written anew from the parsed blocks, so
+//! that no unread text rides along.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -28,7 +29,8 @@ const FILE_BYTES_MAX: usize = 64 * 1024;
 /// A rotation needs two certificates in a bundle, a chain of authorities a few.
 const BUNDLE_CERTIFICATES_MAX: usize = 16;
 
-/// Files that kubeadm makes for one machine. They are not taken over: each control plane gets its own.
+/// Files that kubeadm makes for one machine. They are not taken over: each control plane gets its
+/// own.
 const MACHINE_FILES: [&str; 14] = [
     "apiserver.crt",
     "apiserver.key",
@@ -65,8 +67,9 @@ pub struct Imported {
     pub report: ImportReport,
 }
 
-/// Checks the files of a kubeadm PKI directory, by their names relative to it. Only `ca.crt` is needed to add workers; what
-/// else is missing is reported. A certificate without its key is an external authority.
+/// Checks the files of a kubeadm PKI directory, by their names relative to it. Only `ca.crt` is
+/// needed to add workers; what else is missing is reported. A certificate without its key is an
+/// external authority.
 ///
 /// # Errors
 /// Everything that is wrong with any file that would be kept.
@@ -167,7 +170,8 @@ impl Reading<'_> {
         }
     }
 
-    /// Where the key of etcd's authority is elsewhere, etcd is: then all control planes show it one certificate, and a new one needs that too.
+    /// Where the key of etcd's authority is elsewhere, etcd is: then all control planes show it one
+    /// certificate, and a new one needs that too.
     fn etcd_client(&mut self) {
         let is_elsewhere = self.kept.contains_key(file::ETCD_CA_CRT) && !self.kept.contains_key(file::ETCD_CA_KEY);
         let pair = self.files.get(file::ETCD_CLIENT_CRT).zip(self.files.get(file::ETCD_CLIENT_KEY));
@@ -205,7 +209,8 @@ impl Reading<'_> {
             let der = item.map_err(|_| Problem::NotPem)?;
             let parsed = certificate::parse(&der).map_err(|_| Problem::NotACertificate)?;
             match check_authority(&parsed, self.now_ms) {
-                // After a rotation the old authority stands behind the new one until nobody has a certificate of it. Who verifies skips it.
+                // After a rotation the old authority stands behind the new one until nobody has a
+                // certificate of it. Who verifies skips it.
                 Err(Problem::Expired { .. }) if !bundle.reports.is_empty() => {}
                 outcome => outcome?,
             }
@@ -264,7 +269,8 @@ fn check_authority(certificate: &X509Certificate<'_>, now_ms: u64) -> Result<(),
     if !certificate.is_ca() {
         return Err(Problem::NotAnAuthority);
     }
-    // Without the extension nothing is restricted (RFC 5280, 4.2.1.3); `openssl req -x509` leaves it out.
+    // Without the extension nothing is restricted (RFC 5280, 4.2.1.3); `openssl req -x509` leaves
+    // it out.
     let usage = certificate.key_usage().map_err(|_| Problem::NotACertificate)?;
     if usage.is_some_and(|usage| !usage.value.key_cert_sign()) {
         return Err(Problem::MayNotSign);
@@ -316,8 +322,8 @@ fn private_key(bytes: &[u8]) -> Result<ParsedKey, Problem> {
     Ok(ParsedKey { pair, file })
 }
 
-/// All of the file: while the key is being changed the API server takes tokens of the new one and of the old one
-/// (`--service-account-key-file`).
+/// All of the file: while the key is being changed the API server takes tokens of the new one and
+/// of the old one (`--service-account-key-file`).
 fn public_keys(bytes: &[u8]) -> Result<Vec<Vec<u8>>, Problem> {
     check_length(bytes)?;
     let keys = SubjectPublicKeyInfoDer::pem_slice_iter(bytes).map(|key| Ok(key?.as_ref().to_vec()));

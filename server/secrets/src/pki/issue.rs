@@ -15,10 +15,11 @@ use crate::seal::SecretBytes;
 const HOUR_MS: u64 = 3600 * 1000;
 /// How long a node's certificate lives: a day, renewed at two thirds.
 pub const NODE_LIFETIME_MS: u64 = 24 * HOUR_MS;
-/// How long a server's certificate lives: a day, renewed by the server itself at two thirds. For so long, whoever does not know that it was
-/// removed still speaks to it.
+/// How long a server's certificate lives: a day, renewed by the server itself at two thirds. For so
+/// long, whoever does not know that it was removed still speaks to it.
 pub const SERVER_LIFETIME_MS: u64 = 24 * HOUR_MS;
-/// How long the certificate of the first operator lives, which is made on the server's own machine: a year.
+/// How long the certificate of the first operator lives, which is made on the server's own machine:
+/// a year.
 pub const OPERATOR_LIFETIME_MS: u64 = 365 * 24 * HOUR_MS;
 
 /// What a certificate is to say.
@@ -30,7 +31,8 @@ pub struct LeafTerms {
     pub id: String,
     /// DNS names and IP addresses, of servers only.
     pub names: Vec<String>,
-    /// Whether it says that its holder, a server, votes: its word then counts with servers that have not heard of that yet.
+    /// Whether it says that its holder, a server, votes: its word then counts with servers that
+    /// have not heard of that yet.
     pub votes: bool,
     /// How long it lives from now on, in milliseconds; it never outlives its authority.
     pub lifetime_ms: u64,
@@ -96,7 +98,8 @@ impl FleetPki {
     /// Certifies the key of a request.
     ///
     /// # Errors
-    /// If the request names another identity than the terms do, the terms cannot be met, or the authority is out of date.
+    /// If the request names another identity than the terms do, the terms cannot be met, or the
+    /// authority is out of date.
     pub fn certify(&self, request: &CertificateRequest, terms: &LeafTerms, now_ms: u64) -> Result<Certified, PkiError> {
         let identity = SpiffeId::new(self.fleet(), terms.role, &terms.id)?;
         request.check_names(&identity)?;
@@ -145,7 +148,8 @@ fn fill(params: &mut CertificateParams, identity: &SpiffeId, terms: &LeafTerms) 
     if terms.role != Role::Server && !terms.names.is_empty() {
         return Err(PkiError::NamesForRole { role: terms.role });
     }
-    // A common name holds 64 characters at most (RFC 5280, ub-common-name); a longer id stands in the URI name alone.
+    // A common name holds 64 characters at most (RFC 5280, ub-common-name); a longer id stands in
+    // the URI name alone.
     if identity.id().len() > 64 {
         params.distinguished_name = rcgen::DistinguishedName::new();
     }

@@ -1,8 +1,10 @@
-//! The kubeconfig of a cluster that is brought in: one server, its authority, one user, and everything inline.
+//! The kubeconfig of a cluster that is brought in: one server, its authority, one user, and
+//! everything inline.
 //!
-//! A server of the fleet must not run what a file says (`exec`), read what it points to, or be sent elsewhere by it. Whatever asks
-//! for that is refused by its name. What is kept is written anew from what was read, so that nothing else rides along: neither other
-//! contexts nor other users' credentials.
+//! A server of the fleet must not run what a file says (`exec`), read what it points to, or be sent
+//! elsewhere by it. Whatever asks for that is refused by its name. What is kept is written anew
+//! from what was read, so that nothing else rides along: neither other contexts nor other users'
+//! credentials.
 
 use std::fmt;
 
@@ -94,7 +96,8 @@ fn unusable(field: &'static str, problem: impl Into<String>) -> KubeconfigError 
 }
 
 impl Kubeconfig {
-    /// Reads the current context of a kubeconfig. Dates are not looked at: see [`Self::not_after_ms`].
+    /// Reads the current context of a kubeconfig. Dates are not looked at: see
+    /// [`Self::not_after_ms`].
     ///
     /// # Errors
     /// What is wrong, missing or refused.

@@ -1,4 +1,5 @@
-//! Reading what a machine asks for. A request proves a key; everything else in a certificate is ours to decide.
+//! Reading what a machine asks for. A request proves a key; everything else in a certificate is
+//! ours to decide.
 
 use muster_trust::{Pin, SpiffeId, statement};
 use rcgen::SubjectPublicKeyInfo;
@@ -11,7 +12,8 @@ use x509_parser::prelude::{FromDer, X509Extension};
 /// A P-256 request without anything in it has about 200 bytes.
 const REQUEST_BYTES_MAX: usize = 4096;
 
-/// A certificate request whose signature, key and contents were checked. It asks for nothing but an identity.
+/// A certificate request whose signature, key and contents were checked. It asks for nothing but an
+/// identity.
 #[derive(Debug, Clone)]
 pub struct CertificateRequest {
     spki_der: Vec<u8>,
@@ -24,8 +26,8 @@ impl CertificateRequest {
     /// Reads a PKCS#10 request in DER.
     ///
     /// # Errors
-    /// Unless it is one request of at most 4 KiB, signed with its own P-256 key, that asks for no extension but one URI
-    /// name, has no other attribute, and no subject but one common name.
+    /// Unless it is one request of at most 4 KiB, signed with its own P-256 key, that asks for no
+    /// extension but one URI name, has no other attribute, and no subject but one common name.
     pub fn parse(der: &[u8]) -> Result<Self, RequestError> {
         if der.len() > REQUEST_BYTES_MAX {
             return Err(RequestError::TooLong);

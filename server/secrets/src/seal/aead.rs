@@ -1,7 +1,7 @@
 //! AES-256-GCM-SIV with random nonces, and associated data that can be read in one way only.
 //!
-//! GCM-SIV rather than GCM, because a nonce drawn twice then shows no more than that two equal secrets are equal; with
-//! plain GCM it would give the key away.
+//! GCM-SIV rather than GCM, because a nonce drawn twice then shows no more than that two equal
+//! secrets are equal; with plain GCM it would give the key away.
 
 use aws_lc_rs::aead::{AES_256_GCM_SIV, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use zeroize::Zeroizing;
@@ -50,8 +50,8 @@ pub(super) fn random<const N: usize>() -> Result<[u8; N], Failed> {
     Ok(bytes)
 }
 
-/// Associated data: a domain, then fields, each with its length before it, so that no two lists of fields give the same
-/// bytes.
+/// Associated data: a domain, then fields, each with its length before it, so that no two lists of
+/// fields give the same bytes.
 pub(crate) struct AssociatedData(Vec<u8>);
 
 impl AssociatedData {

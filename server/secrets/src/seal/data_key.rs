@@ -1,4 +1,5 @@
-//! Data keys: one for each epoch of the fleet, the same on every voter, and at rest only under the server's own key.
+//! Data keys: one for each epoch of the fleet, the same on every voter, and at rest only under the
+//! server's own key.
 
 use std::fmt;
 
@@ -28,7 +29,8 @@ impl DataKey {
         Ok(Self { epoch, key })
     }
 
-    /// The key of `epoch` with these 32 bytes, as [`DataKey::expose`] gave them; nothing if there are not 32.
+    /// The key of `epoch` with these 32 bytes, as [`DataKey::expose`] gave them; nothing if there
+    /// are not 32.
     pub fn from_bytes(epoch: u32, bytes: &[u8]) -> Option<Self> {
         let mut key = Zeroizing::new([0; KEY_BYTES]);
         if bytes.len() != KEY_BYTES {
@@ -52,7 +54,8 @@ impl DataKey {
         &self.key
     }
 
-    /// Encrypts this key under a server's own key. With a passphrase it occupies a thread for a third of a second.
+    /// Encrypts this key under a server's own key. With a passphrase it occupies a thread for a
+    /// third of a second.
     ///
     /// # Errors
     /// If the system has no randomness.
@@ -61,11 +64,12 @@ impl DataKey {
         Ok(WrappedDataKey { bytes: wrapping::wrap(seal_key, aad, self.key.as_slice())? })
     }
 
-    /// Decrypts what [`DataKey::wrap`] made for the same server, fleet and epoch. With a passphrase it occupies a thread
-    /// for a third of a second the first time.
+    /// Decrypts what [`DataKey::wrap`] made for the same server, fleet and epoch. With a passphrase
+    /// it occupies a thread for a third of a second the first time.
     ///
     /// # Errors
-    /// [`UnwrapError::WrongKey`] if the server's key is another one; the record is as it was, and the right key opens it.
+    /// [`UnwrapError::WrongKey`] if the server's key is another one; the record is as it was, and
+    /// the right key opens it.
     pub fn unwrap(
         seal_key: &SealKey,
         context: &WrapContext<'_>,

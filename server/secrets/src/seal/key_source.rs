@@ -20,7 +20,8 @@ const SOURCE_BYTES_MAX: usize = 4096;
 pub enum KeySource {
     /// A file with 32 bytes or 64 hexadecimal digits, which nobody but its owner can read.
     File(PathBuf),
-    /// A systemd credential (`LoadCredential=`, `LoadCredentialEncrypted=`) with the same content, or `SetCredential=`.
+    /// A systemd credential (`LoadCredential=`, `LoadCredentialEncrypted=`) with the same content,
+    /// or `SetCredential=`.
     Credential {
         /// `$CREDENTIALS_DIRECTORY`.
         directory: PathBuf,
@@ -72,7 +73,8 @@ impl KeySource {
                     return Err(KeySourceError::CredentialName);
                 }
                 let path = directory.join(name);
-                // systemd guards the directory itself; a file in it may show group bits that are an ACL's mask.
+                // systemd guards the directory itself; a file in it may show group bits that are an
+                // ACL's mask.
                 let file = File::open(&path).map_err(|error| unreadable(&path, &error))?;
                 key_of(&path, &read_all(file).map_err(|error| unreadable(&path, &error))?)
             }
@@ -104,7 +106,8 @@ impl PassphraseSource {
     }
 }
 
-/// Makes a new key and writes it to `path`, mode 0600, durably and as a whole; an existing file is never touched.
+/// Makes a new key and writes it to `path`, mode 0600, durably and as a whole; an existing file is
+/// never touched.
 ///
 /// # Errors
 /// [`KeySourceError::Exists`] if there is one; otherwise if it cannot be written.

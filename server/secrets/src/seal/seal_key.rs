@@ -1,4 +1,5 @@
-//! The key of one server, under which it keeps the fleet's data keys: 32 bytes, or derived from a passphrase.
+//! The key of one server, under which it keeps the fleet's data keys: 32 bytes, or derived from a
+//! passphrase.
 
 use std::fmt;
 use std::num::NonZeroU32;
@@ -14,7 +15,8 @@ use super::secret::SecretText;
 /// Shortest passphrase. PBKDF2 slows guessing down, it does not make short ones strong.
 pub const PASSPHRASE_CHARACTERS_MIN: usize = 16;
 
-/// OWASP's figure for PBKDF2-HMAC-SHA256 (Password Storage Cheat Sheet, 2023); about a third of a second.
+/// OWASP's figure for PBKDF2-HMAC-SHA256 (Password Storage Cheat Sheet, 2023); about a third of a
+/// second.
 const ITERATIONS: NonZeroU32 = NonZeroU32::new(600_000).expect("600,000 is not zero");
 /// A stored record may ask for this many at most: half a minute.
 const ITERATIONS_MAX: u32 = 60_000_000;
@@ -28,7 +30,8 @@ enum Kind {
     Bytes(Key),
     Passphrase {
         passphrase: SecretText,
-        /// The last derivation, because each takes a third of a second and all records of one server share a salt.
+        /// The last derivation, because each takes a third of a second and all records of one
+        /// server share a salt.
         last: Mutex<Option<(Derivation, Key)>>,
     },
 }
@@ -59,7 +62,8 @@ impl SealKey {
         Ok(Self(Kind::Passphrase { passphrase, last: Mutex::new(None) }))
     }
 
-    /// How the next record's key is derived: as the last one's was, so that opening all of them costs one derivation.
+    /// How the next record's key is derived: as the last one's was, so that opening all of them
+    /// costs one derivation.
     pub(super) fn derivation(&self) -> Result<Derivation, aead::Failed> {
         match &self.0 {
             Kind::Bytes(_) => Ok(Derivation::None),
@@ -97,8 +101,8 @@ impl fmt::Debug for SealKey {
     }
 }
 
-/// Tells a wrong key from a damaged record. It says nothing about a key of 32 random bytes, and about a passphrase no more
-/// than the ciphertext itself says to whoever guesses.
+/// Tells a wrong key from a damaged record. It says nothing about a key of 32 random bytes, and
+/// about a passphrase no more than the ciphertext itself says to whoever guesses.
 pub(super) fn key_id(key: &Key) -> [u8; KEY_ID_BYTES] {
     let key = hmac::Key::new(hmac::HMAC_SHA256, key.as_slice());
     let tag = hmac::sign(&key, b"muster/seal-key-id/v1");

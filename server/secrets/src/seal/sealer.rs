@@ -12,11 +12,13 @@ const DOMAIN: &str = "muster/secret/v1";
 /// Layout of a sealed secret's bytes: nonce (12), ciphertext, tag (16), AES-256-GCM-SIV.
 const FORMAT: u8 = 1;
 
-/// Longest secret, in bytes. Storage refuses values over 64 KiB, and a sealed secret shares its value with its record.
+/// Longest secret, in bytes. Storage refuses values over 64 KiB, and a sealed secret shares its
+/// value with its record.
 pub const SECRET_BYTES_MAX: usize = 48 * 1024;
 
-/// What a secret is and where it belongs. Sealed under one context it opens under no other, so that whoever can write the
-/// storage cannot put one secret in another's place, nor an old one in a new one's.
+/// What a secret is and where it belongs. Sealed under one context it opens under no other, so that
+/// whoever can write the storage cannot put one secret in another's place, nor an old one in a new
+/// one's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SecretContext<'a> {
     /// Uid of the cluster; empty for secrets of the fleet itself.
@@ -41,7 +43,8 @@ impl Sealer {
     /// Seals with the newest of `keys`, opens with all of them.
     ///
     /// # Errors
-    /// [`SealError::NoDataKey`] if there is none, [`SealError::EpochTaken`] if two are of one epoch.
+    /// [`SealError::NoDataKey`] if there is none, [`SealError::EpochTaken`] if two are of one
+    /// epoch.
     pub fn new(fleet: &str, keys: impl IntoIterator<Item = DataKey>) -> Result<Self, SealError> {
         let mut by_epoch = BTreeMap::new();
         for key in keys {
@@ -98,7 +101,8 @@ impl Sealer {
     /// Seals a secret.
     ///
     /// # Errors
-    /// [`SealError::TooLong`] over [`SECRET_BYTES_MAX`]; [`SealError::Randomness`] if the system has none.
+    /// [`SealError::TooLong`] over [`SECRET_BYTES_MAX`]; [`SealError::Randomness`] if the system
+    /// has none.
     pub fn seal(&self, context: &SecretContext<'_>, plaintext: &[u8]) -> Result<Sealed, SealError> {
         if plaintext.len() > SECRET_BYTES_MAX {
             return Err(SealError::TooLong { bytes: plaintext.len() });
@@ -115,7 +119,8 @@ impl Sealer {
     /// Opens a sealed secret.
     ///
     /// # Errors
-    /// [`OpenError::Altered`] if anything of the context, the fleet or the bytes differs from when it was sealed.
+    /// [`OpenError::Altered`] if anything of the context, the fleet or the bytes differs from when
+    /// it was sealed.
     pub fn open(&self, context: &SecretContext<'_>, sealed: &Sealed) -> Result<Zeroizing<Vec<u8>>, OpenError> {
         if sealed.format != FORMAT {
             return Err(OpenError::Format { format: sealed.format });

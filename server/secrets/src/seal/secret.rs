@@ -1,11 +1,13 @@
-//! Secrets in memory: wiped when dropped, unprintable, and exposed only by a word that can be searched for.
+//! Secrets in memory: wiped when dropped, unprintable, and exposed only by a word that can be
+//! searched for.
 
 use std::fmt;
 
 use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
-/// Secret bytes. No `Display`, no `Serialize`; `Debug` shows `[redacted]`; equality takes constant time.
+/// Secret bytes. No `Display`, no `Serialize`; `Debug` shows `[redacted]`; equality takes constant
+/// time.
 #[derive(Clone, Default)]
 pub struct SecretBytes(Zeroizing<Vec<u8>>);
 
@@ -48,7 +50,8 @@ impl fmt::Debug for SecretBytes {
     }
 }
 
-/// A secret text. No `Display`, no `Serialize`; `Debug` shows `[redacted]`; equality takes constant time.
+/// A secret text. No `Display`, no `Serialize`; `Debug` shows `[redacted]`; equality takes constant
+/// time.
 #[derive(Clone, Default)]
 pub struct SecretText(Zeroizing<String>);
 

@@ -1,4 +1,5 @@
-//! A data key as the replicated state holds it for one server: under that server's own key, or sealed to it by another voter.
+//! A data key as the replicated state holds it for one server: under that server's own key, or
+//! sealed to it by another voter.
 
 use muster_trust::sealing::{SealedToNode, SealingPrivateKey};
 
@@ -60,7 +61,8 @@ impl StoredDataKey {
     /// The data key. With a passphrase it may occupy a thread for a third of a second.
     ///
     /// # Errors
-    /// [`UnwrapError`] if it is not for this server, fleet and epoch, or the server's keys are other ones.
+    /// [`UnwrapError`] if it is not for this server, fleet and epoch, or the server's keys are
+    /// other ones.
     pub fn open(&self, keys: &OwnKeys, own: &WrapContext<'_>, epoch: u32) -> Result<DataKey, UnwrapError> {
         match self {
             Self::Wrapped(wrapped) => match (DataKey::unwrap(&keys.seal, own, epoch, wrapped), &keys.before) {

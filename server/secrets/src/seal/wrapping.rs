@@ -1,4 +1,5 @@
-//! Wrapping secrets under a seal key: the form that data keys, and other private halves of a server's own, have at rest.
+//! Wrapping secrets under a seal key: the form that data keys, and other private halves of a
+//! server's own, have at rest.
 
 use zeroize::Zeroizing;
 
@@ -11,7 +12,8 @@ use super::sealer::SealError;
 const FORMAT: u8 = 1;
 const DOMAIN: &str = "muster/kept/v1";
 
-/// Encrypts `secret`. `aad` makes the associated data from the header that will stand before the ciphertext.
+/// Encrypts `secret`. `aad` makes the associated data from the header that will stand before the
+/// ciphertext.
 pub(super) fn wrap(
     seal_key: &SealKey,
     aad: impl FnOnce(&[u8]) -> Vec<u8>,
@@ -43,8 +45,9 @@ pub(super) fn unwrap(
 }
 
 impl SealKey {
-    /// Encrypts a secret that stays where this key is used, such as the private half of a key pair. It opens only with the
-    /// same `kind` (what it is) and `owner` (whose). With a passphrase this occupies a thread for a third of a second.
+    /// Encrypts a secret that stays where this key is used, such as the private half of a key pair.
+    /// It opens only with the same `kind` (what it is) and `owner` (whose). With a passphrase this
+    /// occupies a thread for a third of a second.
     ///
     /// # Errors
     /// If the system has no randomness.

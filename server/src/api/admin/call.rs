@@ -20,8 +20,8 @@ pub(super) trait Changing: Message {
     /// What was asked for, for the audit trail.
     const CALL: &'static str;
 
-    /// It goes through the log, into which a server that does not vote puts no operator's word. What a server does by itself,
-    /// any may do.
+    /// It goes through the log, into which a server that does not vote puts no operator's word.
+    /// What a server does by itself, any may do.
     const NEEDS_A_VOTER: bool = true;
 
     /// Chosen by the caller, the same for each retry.
@@ -98,8 +98,9 @@ pub(super) fn reading<T>(request: Request<T>) -> Result<T, Status> {
     Ok(request.into_inner())
 }
 
-/// The body of a call that changes something, by an operator, and what tells its retries apart.
-/// A relay says so at once: the leader would refuse it only together with what its own machines asked for meanwhile.
+/// The body of a call that changes something, by an operator, and what tells its retries apart. A
+/// relay says so at once: the leader would refuse it only together with what its own machines asked
+/// for meanwhile.
 pub(super) fn changing<T: Changing>(server: &Server, request: Request<T>) -> Result<(StateRequest, T), Status> {
     let identified = identified(request)?;
     if T::NEEDS_A_VOTER && !server.ledger.votes() {

@@ -66,8 +66,9 @@ pub(super) async fn apply(server: &Server, request: Request<ApplyClusterRequest>
     }))
 }
 
-/// The text names another endpoint than the record of a cluster that is up, and the cluster itself does so too. Machines that join find
-/// the cluster by the record, so it follows the cluster and not the other way round.
+/// The text names another endpoint than the record of a cluster that is up, and the cluster itself
+/// does so too. Machines that join find the cluster by the record, so it follows the cluster and
+/// not the other way round.
 async fn has_moved(server: &Server, spec: &ClusterSpec) -> Result<bool, OperationError> {
     // What can't be read is refused with the rest of the text.
     let Ok(endpoint) = spec.kubernetes.endpoint.parse::<Endpoint>() else { return Ok(false) };

@@ -14,7 +14,8 @@ use crate::{
     operations::{OperationError, Server},
 };
 
-/// Events that are looked at in one read. Applying waits for readers, so a page takes well under a millisecond.
+/// Events that are looked at in one read. Applying waits for readers, so a page takes well under a
+/// millisecond.
 const PAGE: usize = 256;
 
 pub(super) async fn list(server: &Server, request: Request<ListEventsRequest>) -> RpcResult<EventList> {

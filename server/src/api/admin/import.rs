@@ -81,7 +81,8 @@ fn pki_files(files: Vec<PkiFile>) -> Result<PkiFiles, OperationError> {
         } else if kept.0.contains_key(&name) {
             problem = Some(format!("{name:?} is given twice"));
         }
-        // Kept even if refused, since what is kept is wiped; what it takes the place of is wiped here.
+        // Kept even if refused, since what is kept is wiped; what it takes the place of is wiped
+        // here.
         if let Some(mut other) = kept.0.insert(name, content) {
             other.zeroize();
         }

@@ -1,5 +1,5 @@
-//! What agents print, as far back as the servers keep it. Lines stay with the server that holds an agent's stream, so those of the
-//! others are asked for.
+//! What agents print, as far back as the servers keep it. Lines stay with the server that holds an
+//! agent's stream, so those of the others are asked for.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -67,7 +67,8 @@ impl Shelf {
         }
     }
 
-    /// Everything that is there now, and how far that goes. What a server does not tell is left out.
+    /// Everything that is there now, and how far that goes. What a server does not tell is left
+    /// out.
     async fn all(&self, node: &NodeId) -> (Cursor, Vec<OutputLine>) {
         let mut ask = LogAsk { node: node.clone(), after: Cursor::default(), wait: Duration::ZERO };
         let mut all = Vec::new();

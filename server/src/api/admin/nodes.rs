@@ -97,7 +97,8 @@ pub(super) struct Filter {
 }
 
 impl Filter {
-    /// Parses a filter. The beginning of several ids is refused; the name or id of no node is not, as it may come.
+    /// Parses a filter. The beginning of several ids is refused; the name or id of no node is not,
+    /// as it may come.
     pub(super) fn parse(server: &Server, request: Request<ListNodesRequest>) -> Result<Self, Status> {
         let (workers_only, asked) = (workers_only(server, &request), reading(request)?);
         Ok(Self { workers_only, ..server.ledger.read(|state| Self::of(state, asked)).map_err(of_operation)? })
@@ -126,8 +127,8 @@ impl Filter {
         }
     }
 
-    /// The node as it is now, if it is asked for. One short read: applying waits for readers, and a list may have ten
-    /// thousand nodes.
+    /// The node as it is now, if it is asked for. One short read: applying waits for readers, and a
+    /// list may have ten thousand nodes.
     pub(super) fn view(&self, server: &Server, id: &NodeId) -> Option<Node> {
         server.ledger.read(|state| {
             let node = state.nodes.get(id).filter(|node| self.takes(state, node))?;

@@ -86,7 +86,8 @@ pub(super) fn of_state(state: &State, now_ms: u64, cluster: &str) -> Overview {
     }
 }
 
-/// Nodes of a cluster, or of all if `cluster` is empty, by role and phase; without a role as long as nobody let them in.
+/// Nodes of a cluster, or of all if `cluster` is empty, by role and phase; without a role as long
+/// as nobody let them in.
 fn nodes_by_phase(state: &State, cluster: &str) -> Vec<PhaseCount> {
     let only = state.clusters.values().find(|one| one.spec.name == cluster).map(|one| &one.id);
     let counts_here =

@@ -42,8 +42,8 @@ pub(super) fn cluster<'a>(state: &'a State, field: &str, text: &str) -> Result<&
         .ok_or_else(|| OperationError::NotFound(format!("there is no cluster {text:?}; see `muster get clusters`")))
 }
 
-/// The id of the cluster that is meant, which must be said. A whole id is taken even if there is no such cluster: the ledger knows
-/// whether it answered this request before the cluster was gone.
+/// The id of the cluster that is meant, which must be said. A whole id is taken even if there is no
+/// such cluster: the ledger knows whether it answered this request before the cluster was gone.
 pub(super) fn cluster_id(state: &State, field: &str, text: &str) -> Result<ClusterId, OperationError> {
     if text.is_empty() {
         return Err(OperationError::invalid(field, "is needed: a cluster's name or id"));
@@ -55,7 +55,8 @@ pub(super) fn cluster_id(state: &State, field: &str, text: &str) -> Result<Clust
     }
 }
 
-/// The nodes that are meant: one by its id or a prefix of it, or those of a name, which each cluster may have once.
+/// The nodes that are meant: one by its id or a prefix of it, or those of a name, which each
+/// cluster may have once.
 pub(super) fn find_nodes<'a>(state: &'a State, field: &str, text: &str) -> Result<Vec<&'a Node>, OperationError> {
     if let Some(node) = state.nodes.get(&NodeId::from(text)) {
         return Ok(vec![node]);
@@ -82,8 +83,8 @@ pub(super) fn node<'a>(state: &'a State, field: &str, text: &str) -> Result<&'a 
         .ok_or_else(|| OperationError::NotFound(format!("there is no node {text:?}; see `muster get nodes`")))
 }
 
-/// The id of the one node that is meant. A whole id is taken even if there is no such node: the ledger knows whether it
-/// answered this request before the node was gone.
+/// The id of the one node that is meant. A whole id is taken even if there is no such node: the
+/// ledger knows whether it answered this request before the node was gone.
 pub(super) fn node_id(state: &State, field: &str, text: &str) -> Result<NodeId, OperationError> {
     match node(state, field, text) {
         Ok(node) => Ok(node.id.clone()),
@@ -102,8 +103,8 @@ pub(super) enum Called {
 }
 
 impl Called {
-    /// What a filter means; `None` for an empty one. Where it is no name or id, it is the host name that machines claim: good enough to
-    /// look at them, and never to change something.
+    /// What a filter means; `None` for an empty one. Where it is no name or id, it is the host name
+    /// that machines claim: good enough to look at them, and never to change something.
     pub(super) fn parse(state: &State, field: &str, text: &str) -> Result<Option<Self>, OperationError> {
         let mut found = find_nodes(state, field, text)?;
         if found.is_empty() {

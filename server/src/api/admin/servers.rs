@@ -1,4 +1,5 @@
-//! Muster's own servers: who is one, who may become one, who leads; and backups, which one of them makes.
+//! Muster's own servers: who is one, who may become one, who leads; and backups, which one of them
+//! makes.
 
 use muster_proto::admin::v1::{
     ApproveServerRequest, BackupPart, CreateServerTokenRequest, FinishUpgradeRequest, ListServersRequest,

@@ -7,8 +7,8 @@ use tokio_stream::{Stream, wrappers::ReceiverStream};
 use tokio_util::sync::CancellationToken;
 use tonic::{Response, Status};
 
-/// Messages that wait for one reader's connection: a page of a terminal. What is sent is looked up when there is room, so
-/// a slow reader makes nothing grow.
+/// Messages that wait for one reader's connection: a page of a terminal. What is sent is looked up
+/// when there is room, so a slow reader makes nothing grow.
 const TO_READER: usize = 64;
 
 /// A stream as tonic takes it.
@@ -36,7 +36,8 @@ impl<T> Reader<T> {
     }
 }
 
-/// Starts a stream that `feed` fills. Dropped where it stands once the reader is gone or the server stops.
+/// Starts a stream that `feed` fills. Dropped where it stands once the reader is gone or the server
+/// stops.
 pub(super) fn start<T, F>(stopping: &CancellationToken, feed: impl FnOnce(Reader<T>) -> F) -> Response<Streamed<T>>
 where
     T: Send + 'static,

@@ -26,7 +26,8 @@ use crate::{
 
 /// How long a join line works where nothing was said.
 const JOIN_TTL_DEFAULT_MS: u64 = 2 * 3600 * 1000;
-/// Longest life of a join line: kubeadm's own default for tokens. It is known to whoever saw the terminal.
+/// Longest life of a join line: kubeadm's own default for tokens. It is known to whoever saw the
+/// terminal.
 const JOIN_TTL_MAX_MS: u64 = 24 * 3600 * 1000;
 
 pub(super) async fn create(server: &Server, request: Request<CreateTokenRequest>) -> RpcResult<Token> {
@@ -75,7 +76,8 @@ pub(super) async fn renew(server: &Server, request: Request<RenewTokenRequest>) 
     Ok(Response::new(view(server, &id)))
 }
 
-/// The line is made anew for a retry: no reply that holds a secret is stored. A retry finds the token of the first.
+/// The line is made anew for a retry: no reply that holds a secret is stored. A retry finds the
+/// token of the first.
 pub(super) async fn join_command(
     server: &Server,
     request: Request<CreateJoinCommandRequest>,
@@ -127,7 +129,8 @@ fn cluster_id(server: &Server, text: &str) -> Result<ClusterId, OperationError> 
     server.ledger.read(|state| resolve::cluster(state, "cluster", text).map(|cluster| cluster.id.clone()))
 }
 
-/// The token as it is now; its id alone if it is gone. One short read each: there may be a hundred thousand.
+/// The token as it is now; its id alone if it is gone. One short read each: there may be a hundred
+/// thousand.
 fn view(server: &Server, id: &TokenId) -> Token {
     let now_ms = server.ledger.now_ms();
     let found = server.ledger.read(|state| {

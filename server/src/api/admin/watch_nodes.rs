@@ -22,8 +22,8 @@ use crate::{
     operations::Server,
 };
 
-/// Shortest time between two looks. A node that changes often is shown as it is then; an eye sees no more, and a thousand
-/// lines a second of all agents wake a watcher ten times, not a thousand.
+/// Shortest time between two looks. A node that changes often is shown as it is then; an eye sees
+/// no more, and a thousand lines a second of all agents wake a watcher ten times, not a thousand.
 const PACE: Duration = Duration::from_millis(100);
 
 pub(super) fn start(server: &Server, request: Request<ListNodesRequest>) -> RpcResult<Streamed<Node>> {
@@ -91,7 +91,8 @@ impl Watching {
 struct Sent(BTreeMap<NodeId, [u8; 32]>);
 
 impl Sent {
-    /// The view if it differs from the one sent last. A node that is gone, or no longer asked for, is news once.
+    /// The view if it differs from the one sent last. A node that is gone, or no longer asked for,
+    /// is news once.
     fn news(&mut self, id: &NodeId, view: Option<Node>) -> Option<Node> {
         let Some(view) = view else {
             return self.0.remove(id).map(|_| Node { id: id.to_string(), removed: true, ..Node::default() });

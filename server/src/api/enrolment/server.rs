@@ -1,4 +1,5 @@
-//! A server asks to join the fleet's servers, and waits on the same stream until an operator decides.
+//! A server asks to join the fleet's servers, and waits on the same stream until an operator
+//! decides.
 
 use muster_proto::enrolment::v1::{
     EnrolRequest, JoinServerResponse, Refused, ServerPending, join_server_response::Message as ResponseMessage,
@@ -44,7 +45,8 @@ pub(super) async fn conversation(
     })
 }
 
-/// The fingerprint that an operator is to compare, as long as none has; a removal ends the conversation.
+/// The fingerprint that an operator is to compare, as long as none has; a removal ends the
+/// conversation.
 fn waits(server: &Server, id: u64) -> Result<Option<String>, End> {
     let record = server.ledger.read(|state| state.server(id).cloned())?;
     match record.standing {

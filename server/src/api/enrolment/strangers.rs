@@ -1,6 +1,8 @@
-//! What somebody whom nobody has let in may cost this server: bytes in the log, by network, and streams, by key.
+//! What somebody whom nobody has let in may cost this server: bytes in the log, by network, and
+//! streams, by key.
 //!
-//! Absent on purpose: any decision about who gets in. Nothing here is replicated, and each refusal says to come again.
+//! Absent on purpose: any decision about who gets in. Nothing here is replicated, and each refusal
+//! says to come again.
 
 use std::{
     collections::HashMap,
@@ -20,9 +22,11 @@ use crate::{
     web::places::{ConnectionSlot, ConnectionSlots},
 };
 
-/// KiB of statements that one network may bring at once. An ordinary one has less than one: all that may wait there can ask four times.
+/// KiB of statements that one network may bring at once. An ordinary one has less than one: all
+/// that may wait there can ask four times.
 const BURST_KIB: u32 = 2_048;
-/// After that, the time for each KiB: a queue that an operator has emptied is full again in a minute.
+/// After that, the time for each KiB: a queue that an operator has emptied is full again in a
+/// minute.
 const EACH_KIB: Duration = Duration::from_millis(125);
 /// Networks that are counted apart. While so many have not recovered, all others count as one.
 const NETWORKS_MAX: usize = 4_096;
@@ -44,8 +48,8 @@ impl Default for Strangers {
 }
 
 impl Strangers {
-    /// As [`Self::count`], unless the machine names a live token or a node's key. Who names one and does not hold it fails at the
-    /// signatures, before anything is written.
+    /// As [`Self::count`], unless the machine names a live token or a node's key. Who names one and
+    /// does not hold it fails at the signatures, before anything is written.
     pub(super) fn count_machine(&self, server: &Server, from: &str, proof: &Proof, csr: &[u8]) -> Result<(), End> {
         if names_live_token(server, proof) || names_node(server, csr) { Ok(()) } else { self.count(from, proof) }
     }
@@ -101,12 +105,14 @@ fn names_node(server: &Server, csr: &[u8]) -> bool {
         .read(|state| state.node_of_key(&key).is_some_and(|node| node.placement().is_some() && node.locked.is_none()))
 }
 
-/// A leaky bucket for each network, kept as the time at which it is empty again. `None` is that of all others.
+/// A leaky bucket for each network, kept as the time at which it is empty again. `None` is that of
+/// all others.
 #[derive(Default)]
 struct Rates(HashMap<Option<IpAddr>, Instant>);
 
 impl Rates {
-    /// A bucket that is not full takes a statement of any size, so that small ones starve no large one.
+    /// A bucket that is not full takes a statement of any size, so that small ones starve no large
+    /// one.
     fn take(&mut self, network: Option<IpAddr>, bytes: usize, now: Instant) -> bool {
         if self.0.len() >= NETWORKS_MAX {
             self.0.retain(|_, empty_at| *empty_at > now);

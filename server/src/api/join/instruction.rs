@@ -1,4 +1,5 @@
-//! The instruction of a node as a voter makes it: with what its open steps need, sealed to the node's key.
+//! The instruction of a node as a voter makes it: with what its open steps need, sealed to the
+//! node's key.
 
 use muster_proto::join::v1::{Instruction as WireInstruction, Sealed};
 use muster_state::{Bytes, Digest, NodeId, State, command::Release};
@@ -22,7 +23,8 @@ pub(in crate::api) struct Current {
     sealing_key: Bytes,
 }
 
-/// The instruction of a node that shows this key. `None` if it is not a key of that node, or the node was not admitted.
+/// The instruction of a node that shows this key. `None` if it is not a key of that node, or the
+/// node was not admitted.
 pub(in crate::api) fn current(state: &State, id: &NodeId, key: &Digest) -> Option<Current> {
     // A renewal moves the identity on; the old key is then no longer this node's.
     let node = state.nodes.get(id).filter(|node| node.owns_key(key) && node.placement().is_some())?;
@@ -30,7 +32,8 @@ pub(in crate::api) fn current(state: &State, id: &NodeId, key: &Digest) -> Optio
     Some(Current { instruction: instruction::of(state, id)?, revision, sealing_key })
 }
 
-/// The instruction as the node gets it. A step whose payload can't be made has failed: the rest goes out, and reports still come in.
+/// The instruction as the node gets it. A step whose payload can't be made has failed: the rest
+/// goes out, and reports still come in.
 ///
 /// # Errors
 /// [`SignError::Moved`] if the state has gone on meanwhile; [`SignError::Unavailable`].
@@ -52,7 +55,8 @@ pub(in crate::api) async fn finish(
     Ok(message)
 }
 
-/// Trust rule 6: the release commits first; only then is anything unsealed, and sealed again to this node's key.
+/// Trust rule 6: the release commits first; only then is anything unsealed, and sealed again to
+/// this node's key.
 async fn released(
     server: &Server,
     (node, key): (&NodeId, Digest),

@@ -29,8 +29,8 @@ use crate::{
     web::metrics::{self, AuthenticationFailure},
 };
 
-/// A message on its way down. Boxed, because a channel keeps room for 32 of its items however few it may hold, and each of ten
-/// thousand streams has one.
+/// A message on its way down. Boxed, because a channel keeps room for 32 of its items however few
+/// it may hold, and each of ten thousand streams has one.
 pub(super) type Down = Box<Result<ServerMessage, Status>>;
 
 /// A node's stream, and what serves it.
@@ -44,8 +44,8 @@ pub(super) struct NodeStream {
 }
 
 impl NodeStream {
-    /// Confirms the identity that the agent has shown and records what it said of its machine: one command, so that a thousand
-    /// agents that come back at once cost the log no more than that.
+    /// Confirms the identity that the agent has shown and records what it said of its machine: one
+    /// command, so that a thousand agents that come back at once cost the log no more than that.
     async fn attach(&self, hello: Hello) -> Result<(), Status> {
         let (streams, signature) = (hello.streams, Bytes(hello.signature.clone()));
         let command =
@@ -95,7 +95,8 @@ impl NodeStream {
 /// Hears how the attempt to attach went.
 type Began = oneshot::Sender<Result<(), Status>>;
 
-/// Records that the agent is attached, serves its stream to the end, and records that too. `began` hears how the first went.
+/// Records that the agent is attached, serves its stream to the end, and records that too. `began`
+/// hears how the first went.
 pub(super) async fn run(stream: NodeStream, hello: Hello, from_agent: Streaming<AgentMessage>, began: Began) {
     let attached = stream.attach(hello).await;
     let is_attached = attached.is_ok();
@@ -104,7 +105,8 @@ pub(super) async fn run(stream: NodeStream, hello: Hello, from_agent: Streaming<
         stream.session.take_place();
         serve(&stream, from_agent).await;
     }
-    // A server that stops forgets all its streams at its next start; most of its agents are attached elsewhere by then.
+    // A server that stops forgets all its streams at its next start; most of its agents are
+    // attached elsewhere by then.
     if stream.is_recorded() && !stream.server.stopping.is_cancelled() {
         let ended = RecordDetached { node: stream.node.id.clone(), stream: stream.attachment() };
         if let Err(err) = stream.server.ledger.propose(ended).await {
@@ -113,7 +115,8 @@ pub(super) async fn run(stream: NodeStream, hello: Hello, from_agent: Streaming<
     }
 }
 
-/// Serves the stream until either side ends it, a newer stream of the node takes over, or its identity is gone.
+/// Serves the stream until either side ends it, a newer stream of the node takes over, or its
+/// identity is gone.
 async fn serve(stream: &NodeStream, mut from_agent: Streaming<AgentMessage>) {
     let NodeStream { server, node, session, out, .. } = stream;
     let mut watch = server.ledger.watch_node(&node.id);
@@ -188,7 +191,8 @@ impl SentProbe {
     }
 }
 
-/// Tells the agent where servers are and by which root the fleet is known, at first and whenever that has changed.
+/// Tells the agent where servers are and by which root the fleet is known, at first and whenever
+/// that has changed.
 async fn welcome(stream: &NodeStream, told: &mut Option<(Urls, String)>) -> Result<(), Status> {
     let server = &stream.server;
     let now = (server.urls(), server.root_pin());
@@ -270,8 +274,8 @@ async fn fresh_preflight(stream: &NodeStream, preflight: muster_proto::join::v1:
     stream.server.ledger.propose(command).await.map_err(status::of_propose)
 }
 
-/// Says again where the agent is, when the fleet has forgotten it: a hello on an earlier stream, to another server, was carried out
-/// late, and its end too.
+/// Says again where the agent is, when the fleet has forgotten it: a hello on an earlier stream, to
+/// another server, was carried out late, and its end too.
 async fn stay_attached(stream: &NodeStream) -> Result<(), Status> {
     let is_forgotten = stream.server.ledger.read(|state| {
         let node = state.nodes.get(&stream.node.id);
@@ -306,8 +310,9 @@ fn last_hello(stream: &NodeStream) -> Option<RecordHello> {
     })
 }
 
-/// Commits a report. A refusal is final, so it is acknowledged too: sending it again would not change it. Not so for a
-/// locked node: the stream ends, and the agent keeps its report until the node is unlocked.
+/// Commits a report. A refusal is final, so it is acknowledged too: sending it again would not
+/// change it. Not so for a locked node: the stream ends, and the agent keeps its report until the
+/// node is unlocked.
 async fn record_report(server: &Server, node: &NodeCaller, report: Report) -> Result<(), Status> {
     let step = report.step.clone();
     let result = if let Some(number) = CustodianTask::number_of(&report.step) {

@@ -1,5 +1,5 @@
-//! Which connections do something. One that has no call under way for a while is closed: it only takes a place from others, and
-//! answering pings costs its owner nothing.
+//! Which connections do something. One that has no call under way for a while is closed: it only
+//! takes a place from others, and answering pings costs its owner nothing.
 
 use std::{
     io,

@@ -1,4 +1,5 @@
-//! What this server does for the others: it says how the group is doing, and does for relays what takes a voter.
+//! What this server does for the others: it says how the group is doing, and does for relays what
+//! takes a voter.
 
 use std::io;
 
@@ -33,7 +34,8 @@ impl Backend for Server {
         self.ledger.read(|state| {
             let (removed, generation) = match state.servers.get(&id) {
                 Some(server) => (server.standing.is_removed(), server.generation),
-                // Its number was given, and its record is gone: it was removed so long ago that it was forgotten.
+                // Its number was given, and its record is gone: it was removed so long ago that it
+                // was forgotten.
                 None => (member.is_none() && id <= state.last_server, 0),
             };
             let (votes, state_version) = (member.unwrap_or_default(), state.version);
@@ -72,7 +74,8 @@ impl Backend for Server {
         let not_signed = || SignError::Statement("the machine has not signed that it is attached there".to_owned());
         let key =
             hello.key.filter(|_| hello.stream.is_some_and(|stream| stream.server == from)).ok_or_else(not_signed)?;
-        // Whoever has a key of before is sent to an enrolment listener like a node that was removed, and proves that key there: a copy is noticed so.
+        // Whoever has a key of before is sent to an enrolment listener like a node that was
+        // removed, and proves that key there: a copy is noticed so.
         let unknown = || SignError::from(Refusal::not_found("key", key));
         let request = self
             .ledger
@@ -122,7 +125,8 @@ impl Backend for Server {
     }
 }
 
-/// Looks at state that holds at least what the relay has seen, on a server that could act on it: one without keys sends it to another.
+/// Looks at state that holds at least what the relay has seen, on a server that could act on it:
+/// one without keys sends it to another.
 async fn read_for_relay<T>(server: &Server, look: impl FnOnce(&State) -> T + Send) -> Result<T, SignError> {
     server.keys()?;
     server.ledger.linearizable_read(look).await.map_err(|error| SignError::Unavailable(error.to_string()))

@@ -15,7 +15,8 @@ const DETACHED: &str = "Detached";
 /// How one with a link is served: the leader speaks to its API itself.
 const LINKED: &str = "Linked";
 
-/// Reads what an operator wrote. What depends on Kubernetes, and on other records, is checked after.
+/// Reads what an operator wrote. What depends on Kubernetes, and on other records, is checked
+/// after.
 pub fn parse_spec(wire: Option<WireSpec>) -> Result<ClusterSpec, OperationError> {
     let json = wire.map(|spec| spec.json).filter(|json| !json.is_empty());
     let json = json.ok_or_else(|| OperationError::invalid("spec", "is needed"))?;
@@ -73,7 +74,8 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
     }
 }
 
-/// The control plane that acts for the cluster; while no agent of one is attached, the one that will.
+/// The control plane that acts for the cluster; while no agent of one is attached, the one that
+/// will.
 fn custodian<'a>(state: &'a State, cluster: &'a ClusterId) -> Option<&'a Node> {
     state.custodian_among(cluster, |node| node.attached.is_some()).or_else(|| state.custodian(cluster))
 }

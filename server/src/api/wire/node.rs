@@ -1,4 +1,5 @@
-//! Machines as operators see them. Nothing here is secret: of tokens there is the public part, of keys the fingerprint.
+//! Machines as operators see them. Nothing here is secret: of tokens there is the public part, of
+//! keys the fingerprint.
 
 mod waiting;
 
@@ -72,7 +73,8 @@ pub fn for_non_administrator(mut shown: Wire, node: &Node) -> Wire {
     shown
 }
 
-/// Why the node is in its phase. Whether a custodian is connected is no part of the reason that the state keeps: it is added here.
+/// Why the node is in its phase. Whether a custodian is connected is no part of the reason that the
+/// state keeps: it is added here.
 fn message(state: &State, node: &Node) -> String {
     let placement = node.placement().filter(|_| node.phase == Phase::WaitingForCustodian);
     let cluster = placement.and_then(|placement| state.clusters.get(&placement.cluster));
@@ -85,8 +87,8 @@ fn message(state: &State, node: &Node) -> String {
     format!("{}; no agent of a control plane is connected: {}", node.message, away.join(", "))
 }
 
-/// Where a machine belongs or, while an operator still has to decide, where it would go. A name is shown only once it is
-/// frozen: until then it rests on claims.
+/// Where a machine belongs or, while an operator still has to decide, where it would go. A name is
+/// shown only once it is frozen: until then it rests on claims.
 #[derive(Default)]
 struct PoolView<'a> {
     spec: Option<&'a ClusterSpec>,
@@ -196,7 +198,8 @@ fn timeline(node: &Node) -> Vec<PhaseTime> {
     phases.collect()
 }
 
-/// The one command that moves it on. It is pasted into shells, so nothing that a machine claims is in it.
+/// The one command that moves it on. It is pasted into shells, so nothing that a machine claims is
+/// in it.
 fn next(node: &Node) -> String {
     let stopped = node.failure.as_ref().is_some_and(|failure| failure.retry_at_ms == 0);
     match node.phase {

@@ -1,5 +1,5 @@
-//! Muster's own servers as operators see them: what the state says they are to be, and what the group of them says they
-//! are.
+//! Muster's own servers as operators see them: what the state says they are to be, and what the
+//! group of them says they are.
 
 use muster_proto::admin::v1::{Server as Wire, ServerList};
 use muster_state::{
@@ -14,7 +14,8 @@ use crate::ledger::{Member, Role, Status};
 /// A member that has not answered the leader for this long is shown as unreachable.
 const SILENT_MS: u64 = 3_000;
 
-/// A clock that is further off is told of. Nothing goes wrong by it yet: certificates are valid from five minutes before they are made.
+/// A clock that is further off is told of. Nothing goes wrong by it yet: certificates are valid
+/// from five minutes before they are made.
 const CLOCK_OFF_MS: u64 = 30_000;
 
 /// Which servers are meant.
@@ -28,7 +29,8 @@ pub enum Which {
     All,
 }
 
-/// A list of servers: by the one that answers, `own`, with the group as `seen` by itself or by the leader.
+/// A list of servers: by the one that answers, `own`, with the group as `seen` by itself or by the
+/// leader.
 pub fn list(state: &State, own: &Status, seen: &Status, which: Which, stale: bool) -> ServerList {
     ServerList {
         items: items(state, seen, which),

@@ -20,7 +20,8 @@ const ID_LENGTH: usize = 8;
 const TTL_DEFAULT_MS: u64 = 24 * 3600 * 1000;
 /// Longest lifetime of an enrolment token: one that is forgotten must end some day.
 const TTL_MAX_MS: u64 = 365 * 24 * 3600 * 1000;
-/// Lifetime of a server token where none was said: it is made when the server is about to be set up.
+/// Lifetime of a server token where none was said: it is made when the server is about to be set
+/// up.
 const SERVER_TTL_DEFAULT_MS: u64 = 3600 * 1000;
 /// Longest lifetime of a server token: a week, for machines that are still on their way.
 const SERVER_TTL_MAX_MS: u64 = 7 * 24 * 3600 * 1000;
@@ -181,7 +182,8 @@ fn in_cluster(cluster: Option<&Cluster>, token: &BootstrapToken, now_ms: u64) ->
         (Some(TokenDifference::Unreadable), _) => "unreadable",
         (Some(TokenDifference::LeftOver) | None, Some(LinkCondition::Connected)) => match token.state {
             BootstrapTokenState::Minted => "not yet",
-            // What has run out is deleted by the cluster at that moment, and seen to be gone at the next look.
+            // What has run out is deleted by the cluster at that moment, and seen to be gone at the
+            // next look.
             BootstrapTokenState::Present if !token.is_live(now_ms) => "ending",
             BootstrapTokenState::Present => "there",
             BootstrapTokenState::Ending => "ending",

@@ -1,7 +1,9 @@
-//! What the limits of all listeners add up to. `tests/tests/floods.rs` holds the sum against the ceiling of the unit and of the
-//! StatefulSet, and the figure for an unknown machine against a server that runs.
+//! What the limits of all listeners add up to. `tests/tests/floods.rs` holds the sum against the
+//! ceiling of the unit and of the StatefulSet, and the figure for an unknown machine against a
+//! server that runs.
 //!
-//! Absent on purpose: the kernel's buffers of sockets, and the worst that operators and other servers can do.
+//! Absent on purpose: the kernel's buffers of sockets, and the worst that operators and other
+//! servers can do.
 
 use muster_cli::dashboard::SIGN_IN_BYTES_MAX;
 use muster_state::limits::STATE_BYTES_MAX;
@@ -24,7 +26,8 @@ const KIB: usize = 1024;
 const SOCKET: usize = 8 * KIB;
 /// A connection at rest, with TLS, HTTP and a call: docs/performance.md.
 const AT_REST: usize = 40 * KIB;
-/// What rustls keeps of one unfinished message of a handshake, and of what the other end does not read.
+/// What rustls keeps of one unfinished message of a handshake, and of what the other end does not
+/// read.
 const TLS_BUFFER: usize = 64 * KIB;
 /// An unfinished record of TLS, or frame of HTTP/2.
 const FRAME: usize = 16 * KIB;

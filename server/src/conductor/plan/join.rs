@@ -1,4 +1,5 @@
-//! Tokens and instructions for nodes that wait to join a cluster that is up. All at once: only etcd is serial.
+//! Tokens and instructions for nodes that wait to join a cluster that is up. All at once: only etcd
+//! is serial.
 
 use muster_state::{
     command::Instruct,
@@ -8,9 +9,11 @@ use muster_state::{
 
 use super::{Planned, View};
 
-/// The phase of `kubeadm join` that is serial in a cluster. Where it can be run alone, the rest of a join needs no permit.
+/// The phase of `kubeadm join` that is serial in a cluster. Where it can be run alone, the rest of
+/// a join needs no permit.
 const ETCD_PHASE: &str = "etcd-join";
-/// The feature gate of kubeadm without which that phase does nothing (kubeadm cmd/phases/join/controlplanejoin.go).
+/// The feature gate of kubeadm without which that phase does nothing (kubeadm
+/// cmd/phases/join/controlplanejoin.go).
 const ETCD_PHASE_GATE: &str = "ControlPlaneKubeletLocalMode";
 
 pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Vec<Planned> {
@@ -24,7 +27,8 @@ pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Vec<Planned> {
 
 fn next(view: View<'_>, cluster: &Cluster, node: &Node) -> Option<Planned> {
     let Some(token) = view.state.coming_token(node) else {
-        // A machine that is away gets its token when it is back: tokens are minted when a node is ready.
+        // A machine that is away gets its token when it is back: tokens are minted when a node is
+        // ready.
         return view
             .attached
             .contains(&node.id)
@@ -56,7 +60,8 @@ pub(super) fn certificates_are_there(view: View<'_>, cluster: &Cluster, node: &N
     direct || cluster.has_certificates(view.now_ms)
 }
 
-/// Whether the machine's own kubeadm can run the phase alone, as it says itself, and does something in it.
+/// Whether the machine's own kubeadm can run the phase alone, as it says itself, and does something
+/// in it.
 fn joins_etcd_alone(cluster: &Cluster, node: &Node) -> bool {
     let has_phase = |report: &Preflight| report.join_phases.iter().any(|phase| phase == ETCD_PHASE);
     node.preflight.as_ref().is_some_and(has_phase) && cluster.spec.kubeadm.feature_gate(ETCD_PHASE_GATE) != Some(false)

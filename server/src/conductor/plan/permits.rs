@@ -1,5 +1,5 @@
-//! Passes the `etcd-join` permit on, and asks for evidence where a holder failed: of the leader's own look at etcd, which needs no
-//! asking, or else of a custodian.
+//! Passes the `etcd-join` permit on, and asks for evidence where a holder failed: of the leader's
+//! own look at etcd, which needs no asking, or else of a custodian.
 
 use muster_state::{
     NodeId,
@@ -64,7 +64,8 @@ fn waits(view: View<'_>, cluster: &Cluster, node: &Node) -> bool {
     view.state.etcd_hindrance(&cluster.id, node).is_some()
 }
 
-/// Whoever is where the last holder was, which may have left a learner in etcd; then whoever waited longest, of those that can go on; the lower id of two.
+/// Whoever is where the last holder was, which may have left a learner in etcd; then whoever waited
+/// longest, of those that can go on; the lower id of two.
 fn next<'a>(view: View<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
     let is_next =
         |node: &&Node| node.locked.is_none() && node.is_proven() && wants(node) && !waits(view, cluster, node);

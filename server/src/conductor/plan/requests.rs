@@ -1,4 +1,5 @@
-//! When a custodian looks for certificate requests of its detached cluster, and when it answers them.
+//! When a custodian looks for certificate requests of its detached cluster, and when it answers
+//! them.
 
 use muster_state::{
     Phase, limits,
@@ -9,11 +10,13 @@ use super::View;
 
 /// While nodes join: kubelets wait for the answer.
 const JOINING_MS: u64 = 2_000;
-/// While kubelets may ask for the certificates of their servers, or a printed join line may be used.
+/// While kubelets may ask for the certificates of their servers, or a printed join line may be
+/// used.
 const EXPECTING_MS: u64 = 10_000;
 /// While nobody joins, for renewals: a kubelet waits for a quarter of an hour, and asks again.
 const IDLE_MS: u64 = 120_000;
-/// A Node that is not Ready after this is not waited for more eagerly than any other: it may lack a network for ever.
+/// A Node that is not Ready after this is not waited for more eagerly than any other: it may lack a
+/// network for ever.
 const COMING_UP_MS: u64 = 15 * 60_000;
 
 pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Option<TaskKind> {

@@ -11,15 +11,18 @@ use muster_state::{
 
 use super::{Planned, View, requests};
 
-/// After so long without its agent, what a custodian had to do goes to another. An agent that is started again is back within seconds.
+/// After so long without its agent, what a custodian had to do goes to another. An agent that is
+/// started again is back within seconds.
 const AWAY_MS: u64 = 15_000;
 
-/// At most one task of each kind is open for a custodian. It does them one after the other, and each change of its instruction brings it
-/// all of them again: with ten thousand machines, one task for each token would be too many. What comes up meanwhile goes into the next.
+/// At most one task of each kind is open for a custodian. It does them one after the other, and
+/// each change of its instruction brings it all of them again: with ten thousand machines, one task
+/// for each token would be too many. What comes up meanwhile goes into the next.
 pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Vec<Planned> {
     let Some(custodian) = custodian(view, cluster) else { return Vec::new() };
     let free = |kind: &TaskKind| view.state.task_in_the_way(&cluster.id, kind, &custodian, view.now_ms).is_none();
-    // Collected once: with ten thousand tokens, a search through all tasks for each of them takes seconds.
+    // Collected once: with ten thousand tokens, a search through all tasks for each of them takes
+    // seconds.
     let in_the_way = view.state.tasks_in_the_way(&cluster.id, &custodian, view.now_ms);
     let taken: BTreeSet<&TokenId> = in_the_way.flat_map(|task| task.kind.tokens()).collect();
     let open: Vec<&TaskKind> = view.state.open_tasks(&custodian).map(|task| &task.kind).collect();
@@ -64,13 +67,15 @@ fn give_up(task: &CustodianTask) -> Planned {
     Planned::EndTask(CompleteTask { number: task.number, node: task.custodian.clone(), outcome })
 }
 
-/// The joined control plane that acts: of those attached, the one that left the fewest tasks undone.
+/// The joined control plane that acts: of those attached, the one that left the fewest tasks
+/// undone.
 pub(super) fn custodian(view: View<'_>, cluster: &Cluster) -> Option<NodeId> {
     let found = view.state.custodian_among(&cluster.id, |node| view.attached.contains(&node.id));
     found.map(|node| node.id.clone())
 }
 
-/// Those that are there and would run out before their node is through: applied again, with a later end.
+/// Those that are there and would run out before their node is through: applied again, with a later
+/// end.
 fn to_renew<'a>(view: View<'a>, cluster: &'a Cluster) -> impl Iterator<Item = &'a TokenId> + use<'a> {
     let is_there = move |node: &Node| view.attached.contains(&node.id);
     view.state.tokens_to_renew(&cluster.id, view.now_ms, is_there)

@@ -1,4 +1,5 @@
-//! The planner against the state, with machines that do what they are told: no clock, no I/O, every decision visible.
+//! The planner against the state, with machines that do what they are told: no clock, no I/O, every
+//! decision visible.
 
 use std::collections::{BTreeMap, BTreeSet};
 

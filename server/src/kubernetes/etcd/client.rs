@@ -1,4 +1,5 @@
-//! Asks a cluster's etcd, over its own API: who its members are and how each is, and takes one out. Every call has an end.
+//! Asks a cluster's etcd, over its own API: who its members are and how each is, and takes one out.
+//! Every call has an end.
 
 use std::{
     collections::BTreeMap,
@@ -66,8 +67,8 @@ struct Inner {
 }
 
 impl Client {
-    /// A client that trusts members certified by `authority` alone; `None` if that or the identity can't be read. Nothing is
-    /// connected yet.
+    /// A client that trusts members certified by `authority` alone; `None` if that or the identity
+    /// can't be read. Nothing is connected yet.
     pub(super) fn new(targets: Vec<Target>, authority: &str, identity: TlsIdentity) -> Option<Self> {
         let tls = TlsConnector::from(Arc::new(transport::tls(authority, Some(identity), muster_trust::ALPN_H2)?));
         Some(Self(Arc::new(Inner { targets, good: AtomicUsize::new(0), tls, lines: Mutex::default() })))
@@ -212,7 +213,8 @@ impl Inner {
         false
     }
 
-    /// One call over the line to a target, which is made if there is none, and given up if it did not carry an answer.
+    /// One call over the line to a target, which is made if there is none, and given up if it did
+    /// not carry an answer.
     async fn ask<A>(
         &self,
         target: &Target,
@@ -237,13 +239,15 @@ impl Inner {
     }
 }
 
-/// Before 3.5 etcd has no linearizable list: a member answers with what it knows itself, which is no evidence.
+/// Before 3.5 etcd has no linearizable list: a member answers with what it knows itself, which is
+/// no evidence.
 fn lists_by_majority(version: &str) -> bool {
     let mut numbers = version.split('.').map(str::parse::<u32>);
     matches!((numbers.next(), numbers.next()), (Some(Ok(major)), Some(Ok(minor))) if (major, minor) >= (3, 5))
 }
 
-/// It is the one that is meant (another may have come to its address), it follows somebody, and nothing is wrong with it.
+/// It is the one that is meant (another may have come to its address), it follows somebody, and
+/// nothing is wrong with it.
 fn is_well(status: &StatusResponse, id: u64) -> bool {
     let is_it = status.header.as_ref().is_some_and(|header| header.member_id == id);
     is_it && status.leader != 0 && status.errors.is_empty()

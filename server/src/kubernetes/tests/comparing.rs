@@ -1,4 +1,5 @@
-//! What the cluster has of tokens, without a look at any Secret: what is missing is said or made anew, leftovers go.
+//! What the cluster has of tokens, without a look at any Secret: what is missing is said or made
+//! anew, leftovers go.
 
 use muster_state::fixture::CLUSTER;
 use muster_state::{

@@ -1,4 +1,5 @@
-//! Join lines that discover by HTTPS, and the files they fetch, over real TLS as kubeadm does it: by a trust store and nothing else.
+//! Join lines that discover by HTTPS, and the files they fetch, over real TLS as kubeadm does it:
+//! by a trust store and nothing else.
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -88,7 +89,8 @@ impl Served {
         Some((head.split(' ').nth(1)?.parse().ok()?, head.to_lowercase(), body.to_owned()))
     }
 
-    /// GET as kubeadm does it, which closes nothing by itself; with a token as the user part of the URL.
+    /// GET as kubeadm does it, which closes nothing by itself; with a token as the user part of the
+    /// URL.
     async fn get(&self, path: &str, token: Option<&str>) -> (u16, String, String) {
         let shown =
             token.map(|token| format!("authorization: Basic {}\r\n", STANDARD.encode(token.replacen('.', ":", 1))));

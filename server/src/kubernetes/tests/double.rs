@@ -1,5 +1,6 @@
-//! What Muster uses of an API server, as the real one does it: TLS with client certificates, groups, resource versions, lists,
-//! watches with bookmarks and an end to what is remembered, conflicts, approval, and admission of Secrets.
+//! What Muster uses of an API server, as the real one does it: TLS with client certificates,
+//! groups, resource versions, lists, watches with bookmarks and an end to what is remembered,
+//! conflicts, approval, and admission of Secrets.
 
 use std::{
     collections::BTreeMap,
@@ -129,8 +130,8 @@ impl Double {
         self.objects().signer = signer;
     }
 
-    /// Calls so far, as `METHOD path`; those that try only are `DRY METHOD path`, those without a certificate
-    /// `METHOD path by anybody`.
+    /// Calls so far, as `METHOD path`; those that try only are `DRY METHOD path`, those without a
+    /// certificate `METHOD path by anybody`.
     pub(super) fn calls(&self) -> Vec<String> {
         self.objects().calls.clone()
     }
@@ -346,7 +347,8 @@ async fn tell(
     while *double.fault.borrow() == fault || fault == Fault::ConflictOnce {
         let (news, now) = {
             let objects = double.objects();
-            // What is forgotten before it was told ends the watch; the next one hears that it is too old.
+            // What is forgotten before it was told ends the watch; the next one hears that it is
+            // too old.
             if since < objects.forgotten {
                 return;
             }

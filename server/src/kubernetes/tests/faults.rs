@@ -1,4 +1,5 @@
-//! What a link does when the API server fails: it says so in a word, keeps calm, and goes on where it was.
+//! What a link does when the API server fails: it says so in a word, keeps calm, and goes on where
+//! it was.
 
 use std::time::Duration;
 

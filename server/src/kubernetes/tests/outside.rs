@@ -1,4 +1,5 @@
-//! A cluster that Muster did not make: what an administrator's kubeconfig may do there, in the double's manner.
+//! A cluster that Muster did not make: what an administrator's kubeconfig may do there, in the
+//! double's manner.
 
 use axum::{
     http::{HeaderMap, Method},

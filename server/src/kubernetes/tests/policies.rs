@@ -1,4 +1,5 @@
-//! An API server before Kubernetes 1.30: nothing would hold the link to its own Secrets, so a custodian makes them.
+//! An API server before Kubernetes 1.30: nothing would hold the link to its own Secrets, so a
+//! custodian makes them.
 
 use muster_state::fixture::CLUSTER;
 use muster_state::{

@@ -1,5 +1,6 @@
-//! The same against a real API server and controller manager. Runs where `K8S_LAB` names a folder with the programs and
-//! `LAB_SCRIPTS` one with `control-plane.sh`; elsewhere it says that it was skipped.
+//! The same against a real API server and controller manager. Runs where `K8S_LAB` names a folder
+//! with the programs and `LAB_SCRIPTS` one with `control-plane.sh`; elsewhere it says that it was
+//! skipped.
 
 use std::{
     io::Write as _,
@@ -193,7 +194,8 @@ async fn a_named_line_works_once(lab: &Lab, world: &World) {
     lab.until_verdict("l2", "Denied").await;
 }
 
-/// A deletion that is only tried says whether the Secret is there, is allowed to the link, and deletes nothing.
+/// A deletion that is only tried says whether the Secret is there, is allowed to the link, and
+/// deletes nothing.
 fn a_tried_deletion_tells(lab: &Lab) {
     let own = serde_json::json!({
         "apiVersion": "v1", "kind": "Secret", "type": "bootstrap.kubernetes.io/token",

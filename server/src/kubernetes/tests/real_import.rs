@@ -30,8 +30,8 @@ fn own_bindings(lab: &Lab) -> Vec<String> {
     [list("clusterrolebindings"), list("rolebindings")].concat()
 }
 
-/// The token of an account that has what `muster cluster rbac --link` prints: it may do what a link does, held by the policy, and
-/// look at bindings, but give no rights away.
+/// The token of an account that has what `muster cluster rbac --link` prints: it may do what a link
+/// does, held by the policy, and look at bindings, but give no rights away.
 fn limited(lab: &Lab) -> String {
     lab.apply(&json!({
         "apiVersion": "v1", "kind": "ServiceAccount", "metadata": { "name": "muster", "namespace": "kube-system" },
@@ -71,7 +71,8 @@ async fn a_real_cluster_is_brought_in_by_the_kubeconfig_that_kubeadm_wrote() {
         other => Err(other),
     })
     .await;
-    // By such a one, under the one name that is Muster's, control planes' tokens could read an account's credentials.
+    // By such a one, under the one name that is Muster's, control planes' tokens could read an
+    // account's credentials.
     let climbs = json!({
         "apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/service-account-token",
         "metadata": { "name": "kubeadm-certs", "namespace": "kube-system",

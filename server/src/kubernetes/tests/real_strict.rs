@@ -1,4 +1,5 @@
-//! The strict mode against a real API server, which remembers for ten seconds whom a token stands for.
+//! The strict mode against a real API server, which remembers for ten seconds whom a token stands
+//! for.
 
 use muster_state::record::{BootstrapTokenState, LinkCondition};
 use serde_json::Value;

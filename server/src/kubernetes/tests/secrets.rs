@@ -1,4 +1,5 @@
-//! Secrets and `cluster-info` of the double: what the admission policy of the link lets pass, dry runs, and the signer.
+//! Secrets and `cluster-info` of the double: what the admission policy of the link lets pass, dry
+//! runs, and the signer.
 
 use axum::{
     http::Method,

@@ -1,4 +1,5 @@
-//! The strict mode against a double: a request is held until nobody can make another one with its token.
+//! The strict mode against a double: a request is held until nobody can make another one with its
+//! token.
 
 use muster_state::{
     NodeId, Phase, TokenId,

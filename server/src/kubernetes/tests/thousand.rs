@@ -1,5 +1,5 @@
-//! A thousand tokens on a real API server: made, used and swept, and what that asks of it. Runs where `K8S_LAB` and `LAB_SCRIPTS` are
-//! set; `THOUSAND` is another number of machines.
+//! A thousand tokens on a real API server: made, used and swept, and what that asks of it. Runs
+//! where `K8S_LAB` and `LAB_SCRIPTS` are set; `THOUSAND` is another number of machines.
 
 use std::{
     collections::BTreeMap,
@@ -30,7 +30,8 @@ use crate::{
 };
 
 const PORT: u16 = 17_543;
-/// Calls of the link for one token at most: whether its name is taken, its Secret, its request, its end, and one to spare.
+/// Calls of the link for one token at most: whether its name is taken, its Secret, its request, its
+/// end, and one to spare.
 const CALLS_MAX: u64 = 5;
 /// What the link asks, as the API server counts it.
 const CALLS: [&str; 5] =
@@ -130,8 +131,8 @@ async fn admitted(world: &Arc<World>, names: &[String]) -> Vec<NodeId> {
     names.iter().map(of).collect()
 }
 
-/// Each is told to join, and its kubelet asks for a certificate: how long it took to ask, until all were approved in the cluster, and
-/// until it had signed all.
+/// Each is told to join, and its kubelet asks for a certificate: how long it took to ask, until all
+/// were approved in the cluster, and until it had signed all.
 async fn used(lab: &Lab, world: &Arc<World>, all: &[(NodeId, TokenId)]) -> [Duration; 3] {
     each(all, |(node, token)| {
         let world = world.clone();

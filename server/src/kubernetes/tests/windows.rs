@@ -1,4 +1,5 @@
-//! Join windows: `kubeadm-certs` comes when a control plane needs it and goes after; and who may read `cluster-info`.
+//! Join windows: `kubeadm-certs` comes when a control plane needs it and goes after; and who may
+//! read `cluster-info`.
 
 use muster_kubeadm::{
     certificate_key::CertificateKey,

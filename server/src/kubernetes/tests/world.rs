@@ -1,4 +1,5 @@
-//! A server with a real log that leads a fleet with one linked cluster, and machines that do what the state asks of them.
+//! A server with a real log that leads a fleet with one linked cluster, and machines that do what
+//! the state asks of them.
 
 use std::{
     collections::BTreeMap,
@@ -59,7 +60,8 @@ pub(super) struct World {
 }
 
 impl World {
-    /// A cluster of that PKI at that endpoint, whose first control plane `cp1` has joined. The links run.
+    /// A cluster of that PKI at that endpoint, whose first control plane `cp1` has joined. The
+    /// links run.
     pub(super) async fn start(pki: &ClusterPki, endpoint: &str) -> Self {
         Self::start_at(pki, endpoint, "").await
     }

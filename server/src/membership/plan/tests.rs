@@ -209,8 +209,9 @@ fn only_a_leader_with_the_data_keys_rotates() {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 128, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Whatever operators say, and whoever falls silent or leads: no step takes the majority away, steps may be taken late and
-    /// twice, and once all answer again the group comes to be what is wanted.
+    /// Whatever operators say, and whoever falls silent or leads: no step takes the majority away,
+    /// steps may be taken late and twice, and once all answer again the group comes to be what is
+    /// wanted.
     #[test]
     fn the_group_never_loses_its_majority_and_becomes_what_is_wanted(
         actions in proptest::collection::vec((0..12_u8, 0..8_u8, any::<bool>()), 1..80),

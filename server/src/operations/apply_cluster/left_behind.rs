@@ -25,7 +25,8 @@ pub(super) fn tokens(state: &State, cluster: &Cluster, new: &ClusterSpec, now_ms
     (!live.is_empty()).then(|| format!("live tokens lose their pool, and let no machine in any more: {}", listed(live)))
 }
 
-/// Nodes that are not as the file says, one sentence for each reason. A node keeps the place that it was let in for.
+/// Nodes that are not as the file says, one sentence for each reason. A node keeps the place that
+/// it was let in for.
 pub(super) fn nodes(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Vec<String> {
     let (was_named, is_named) = (named(&cluster.spec), named(new));
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();

@@ -1,5 +1,6 @@
-//! Lines for a node that the cluster file says more of than a flag can carry, and lines for a cluster whose first control plane is not up yet:
-//! its authority and the token are made already, so a machine that runs such a line early waits, and joins when the cluster comes.
+//! Lines for a node that the cluster file says more of than a flag can carry, and lines for a
+//! cluster whose first control plane is not up yet: its authority and the token are made already,
+//! so a machine that runs such a line early waits, and joins when the cluster comes.
 
 use std::time::Duration;
 
@@ -36,7 +37,8 @@ pub(super) fn check(cluster: &Cluster, order: &JoinCommandOrder) -> Result<(), O
     Err(OperationError::NotNow(format!("cluster {} has no control plane yet, and {why}", cluster.spec.name)))
 }
 
-/// Where the node of a named line belongs: to the pool that names it, or to the only one of its role.
+/// Where the node of a named line belongs: to the pool that names it, or to the only one of its
+/// role.
 fn place<'a>(cluster: &'a Cluster, record: &'a BootstrapToken) -> Option<(NodeSettings<'a>, Role)> {
     let spec = &cluster.spec;
     let (name, role) = record.purpose.line_name().zip(record.purpose.line_role())?;
@@ -54,7 +56,8 @@ pub(super) fn is_needed(cluster: &Cluster, record: &BootstrapToken) -> bool {
     })
 }
 
-/// The line. Before the cluster is up it has a time limit as well, for which kubeadm has no flag either.
+/// The line. Before the cluster is up it has a time limit as well, for which kubeadm has no flag
+/// either.
 pub(super) fn render(
     server: &Server,
     cluster: &Cluster,

@@ -1,4 +1,5 @@
-//! The bootstrap token of a join line: found or made, and known to the cluster before the line is printed.
+//! The bootstrap token of a join line: found or made, and known to the cluster before the line is
+//! printed.
 
 use std::time::Duration;
 
@@ -12,8 +13,8 @@ use tokio::time::timeout;
 use super::cluster as cluster_of;
 use crate::operations::{OperationError, Server, mint_token};
 
-/// How long a custodian or a link may take to make the token known: a second, and a busy API server some more. The bootstrap
-/// signer takes a fraction of one.
+/// How long a custodian or a link may take to make the token known: a second, and a busy API server
+/// some more. The bootstrap signer takes a fraction of one.
 const KNOWN_WITHIN: Duration = Duration::from_secs(25);
 
 /// Tokens of lines for the same node that work, or will.
@@ -26,15 +27,17 @@ pub(super) fn lines_for(server: &Server, cluster: &ClusterId, purpose: &Purpose)
     server.ledger.read(ids)
 }
 
-/// Takes a live token of that kind that nobody has used, or mints one and waits until the cluster knows it and, where it is
-/// linked and the cluster is discovered with it, has signed it. One that is not known in time is taken back: nobody waits for it any more.
+/// Takes a live token of that kind that nobody has used, or mints one and waits until the cluster
+/// knows it and, where it is linked and the cluster is discovered with it, has signed it. One that
+/// is not known in time is taken back: nobody waits for it any more.
 pub(super) async fn known_token(
     server: &Server,
     cluster: &Cluster,
     purpose: Purpose,
     ttl_ms: u64,
 ) -> Result<TokenId, OperationError> {
-    // A line that is printed again a moment later is the same one: the first may be pasted somewhere already.
+    // A line that is printed again a moment later is the same one: the first may be pasted
+    // somewhere already.
     let until_ms = server.ledger.now_ms().saturating_add(ttl_ms / 2);
     let is_for_control_plane = purpose.line_role() == Some(Role::ControlPlane);
     let is_known = |token: &Record| token.state == BootstrapTokenState::Present && token.expires_ms >= until_ms;
@@ -76,7 +79,8 @@ pub(super) async fn coming_token(
     }
 }
 
-/// Waits until `kubeadm-certs` is there. The token of a control plane's line keeps it there for as long as it lives.
+/// Waits until `kubeadm-certs` is there. The token of a control plane's line keeps it there for as
+/// long as it lives.
 async fn certificates(server: &Server, cluster: &Cluster) -> Result<(), OperationError> {
     let mut watch = server.ledger.watch(|_| true);
     let uploaded = timeout(KNOWN_WITHIN, async {

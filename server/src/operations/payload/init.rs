@@ -14,8 +14,8 @@ use super::{File, Payload, Records, open_certificate_key, open_token, pki_files}
 use crate::operations::Server;
 
 const CONFIG: &str = "init.yaml";
-/// The leader uploads kubeadm-certs through its link, and only while somebody needs it. The second phase depends on the first: kubeadm
-/// refuses to skip one without the other.
+/// The leader uploads kubeadm-certs through its link, and only while somebody needs it. The second
+/// phase depends on the first: kubeadm refuses to skip one without the other.
 const LINKED_SKIPS: [&str; 2] = ["upload-certs", "show-join-command"];
 
 pub(super) fn render(server: &Server, records: &Records) -> anyhow::Result<Payload> {
@@ -27,7 +27,8 @@ pub(super) fn render(server: &Server, records: &Records) -> anyhow::Result<Paylo
     Ok(Payload { files, config_path, scrub, ..Payload::default() })
 }
 
-/// `init.yaml`, and what in it must never be shown. `kubeadm init phase upload-certs` reads the same file.
+/// `init.yaml`, and what in it must never be shown. `kubeadm init phase upload-certs` reads the
+/// same file.
 pub(super) fn config(server: &Server, records: &Records) -> anyhow::Result<(Rendered, Vec<Zeroizing<String>>)> {
     let spec = &records.cluster.spec;
     let certificate_key = open_certificate_key(server, &records.cluster.id, &records.cluster)?;

@@ -1,4 +1,5 @@
-//! For `kubeadm join`: `join.yaml`, the discovery file, and for control planes that get them directly, the PKI.
+//! For `kubeadm join`: `join.yaml`, the discovery file, and for control planes that get them
+//! directly, the PKI.
 
 use anyhow::anyhow;
 use muster_kubeadm::{
@@ -30,7 +31,8 @@ pub(super) fn render(server: &Server, records: &Records, kind: StepKind) -> anyh
     let mut scrub = vec![Zeroizing::new(token.expose_secret().to_owned())];
     let mut files = Vec::new();
     let found = match kind {
-        // Its own credentials are better than a token that may be gone by now: with `csrApproval: strict` it is.
+        // Its own credentials are better than a token that may be gone by now: with
+        // `csrApproval: strict` it is.
         StepKind::JoinEtcd | StepKind::JoinFinish => {
             DiscoveryInputs { way: Discovery::File { path: ADMIN.into() }, tls_token: None }
         }

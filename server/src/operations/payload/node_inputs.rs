@@ -61,8 +61,9 @@ impl NodeSettings<'_> {
         }
     }
 
-    /// Where its API server listens: the operator's word first, then the machine's first address, in the family of the first service
-    /// subnet where it has one: the API server wants both to be of one family. Without either, kubeadm takes the address of the default route.
+    /// Where its API server listens: the operator's word first, then the machine's first address,
+    /// in the family of the first service subnet where it has one: the API server wants both to be
+    /// of one family. Without either, kubeadm takes the address of the default route.
     pub(in crate::operations) fn local_api(&self) -> LocalApi {
         let is_ipv6 = subnets::of_services(self.spec).split(',').next().is_some_and(|first| first.contains(':'));
         let named: Vec<IpAddr> = self.named().into_iter().flat_map(NamedNode::addresses).collect();
@@ -77,7 +78,8 @@ impl NodeSettings<'_> {
         self.spec.named_node(self.name).map(|(_, node)| node)
     }
 
-    /// The operator's word for the node, then for its pool. By the node's id and not by its hardware's: makers give one UUID to many boards.
+    /// The operator's word for the node, then for its pool. By the node's id and not by its
+    /// hardware's: makers give one UUID to many boards.
     fn provider_id(&self) -> Option<String> {
         if let Some(named) = self.named().filter(|named| !named.provider_id.is_empty()) {
             return Some(named.provider_id.clone());

@@ -34,9 +34,9 @@ pub(super) fn render(server: &Server, records: &Records, task: &CustodianTask) -
     }
 }
 
-/// RBAC of Muster's own bootstrap groups, and where the cluster is linked, of the leader's link. Where Muster does not approve,
-/// the cluster itself approves the client certificates of these groups; such a token may then claim any node name. Where it does,
-/// the cluster approves none.
+/// RBAC of Muster's own bootstrap groups, and where the cluster is linked, of the leader's link.
+/// Where Muster does not approve, the cluster itself approves the client certificates of these
+/// groups; such a token may then claim any node name. Where it does, the cluster approves none.
 pub(super) fn custodian(records: &Records) -> anyhow::Result<Payload> {
     let (spec, mut items) = (&records.cluster.spec, Vec::new());
     let approval = match spec.csr_approval() {

@@ -1,4 +1,5 @@
-//! Questions beside consensus: announcements of a start, a relay's to a voter, and those for an operator.
+//! Questions beside consensus: announcements of a start, a relay's to a voter, and those for an
+//! operator.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,7 +17,8 @@ use crate::peers::logs::{LogAsk, LogPart, WAIT_MAX};
 use crate::peers::start_check::{Announcement, Start, StartAnswer};
 use crate::web::metrics::PeerCall;
 
-/// How long a process may take to say who it is; one that is up takes milliseconds, and another server waits for it to start.
+/// How long a process may take to say who it is; one that is up takes milliseconds, and another
+/// server waits for it to start.
 const CONFIRM_WITHIN: Duration = Duration::from_secs(1);
 /// What an answer with lines takes beyond what it waits for them.
 const LOG_WITHIN: Duration = Duration::from_secs(2);
@@ -27,7 +29,8 @@ const AUDIT_WITHIN: Duration = Duration::from_secs(5);
 /// All of them fail with [`TransportError`] without an answer; an inner error is the answer.
 #[expect(clippy::missing_errors_doc, reason = "said once for all")]
 impl Client {
-    /// Says what this server remembers; the answer is whether it may take part, and if so, where other members are reached.
+    /// Says what this server remembers; the answer is whether it may take part, and if so, where
+    /// other members are reached.
     pub async fn announce_start(
         &self,
         to: ServerId,
@@ -44,7 +47,8 @@ impl Client {
         self.is_connection_to_voter(&(to, lane(PeerCall::AnnounceStart), at.address.clone()))
     }
 
-    /// Asks whether the process that is server `to` at `peer` is this start, whose listener for peers is reached at `place`.
+    /// Asks whether the process that is server `to` at `peer` is this start, whose listener for
+    /// peers is reached at `place`.
     pub async fn confirm_start(
         &self,
         to: ServerId,
@@ -54,13 +58,15 @@ impl Client {
         self.ask((to, peer, CONFIRM_WITHIN), &Ask::ConfirmStart(start, place.clone()), Vec::new()).await
     }
 
-    /// Says which server of this fleet answers at an address that somebody wrote down; a sentence, if none does.
+    /// Says which server of this fleet answers at an address that somebody wrote down; a sentence,
+    /// if none does.
     pub async fn identify(&self, peer: &Peer) -> Result<ServerId, String> {
         let credentials = self.credentials().ok_or("this server has no certificate yet")?;
         dial::identify(peer, &credentials).await
     }
 
-    /// Asks a voter for what takes one. `A` is what the question's method of [`Backend`](crate::peers::backend::Backend) gives.
+    /// Asks a voter for what takes one. `A` is what the question's method of
+    /// [`Backend`](crate::peers::backend::Backend) gives.
     pub async fn ask_voter<A: DeserializeOwned>(
         &self,
         to: ServerId,

@@ -110,8 +110,8 @@ impl<M: Machine> Transport<M> for Client {
 }
 
 impl Client {
-    /// Whether the server that answered this call showed a voter's certificate. If not, it is called over a new connection next time,
-    /// on which it may show another one.
+    /// Whether the server that answered this call showed a voter's certificate. If not, it is
+    /// called over a new connection next time, on which it may show another one.
     fn is_to_voter(&self, (to, peer): (ServerId, &Peer), call: PeerCall) -> bool {
         let key = (to, lane(call), self.inner.addresses.of(to, peer).address);
         let is_to_voter = self.is_connection_to_voter(&key);
@@ -127,7 +127,8 @@ impl Client {
     }
 }
 
-/// How many of the first entries fit one message; at least one, which may be as large as an entry can be.
+/// How many of the first entries fit one message; at least one, which may be as large as an entry
+/// can be.
 fn fitting<M: Machine>(rpc: &Append<M>) -> usize {
     let mut bytes = 0;
     let fits = |entry: &&muster_consensus::types::Entry<M>| {

@@ -13,17 +13,20 @@ use super::{Announcement, Refused, Start, StartAnswer};
 use crate::peers::client::Client;
 use crate::peers::raft_access::RaftAccess;
 
-/// How long one peer may take to answer. Before it does, it may look whether another process is this server.
+/// How long one peer may take to answer. Before it does, it may look whether another process is
+/// this server.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
-/// Before a peer that did not answer is asked again. A server that was down waits so long at most until those that started before
-/// it speak to it.
+/// Before a peer that did not answer is asked again. A server that was down waits so long at most
+/// until those that started before it speak to it.
 const PAUSE: Duration = Duration::from_millis(300);
-/// How long the others may still object once no more answers are needed. Whoever is up answers within milliseconds.
+/// How long the others may still object once no more answers are needed. Whoever is up answers
+/// within milliseconds.
 const OBJECTIONS_WITHIN: Duration = Duration::from_millis(500);
 /// How often a server that waits for an answer says so.
 const SAY_EVERY: Duration = Duration::from_secs(10);
 
-/// Announces this start to each peer until it has answered, and allows Raft's messages with those that accept it.
+/// Announces this start to each peer until it has answered, and allows Raft's messages with those
+/// that accept it.
 pub struct Announcer<M: Machine> {
     context: Context<M>,
     /// The group, as the log had it at the start.
@@ -69,8 +72,9 @@ pub enum StartError {
 }
 
 impl<M: Machine> Announcer<M> {
-    /// Prepares the announcement to all members that this server's log knows, for server `id` whose listener for peers is reached at
-    /// `place`. No message of Raft's is exchanged with them until they have answered.
+    /// Prepares the announcement to all members that this server's log knows, for server `id` whose
+    /// listener for peers is reached at `place`. No message of Raft's is exchanged with them until
+    /// they have answered.
     #[must_use]
     pub fn new(
         client: Client,
@@ -92,9 +96,10 @@ impl<M: Machine> Announcer<M> {
         }
     }
 
-    /// Returns, with Raft's messages allowed, when one other voter has answered: without any there is no majority, so there is nothing to hurry
-    /// for. Where no other server votes, this one is the majority and waits for nobody. Those that are up get a moment to object
-    /// in any case. Propose nothing before.
+    /// Returns, with Raft's messages allowed, when one other voter has answered: without any there
+    /// is no majority, so there is nothing to hurry for. Where no other server votes, this one is
+    /// the majority and waits for nobody. Those that are up get a moment to object in any case.
+    /// Propose nothing before.
     ///
     /// # Errors
     /// [`StartError`].
@@ -241,8 +246,8 @@ impl<M: Machine> Context<M> {
         Ok(false)
     }
 
-    /// Whether this server must stop if the other refuses it. Whoever took a relay over must not keep voters from starting: where others vote,
-    /// they know all that a relay can know.
+    /// Whether this server must stop if the other refuses it. Whoever took a relay over must not
+    /// keep voters from starting: where others vote, they know all that a relay can know.
     fn must_obey(&self, id: ServerId, at: &Peer) -> bool {
         !self.consensus.others_vote() || self.client.has_announced_to_voter(id, at)
     }
@@ -254,7 +259,8 @@ impl<M: Machine> Context<M> {
         Ok(Announcement { start: self.start, fresh, last_index, vote: Some(vote), knows: version::newest() })
     }
 
-    /// Asks where this server was last whether another process is there, and runs on the data of which this one has a copy.
+    /// Asks where this server was last whether another process is there, and runs on the data of
+    /// which this one has a copy.
     async fn alone(self, logged: Peer) -> Result<AnnouncementOutcome, StartError> {
         match self.client.confirm_start(self.id, &logged, (self.start, &self.place)).await {
             Ok(false) => Err(Refused::Running { address: logged.address }.into()),
@@ -262,7 +268,8 @@ impl<M: Machine> Context<M> {
         }
     }
 
-    /// Finds out who is at an address. Whether that one may be spoken to is for its own answer to say.
+    /// Finds out who is at an address. Whether that one may be spoken to is for its own answer to
+    /// say.
     async fn search(self, place: Peer) {
         loop {
             match self.client.identify(&place).await {

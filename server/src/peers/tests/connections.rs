@@ -13,7 +13,8 @@ use super::*;
 use crate::peers::connection::Connection;
 use crate::peers::dial::Target;
 
-/// A way to `server` that takes the first connection through at once, and others once `open` says so.
+/// A way to `server` that takes the first connection through at once, and others once `open` says
+/// so.
 async fn mk_way(server: Peer, mut open: watch::Receiver<bool>) -> Peer {
     let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = socket.local_addr().unwrap().to_string();

@@ -50,7 +50,8 @@ pub(super) struct Member {
     serving: JoinHandle<()>,
 }
 
-/// What a server is told of servers by Raft alone; everybody was approved. It has no keys and answers every question for them with a no.
+/// What a server is told of servers by Raft alone; everybody was approved. It has no keys and
+/// answers every question for them with a no.
 struct Members {
     consensus: Consensus<TestMachine>,
     removed: BTreeSet<ServerId>,
@@ -113,7 +114,8 @@ impl Member {
         self.stop.cancel();
         self.consensus.shutdown().await;
         let _ = self.serving.await;
-        // On a machine without breath the shutdown does not wait for the last writes, and the directory is about to be removed.
+        // On a machine without breath the shutdown does not wait for the last writes, and the
+        // directory is about to be removed.
         until("the end of the last write", || DataDirectory::open(&self.directory).ok()).await;
     }
 

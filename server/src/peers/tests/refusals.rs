@@ -25,7 +25,8 @@ use crate::peers::MESSAGE_BYTES_MAX;
 use crate::peers::ask::{Ask, MemberAsk, RaftAsk};
 use crate::peers::backend::{CertificateAsk, InstructionAsk, SignError, SignedInstruction};
 
-/// A way to a server for somebody with this certificate; what the client of the product checks is not checked.
+/// A way to a server for somebody with this certificate; what the client of the product checks is
+/// not checked.
 pub(super) async fn raw(pki: &FleetPki, terms: &LeafTerms, fleet: &Fleet, peer: &Peer) -> PeerServiceClient<Channel> {
     let identity = Arc::new(IdentityCell::new(pki.issue(terms, now_ms()).unwrap().to_tls()).unwrap());
     let verifier = ServerVerifier::new(Anchor::Root(fleet.pki.root().clone()));

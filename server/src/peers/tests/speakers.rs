@@ -14,8 +14,8 @@ use super::group::*;
 use super::refusals::{alone, append, entries, envelope, question, raw, server};
 use crate::peers::ask::{self, RaftAsk};
 
-/// What server 1 answers each of Raft's messages by hand: a candidacy, a heartbeat and a piece of a snapshot, for `named` in a
-/// term that beats every other.
+/// What server 1 answers each of Raft's messages by hand: a candidacy, a heartbeat and a piece of a
+/// snapshot, for `named` in a term that beats every other.
 async fn answers(fleet: &Fleet, terms: &LeafTerms, named: Option<u64>) -> [Result<(), Status>; 3] {
     let mut client = raw(&fleet.pki, terms, fleet, fleet.peer(1)).await;
     let from = terms.id.parse().unwrap();

@@ -69,7 +69,8 @@ pub enum PeerFailure {
     Refused,
 }
 
-/// Figures of the messages to one server. A fleet has a handful of servers, and their ids are its own.
+/// Figures of the messages to one server. A fleet has a handful of servers, and their ids are its
+/// own.
 pub struct PeerFigures {
     peer: String,
     sent: Counter,

@@ -1,4 +1,5 @@
-//! Calls of a real tonic server and what is counted of them. One thread, so that each test has a recorder of its own.
+//! Calls of a real tonic server and what is counted of them. One thread, so that each test has a
+//! recorder of its own.
 
 use metrics_exporter_prometheus::PrometheusRecorder;
 use muster_proto::enrolment::v1::enrolment_service_client::EnrolmentServiceClient;

@@ -16,7 +16,8 @@ pub struct AddOperator {
     pub key: Digest,
     /// What the operator may do.
     pub role: OperatorRole,
-    /// The voter that adds whoever is root on its host, under the name `server-` and its number, in place of the one before.
+    /// The voter that adds whoever is root on its host, under the name `server-` and its number, in
+    /// place of the one before.
     pub server: Option<u64>,
 }
 

@@ -25,8 +25,8 @@ pub struct ApproveNode {
     pub pool: Option<String>,
     /// Which name; absent: as suggested, else one made from pool and id.
     pub name: Option<NodeName>,
-    /// It takes the place of the nodes of the same hardware or name. If one of them is its own record from a backup, it goes
-    /// on as that, under that id.
+    /// It takes the place of the nodes of the same hardware or name. If one of them is its own
+    /// record from a backup, it goes on as that, under that id.
     pub replace: bool,
     /// It is another machine than the nodes of the same hardware, which stay.
     pub beside: bool,
@@ -36,7 +36,8 @@ pub struct ApproveNode {
     /// Even if that ends something that works.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub force: bool,
-    /// The operator is no administrator: nothing that concerns a control plane, and nothing by force.
+    /// The operator is no administrator: nothing that concerns a control plane, and nothing by
+    /// force.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub workers_only: bool,
 }
@@ -92,7 +93,8 @@ impl ApproveNode {
         Err(Refusal::NeedsAdministrator(why.into()))
     }
 
-    /// Without force, a machine takes the place of one node at most, and only of one that does not answer.
+    /// Without force, a machine takes the place of one node at most, and only of one that does not
+    /// answer.
     fn check_loss(&self, state: &State, replaced: &[NodeId]) -> Result<(), Refusal> {
         let replaced: Vec<&Node> = replaced.iter().filter_map(|id| state.nodes.get(id)).collect();
         self.check_role(replaced.iter().any(|node| node.is_control_plane()))?;
@@ -117,8 +119,8 @@ impl ApproveNode {
         Err(Refusal::NeedsForce(why))
     }
 
-    /// The removed node that the machine is to be again. An only control plane is that without a word: a new join would need a
-    /// reset, and with it its cluster's data would go.
+    /// The removed node that the machine is to be again. An only control plane is that without a
+    /// word: a new join would need a reset, and with it its cluster's data would go.
     fn undone<'a>(&self, state: &'a State, machine: &Node) -> Result<Option<&'a Node>, Refusal> {
         let Some((was, place)) = state.undoable(machine).and_then(|was| Some((was, was.placement()?))) else {
             let problem = "is for a machine that had joined, was removed, and still has its keys, while its pool and name are free";
@@ -164,7 +166,8 @@ impl ApproveNode {
         Ok(suggested.as_ref())
     }
 
-    /// Where it goes: the operator's words first, then the suggestion as far as it does not contradict them.
+    /// Where it goes: the operator's words first, then the suggestion as far as it does not
+    /// contradict them.
     fn place(&self, state: &State, suggested: Option<Suggestion>) -> Result<Placement, Refusal> {
         let cluster = self.cluster.clone().or_else(|| suggested.as_ref().map(|to| to.cluster.clone()));
         let Some(cluster) = cluster.or_else(|| only_cluster(state)) else {
@@ -217,8 +220,9 @@ impl ApproveNode {
     }
 }
 
-/// A joined control plane holds an etcd member, which must be out of etcd before its place is given away: where the leader sees the
-/// members, it sees that; elsewhere an operator says so by removing the node.
+/// A joined control plane holds an etcd member, which must be out of etcd before its place is given
+/// away: where the leader sees the members, it sees that; elsewhere an operator says so by removing
+/// the node.
 fn check_replaceable(state: &State, id: &NodeId) -> Result<(), Refusal> {
     let node = state.node(id)?;
     let Some(place) = node.placement().filter(|place| place.role == Role::ControlPlane && may_be_in_etcd(state, node))
@@ -247,7 +251,8 @@ fn check_replaceable(state: &State, id: &NodeId) -> Result<(), Refusal> {
     Err(Refusal::WrongPhase { phase: node.phase, problem })
 }
 
-/// Not of a machine that was switched off before its turn at etcd came. A record from a backup may not know of its turn.
+/// Not of a machine that was switched off before its turn at etcd came. A record from a backup may
+/// not know of its turn.
 fn may_be_in_etcd(state: &State, node: &Node) -> bool {
     let had_turn = |step: &Step| step.state != StepState::Waiting || step.released_to.is_some();
     let has_permit =

@@ -6,7 +6,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Lets a server in as a learner, by an operator's word, who names the key fingerprint that was compared.
+/// Lets a server in as a learner, by an operator's word, who names the key fingerprint that was
+/// compared.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ApproveServer {

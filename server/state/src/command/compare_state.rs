@@ -8,8 +8,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// A voter says what its state went through up to an entry of the log. When a majority has said the same, who differs is
-/// wrong, and stops.
+/// A voter says what its state went through up to an entry of the log. When a majority has said the
+/// same, who differs is wrong, and stops.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CompareState {
@@ -30,7 +30,8 @@ impl CompareState {
         let oldest = state.comparisons.keys().next().copied();
         let is_full = state.comparisons.len() >= limits::COMPARISONS_KEPT;
         if is_full && oldest.is_some_and(|oldest| self.index < oldest) {
-            // It is late by several windows, and compares itself with what is kept when it has caught up.
+            // It is late by several windows, and compares itself with what is kept when it has
+            // caught up.
             return Ok(());
         }
         let voters: BTreeSet<u64> = state.servers_that_are(ServerStanding::Voter).map(|server| server.id).collect();

@@ -9,8 +9,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// In what the Secrets of a linked cluster differ from the records of its tokens. Only what is news is told; what the record
-/// has come to contradict meanwhile is passed over.
+/// In what the Secrets of a linked cluster differ from the records of its tokens. Only what is news
+/// is told; what the record has come to contradict meanwhile is passed over.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CompareTokens {
@@ -62,8 +62,8 @@ fn is_possible(token: &BootstrapToken, differs: Option<TokenDifference>, now_ms:
     }
 }
 
-/// One that is of no use and that nobody was told to join with is given up: its node gets another one. A node that was told to has
-/// to go through with it.
+/// One that is of no use and that nobody was told to join with is given up: its node gets another
+/// one. A node that was told to has to go through with it.
 fn give_up(state: &mut State, node: Option<&NodeId>, id: &TokenId, context: Context) {
     let waits = node.and_then(|id| state.nodes.get(id)).is_some_and(|node| node.steps.is_empty());
     let Some(token) = state.bootstrap_tokens.get_mut(id) else { return };

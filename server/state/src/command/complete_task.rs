@@ -65,7 +65,8 @@ impl CompleteTask {
                 carry_out(state, &cluster, kind, &members.unwrap_or_default(), context);
             }
             TaskOutcome::Failed(message) => {
-                // What the cluster does not take must not hold up all others: the next look decides anew.
+                // What the cluster does not take must not hold up all others: the next look decides
+                // anew.
                 if let TaskKind::ConcludeRequests(verdicts) = &kind {
                     state.conclude_seen(&cluster, verdicts);
                 }

@@ -10,9 +10,11 @@ use crate::{
 /// Keys of earlier generations that are remembered, to notice a copy.
 pub(super) const PREVIOUS_KEPT: usize = 8;
 
-/// A key was used: a renewal takes effect. Replies with the node, which may have been locked by this very use.
+/// A key was used: a renewal takes effect. Replies with the node, which may have been locked by
+/// this very use.
 ///
-/// Nobody proposes it any more, because [`super::RecordHello`] does the same; logs that were written before hold it.
+/// Nobody proposes it any more, because [`super::RecordHello`] does the same; logs that were
+/// written before hold it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ConfirmIdentity {
@@ -42,7 +44,8 @@ pub(super) fn confirm(state: &mut State, id: &NodeId, key: &Digest) -> Result<()
         return Err(Refusal::WrongPhase { phase: node.phase, problem: "it has not been admitted".into() });
     }
     if node.identity.previous.contains(key) {
-        // The holder of a newer key has been seen: whoever shows the old one is a copy, or a disk put back.
+        // The holder of a newer key has been seen: whoever shows the old one is a copy, or a disk
+        // put back.
         let reason = "a key of an earlier generation was used again: the key was copied, or the disk was put back; then remove the node and approve \
                       its machine anew";
         lock_as_copied(state, id, reason);
@@ -65,7 +68,8 @@ fn succeed(identity: &mut Identity) -> u64 {
     if let Some(next) = identity.next.take() {
         let old = std::mem::replace(&mut identity.key, next.key);
         identity.previous.push(old);
-        // That is five days. Whoever comes with an older key is nobody that the fleet knows, and waits for an operator.
+        // That is five days. Whoever comes with an older key is nobody that the fleet knows, and
+        // waits for an operator.
         if identity.previous.len() > PREVIOUS_KEPT {
             identity.previous.remove(0);
         }

@@ -133,7 +133,8 @@ impl CreateCluster {
         }
     }
 
-    /// Whether a cluster of that spec would be refused now, before anything is made for it; changes nothing.
+    /// Whether a cluster of that spec would be refused now, before anything is made for it; changes
+    /// nothing.
     pub fn check(spec: &ClusterSpec, state: &State) -> Result<(), Refusal> {
         check_spec(spec)?;
         if state.cluster_named(&spec.name).is_some() {

@@ -8,7 +8,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Registers an enrolment token by its public key. The token itself never leaves the operator's command line.
+/// Registers an enrolment token by its public key. The token itself never leaves the operator's
+/// command line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CreateEnrolmentToken {
@@ -26,7 +27,8 @@ pub struct CreateEnrolmentToken {
     pub selector: Selector,
     /// Lifetime, milliseconds.
     pub ttl_ms: u64,
-    /// How many machines it lets in. One for a single node lets that machine in again, as often as it comes back without its keys.
+    /// How many machines it lets in. One for a single node lets that machine in again, as often as
+    /// it comes back without its keys.
     pub uses: u32,
 }
 

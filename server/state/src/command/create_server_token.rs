@@ -6,8 +6,9 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Registers a token with which one server may ask to join, by its public key. The token itself never leaves the operator's
-/// command line. It admits nobody: an operator approves the server after that.
+/// Registers a token with which one server may ask to join, by its public key. The token itself
+/// never leaves the operator's command line. It admits nobody: an operator approves the server
+/// after that.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CreateServerToken {

@@ -11,8 +11,8 @@ use crate::{
 
 const MINUTE_MS: u64 = 60_000;
 
-/// Decides upon a certificate request of a cluster, before anything is done about it there. The same request again is judged
-/// again: a node may have been locked meanwhile.
+/// Decides upon a certificate request of a cluster, before anything is done about it there. The
+/// same request again is judged again: a node may have been locked meanwhile.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DecideCsr {
@@ -73,7 +73,8 @@ impl DecideCsr {
     }
 
     fn of_node(&self, state: &mut State, id: &NodeId, judged: JudgedRequest, judgement: &Judgement, context: Context) {
-        // A thief may ask as often as a token still authenticates: after some requests nothing more is told.
+        // A thief may ask as often as a token still authenticates: after some requests nothing more
+        // is told.
         let noted = state.nodes.get_mut(id).map_or(Noted::Nothing, |node| note(&mut node.requests, judged));
         if noted == Noted::News {
             let (warning, reason) = word(&judgement.decision);
@@ -97,7 +98,8 @@ impl DecideCsr {
         }
     }
 
-    /// What was decided about a join line for one name. There is no node to lock: the token is taken back, and people are told.
+    /// What was decided about a join line for one name. There is no node to lock: the token is
+    /// taken back, and people are told.
     fn of_join_command(&self, state: &mut State, id: &TokenId, judged: JudgedRequest, judgement: &Judgement) {
         let Some(token) = state.bootstrap_tokens.get_mut(id) else { return };
         let cluster = Some(token.cluster.clone());
@@ -138,7 +140,8 @@ impl DecideCsr {
     }
 }
 
-/// An event about a request that came with no token of a machine's, unless there were too many within a minute.
+/// An event about a request that came with no token of a machine's, unless there were too many
+/// within a minute.
 fn tell(
     state: &mut State,
     id: &ClusterId,

@@ -7,9 +7,9 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Forgets a cluster with all that belongs to it: nodes, permits, tasks, bootstrap tokens, its link and the keys of its authorities.
-/// Its enrolment tokens are revoked. Its name is free, and its machines may enrol again. Does nothing to the machines or to the cluster
-/// itself.
+/// Forgets a cluster with all that belongs to it: nodes, permits, tasks, bootstrap tokens, its link
+/// and the keys of its authorities. Its enrolment tokens are revoked. Its name is free, and its
+/// machines may enrol again. Does nothing to the machines or to the cluster itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DeleteCluster {

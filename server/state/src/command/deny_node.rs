@@ -2,7 +2,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{NodeId, Refusal, State, limits, record::Standing, state::Context};
 
-/// Keeps a pending machine out: its key gets no answer from now on, and with another key no token of a pool lets it in.
+/// Keeps a pending machine out: its key gets no answer from now on, and with another key no token
+/// of a pool lets it in.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DenyNode {

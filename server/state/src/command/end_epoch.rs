@@ -5,8 +5,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Forgets a data key that seals nothing any more: all copies of it are dropped, and what lies in old logs and snapshots
-/// under it can't be opened by anybody who did not have it.
+/// Forgets a data key that seals nothing any more: all copies of it are dropped, and what lies in
+/// old logs and snapshots under it can't be opened by anybody who did not have it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EndEpoch {

@@ -2,8 +2,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ClusterId, Refusal, State, limits, state::Context};
 
-/// A member that was to be taken out of etcd could not be: etcd refuses, or can't be asked. It has to be decided anew. That one was
-/// taken out is seen, and needs no word.
+/// A member that was to be taken out of etcd could not be: etcd refuses, or can't be asked. It has
+/// to be decided anew. That one was taken out is seen, and needs no word.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EndEtcdRemoval {

@@ -81,8 +81,8 @@ impl Enrol {
         Ok(Enrolled { admitted: node.placement().is_some(), certificate, message: node.message.clone(), node: id })
     }
 
-    /// A known key again: the machine lost an answer, or was off until its certificate had run out. To prove a key here counts as
-    /// its use, so one of an earlier generation locks the node.
+    /// A known key again: the machine lost an answer, or was off until its certificate had run out.
+    /// To prove a key here counts as its use, so one of an earlier generation locks the node.
     fn again(self, state: &mut State, context: Context, id: NodeId) -> Result<NodeId, Refusal> {
         let node = state.node(&id)?;
         if let Some(reason) = &node.locked {
@@ -104,8 +104,8 @@ impl Enrol {
         }
     }
 
-    /// Locks the node if its machine has been another one since, in another fleet for instance: nothing is left of what it did as this one, and
-    /// the record must not say that it has joined.
+    /// Locks the node if its machine has been another one since, in another fleet for instance:
+    /// nothing is left of what it did as this one, and the record must not say that it has joined.
     fn check_life(&self, state: &mut State, id: &NodeId) -> Result<(), Refusal> {
         let was = self.facts.was_node.as_str();
         if state.node(id)?.attempt > 0 && !was.is_empty() && was != id.as_str() {
@@ -238,7 +238,8 @@ fn take_place(state: &mut State, former: Option<&NodeId>) {
     }
 }
 
-/// Takes one use off the token. All checks are made by now, in the same command: that makes a use a single one.
+/// Takes one use off the token. All checks are made by now, in the same command: that makes a use a
+/// single one.
 fn redeem(state: &mut State, token: Option<&TokenId>, node: &NodeId) {
     let Some(record) = token.and_then(|token| state.enrolment_tokens.get_mut(token)) else { return };
     record.used_by.push(node.clone());

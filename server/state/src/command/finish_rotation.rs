@@ -6,7 +6,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Ends the time in which the authorities before the present ones count: nothing that they have issued is taken any more.
+/// Ends the time in which the authorities before the present ones count: nothing that they have
+/// issued is taken any more.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FinishRotation {}

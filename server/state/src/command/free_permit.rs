@@ -7,8 +7,9 @@ use crate::{
     state::Context,
 };
 
-/// Takes a permit from its holder by an operator's word: for a machine that is gone and of which no evidence will
-/// come. Names the holder that the operator saw. What it does on its machine is not stopped.
+/// Takes a permit from its holder by an operator's word: for a machine that is gone and of which no
+/// evidence will come. Names the holder that the operator saw. What it does on its machine is not
+/// stopped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FreePermit {
@@ -51,8 +52,9 @@ impl FreePermit {
     }
 }
 
-/// An init that has not begun is taken back: its cluster will have been initialised by another, and a node that waits
-/// for a permit that never comes would be stuck. One that runs ends by its report.
+/// An init that has not begun is taken back: its cluster will have been initialised by another, and
+/// a node that waits for a permit that never comes would be stuck. One that runs ends by its
+/// report.
 fn withdraw_init(state: &mut State, holder: &NodeId) {
     let Some(node) = state.nodes.get_mut(holder) else { return };
     if node.current_step().is_some_and(|step| step.kind == StepKind::Init && step.state == StepState::Waiting) {

@@ -8,8 +8,8 @@ use crate::{
     state::Context,
 };
 
-/// Gives a free permit to a node for its coming (`init`) or current (`etcd-join`) attempt. Its holder may get it
-/// again for a later attempt of its own.
+/// Gives a free permit to a node for its coming (`init`) or current (`etcd-join`) attempt. Its
+/// holder may get it again for a later attempt of its own.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GrantPermit {
@@ -87,7 +87,8 @@ fn etcd_addresses(state: &State, cluster: &ClusterId, node: &Node) -> Vec<String
     addresses.into_iter().take(limits::ETCD_ADDRESSES_MAX).collect()
 }
 
-/// Drops lists of etcd's members that were asked for earlier: evidence on an attempt must be younger than its end.
+/// Drops lists of etcd's members that were asked for earlier: evidence on an attempt must be
+/// younger than its end.
 pub(super) fn drop_etcd_lists(state: &mut State, about: &NodeId) {
     let kind = TaskKind::ListEtcdMembers(about.clone());
     drop_tasks(state, |task| task.kind == kind);

@@ -8,7 +8,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Gives a server that is to vote the data keys of all epochs, each sealed to the key that an operator approved.
+/// Gives a server that is to vote the data keys of all epochs, each sealed to the key that an
+/// operator approved.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HandDataKeys {

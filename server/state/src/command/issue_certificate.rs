@@ -6,8 +6,9 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Stores the certificate for a key. Whoever comes first wins: the reply is the stored one, which is the one to give.
-/// One that has run out gives way: a machine that was off for days proves its key anew.
+/// Stores the certificate for a key. Whoever comes first wins: the reply is the stored one, which
+/// is the one to give. One that has run out gives way: a machine that was off for days proves its
+/// key anew.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct IssueCertificate {

@@ -44,14 +44,16 @@ pub(super) fn recall_approvals(state: &mut State, id: &NodeId) {
     node.iter().for_each(|(cluster, requests)| state.recall_approvals(cluster, requests));
 }
 
-/// The cluster whose other nodes may see a lock of this one: they wait for permits that control planes hold and for tasks that
-/// control planes do. A worker's lock concerns nobody else, and a cluster has thousands of them.
+/// The cluster whose other nodes may see a lock of this one: they wait for permits that control
+/// planes hold and for tasks that control planes do. A worker's lock concerns nobody else, and a
+/// cluster has thousands of them.
 pub(super) fn led_cluster(node: &Node) -> Option<ClusterId> {
     let place = node.placement().filter(|place| place.role == Role::ControlPlane)?;
     Some(place.cluster.clone())
 }
 
-/// Locks a node whose key is in two hands. What its attempt was given is ended too: the thief may hold it.
+/// Locks a node whose key is in two hands. What its attempt was given is ended too: the thief may
+/// hold it.
 pub(super) fn lock_as_copied(state: &mut State, id: &NodeId, reason: &str) {
     let token = state.nodes.get(id).and_then(|node| node.bootstrap_token.clone());
     token.iter().for_each(|token| state.end_bootstrap_token(token));

@@ -6,7 +6,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Records a bootstrap token that the proposer minted. One live token per node, and per name of a join line.
+/// Records a bootstrap token that the proposer minted. One live token per node, and per name of a
+/// join line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MintBootstrapToken {

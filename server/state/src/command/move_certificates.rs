@@ -3,7 +3,8 @@ use serde::{Deserialize, Serialize};
 use super::record_link::check_linked;
 use crate::{ClusterId, Refusal, State, state::Context};
 
-/// `kubeadm-certs` of a linked cluster on its way in and out: committed after the leader has done it.
+/// `kubeadm-certs` of a linked cluster on its way in and out: committed after the leader has done
+/// it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MoveCertificates {

@@ -10,8 +10,9 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Bootstrap tokens of a linked cluster on their way into it and out of it: committed before the leader makes a Secret, after
-/// it has, and after it has deleted one. Tokens that are elsewhere by now are passed over.
+/// Bootstrap tokens of a linked cluster on their way into it and out of it: committed before the
+/// leader makes a Secret, after it has, and after it has deleted one. Tokens that are elsewhere by
+/// now are passed over.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MoveTokens {

@@ -9,13 +9,15 @@ use crate::{
     state::Context,
 };
 
-/// What the leader saw of a cluster's etcd. The same again changes nothing, so that a quiet etcd does not fill the log.
+/// What the leader saw of a cluster's etcd. The same again changes nothing, so that a quiet etcd
+/// does not fill the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ObserveEtcd {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The last event that was known before etcd was asked: evidence must be younger than what it is about.
+    /// The last event that was known before etcd was asked: evidence must be younger than what it
+    /// is about.
     pub after: u64,
     /// The members and alarms that were seen.
     pub seen: EtcdSeen,
@@ -69,7 +71,8 @@ fn is_learner(watched: &WatchedMember) -> bool {
     watched.member.learner
 }
 
-/// Whom a look is evidence about, if it is: somebody whose join has ended before whoever looked began to.
+/// Whom a look is evidence about, if it is: somebody whose join has ended before whoever looked
+/// began to.
 fn is_evidence(state: &State, cluster: &ClusterId, after: u64) -> Option<NodeId> {
     let permit = state.clusters.get(cluster)?.permits.get(&PermitKind::EtcdJoin)?;
     permit.holder.clone().filter(|_| permit.evidence_wanted && after >= permit.evidence_after)
@@ -109,7 +112,8 @@ fn bounded(mut members: Vec<WatchedMember>) -> Vec<WatchedMember> {
     members
 }
 
-/// Takes over what was seen, and ends what was decided about members that are gone, or that are not what they were.
+/// Takes over what was seen, and ends what was decided about members that are gone, or that are not
+/// what they were.
 fn note(state: &mut State, id: &ClusterId, members: &[WatchedMember], context: Context) {
     let Some(cluster) = state.clusters.get_mut(id) else { return };
     let view = cluster.etcd.get_or_insert_default();

@@ -9,7 +9,8 @@ use crate::{
     state::Context,
 };
 
-/// What the cluster's API says of Nodes, from the leader's link. Names that Muster does not know are passed over.
+/// What the cluster's API says of Nodes, from the leader's link. Names that Muster does not know
+/// are passed over.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ObserveNodes {

@@ -6,8 +6,9 @@ use crate::{
     state::Context,
 };
 
-/// Gives a custodian something to do. Replies with its number. A task that another custodian has left alone for
-/// too long is taken over: it may be off, and what it was to do must not wait for it.
+/// Gives a custodian something to do. Replies with its number. A task that another custodian has
+/// left alone for too long is taken over: it may be off, and what it was to do must not wait for
+/// it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OpenTask {

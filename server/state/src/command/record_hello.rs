@@ -11,8 +11,9 @@ use crate::{
     state::Context,
 };
 
-/// A node's agent has attached: what it is and what its machine looks like now. With a key it confirms the node's identity
-/// first, as [`super::ConfirmIdentity`] does, so that to attach is one command; if that locks the node, nothing else is recorded.
+/// A node's agent has attached: what it is and what its machine looks like now. With a key it
+/// confirms the node's identity first, as [`super::ConfirmIdentity`] does, so that to attach is one
+/// command; if that locks the node, nothing else is recorded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordHello {
@@ -30,7 +31,8 @@ pub struct RecordHello {
     pub rehearsed: bool,
     /// The stream by which it came.
     pub stream: Option<Attachment>,
-    /// SHA-256 of the SPKI of the key it holds, when its stream begins; absent for what it says later.
+    /// SHA-256 of the SPKI of the key it holds, when its stream begins; absent for what it says
+    /// later.
     pub key: Option<Digest>,
     /// Which start of the agent it is, when its stream begins; 0 for what it says later.
     pub instance: u64,
@@ -79,14 +81,16 @@ impl RecordHello {
         node.last_seen_ms = context.now_ms;
         node.missed_tasks = 0;
         node.probed_ms = None;
-        // A report that was under way on an earlier stream when the agent came again says nothing of where it is.
+        // A report that was under way on an earlier stream when the agent came again says nothing
+        // of where it is.
         let is_newest = |stream: &Attachment| node.attached.is_none_or(|at| !stream.is_older_than(&at));
         if let Some(stream) = self.stream.filter(is_newest) {
             node.attached = Some(stream);
         }
         if node.preflight.as_ref().map(comparable) != Some(comparable(&preflight)) {
             node.preflight_revision += 1;
-            // While an attempt is under way the machine changes under our own hands; judged again before the next.
+            // While an attempt is under way the machine changes under our own hands; judged again
+            // before the next.
             node.preflight_passed = node.preflight_passed && !node.steps.is_empty();
             node.preflight = Some(preflight);
         }

@@ -6,8 +6,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// How the leader's link to a cluster's API is. The same word again changes nothing, so that a sentence that differs each time
-/// does not fill the log.
+/// How the leader's link to a cluster's API is. The same word again changes nothing, so that a
+/// sentence that differs each time does not fill the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordLink {

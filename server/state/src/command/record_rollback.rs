@@ -11,9 +11,10 @@ use crate::{
 /// A rollback is shown for a day, and for as long as a machine that proved it waits.
 const SHOWN_MS: u64 = 24 * 3600 * 1000;
 
-/// A machine holds a certificate of this fleet that the state does not remember: the servers' data was put back to an earlier time.
-/// The proposer has verified the certificate, and that the machine holds its key. If the state has that node with older keys, the node
-/// is treated as after a restore: an operator lets its machine in again, and it goes on without a new join.
+/// A machine holds a certificate of this fleet that the state does not remember: the servers' data
+/// was put back to an earlier time. The proposer has verified the certificate, and that the machine
+/// holds its key. If the state has that node with older keys, the node is treated as after a
+/// restore: an operator lets its machine in again, and it goes on without a new join.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordRollback {
@@ -26,8 +27,8 @@ pub struct RecordRollback {
 }
 
 impl RecordRollback {
-    /// Whether it proves something new. A certificate that this state has seen ends no later than that of its node or, if the node
-    /// has left, than the last of those that have left.
+    /// Whether it proves something new. A certificate that this state has seen ends no later than
+    /// that of its node or, if the node has left, than the last of those that have left.
     pub fn is_proof(&self, state: &State) -> bool {
         let own_ms = state.nodes.get(&self.node).map_or(0, |node| node.identity.certified_until_ms());
         self.not_after_ms > own_ms.max(state.left_certified_until_ms)

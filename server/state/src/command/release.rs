@@ -6,8 +6,8 @@ use crate::{
     state::Context,
 };
 
-/// Lets the secrets of one step go to one node, sealed to its key. Only after this has committed does a voter unseal;
-/// it is the audit record too.
+/// Lets the secrets of one step go to one node, sealed to its key. Only after this has committed
+/// does a voter unseal; it is the audit record too.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Release {

@@ -2,8 +2,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Digest, Refusal, State, state::Context};
 
-/// Lets everything that the fleet has, keys included, go to an operator, sealed to the key of one backup. Only after this
-/// has committed does a voter put a backup together; it is the audit record too.
+/// Lets everything that the fleet has, keys included, go to an operator, sealed to the key of one
+/// backup. Only after this has committed does a voter put a backup together; it is the audit record
+/// too.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReleaseBackup {

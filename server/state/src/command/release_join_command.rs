@@ -6,8 +6,9 @@ use crate::{
     state::Context,
 };
 
-/// Lets a join line with this token (and for control planes the certificate key) go to an operator. Only after this has
-/// committed does a voter unseal; it is the audit record too. A discovery file that is fetched with such a token is recorded so as well.
+/// Lets a join line with this token (and for control planes the certificate key) go to an operator.
+/// Only after this has committed does a voter unseal; it is the audit record too. A discovery file
+/// that is fetched with such a token is recorded so as well.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReleaseJoinCommand {

@@ -3,7 +3,8 @@ use serde::{Deserialize, Serialize};
 use super::record_link::check_linked;
 use crate::{ClusterId, Refusal, State, etcd::check_removal, limits, record::EtcdRemoval, state::Context};
 
-/// An operator's word that a member is to be taken out of etcd, a voter too. Refused where etcd would not go on without it.
+/// An operator's word that a member is to be taken out of etcd, a voter too. Refused where etcd
+/// would not go on without it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveEtcdMember {

@@ -8,8 +8,9 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Takes a machine out: its identity is no longer accepted, its token is ended, and no token of a pool lets it in again. Does nothing to the
-/// machine or to its Node. An `etcd-join` permit it holds is passed on only when etcd shows no learner.
+/// Takes a machine out: its identity is no longer accepted, its token is ended, and no token of a
+/// pool lets it in again. Does nothing to the machine or to its Node. An `etcd-join` permit it
+/// holds is passed on only when etcd shows no learner.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveNode {

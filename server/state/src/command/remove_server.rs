@@ -7,8 +7,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Takes a server out of the fleet for good, or refuses one that asks to join. The leader takes it out of the Raft
-/// group; if it knew the data key in use, a new epoch starts after that.
+/// Takes a server out of the fleet for good, or refuses one that asks to join. The leader takes it
+/// out of the Raft group; if it knew the data key in use, a new epoch starts after that.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveServer {
@@ -64,8 +64,8 @@ fn revoke_its_operator(state: &mut State, id: u64, context: Context) {
     }
 }
 
-/// Somebody is left who votes and can open every secret. Not even force takes the last one away: that would be the
-/// end of the fleet.
+/// Somebody is left who votes and can open every secret. Not even force takes the last one away:
+/// that would be the end of the fleet.
 fn check_others(state: &State, id: u64) -> Result<(), Refusal> {
     let mut others = state.servers_that_are(ServerStanding::Voter).filter(|server| server.id != id).peekable();
     let problem = if others.peek().is_none() {

@@ -7,8 +7,9 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Ends the join window: a new certificate key, for the next one. Refused while a control plane joins with the present key, or
-/// one without an agent may. In a linked cluster the leader then deletes `kubeadm-certs`.
+/// Ends the join window: a new certificate key, for the next one. Refused while a control plane
+/// joins with the present key, or one without an agent may. In a linked cluster the leader then
+/// deletes `kubeadm-certs`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReplaceCertificateKey {
@@ -40,7 +41,8 @@ impl ReplaceCertificateKey {
             cluster.certificate_key = self.certificate_key;
             cluster.certificates_uploaded_ms = 0;
         }
-        // An upload that is under way is under the old key: its report must not count for the new one.
+        // An upload that is under way is under the old key: its report must not count for the new
+        // one.
         drop_tasks(state, |task| task.cluster == self.cluster && task.kind == TaskKind::UploadCertificates);
         let text = "the join window has ended; the next one has a new certificate key".into();
         state.event(false, "CertificateKeyReplaced", text, Some(self.cluster.clone()), None);

@@ -8,8 +8,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// A server puts other copies of the data keys in place of its own, which it alone can open: sealed to its sealing key
-/// instead of under a seal key that is to be changed.
+/// A server puts other copies of the data keys in place of its own, which it alone can open: sealed
+/// to its sealing key instead of under a seal key that is to be changed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReplaceDataKeyCopies {

@@ -9,7 +9,8 @@ use crate::{
     state::Context,
 };
 
-/// How far a step is, from the node that runs it. Repeats and reports of earlier attempts change nothing.
+/// How far a step is, from the node that runs it. Repeats and reports of earlier attempts change
+/// nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Report {
@@ -73,7 +74,8 @@ impl Report {
         let Some((index, kind)) = self.step_of(node) else { return Ok(()) };
         let step = &node.steps[index];
         let is_next = node.steps[..index].iter().all(|before| before.state == StepState::Done);
-        // A step that was begun under a permit may end without it: what happened on the machine has happened.
+        // A step that was begun under a permit may end without it: what happened on the machine has
+        // happened.
         let may_run = step.state == StepState::Running || state.may_run(node, kind);
         if !is_next || !may_run {
             return Err(Refusal::WrongPhase { phase: node.phase, problem: format!("step {} is not open", self.step) });

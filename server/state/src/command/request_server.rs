@@ -7,8 +7,8 @@ use crate::{
     version::Version,
 };
 
-/// Redeems a server token *and* gives a new server its number, bound to its keys, in one step. The same key again gets
-/// the same answer, with or without a token: an interrupted join goes on.
+/// Redeems a server token *and* gives a new server its number, bound to its keys, in one step. The
+/// same key again gets the same answer, with or without a token: an interrupted join goes on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RequestServer {
@@ -65,7 +65,8 @@ impl RequestServer {
         let Some(server) = state.servers.get_mut(&id) else { return Err(Refusal::not_found("server", id)) };
         match server.standing {
             ServerStanding::Removed { .. } => return Err(Refusal::ServerRemoved(id)),
-            // Whoever holds the identity key made both; a difference means that half of a data directory was replaced.
+            // Whoever holds the identity key made both; a difference means that half of a data
+            // directory was replaced.
             _ if server.sealing_key != self.sealing_key => {
                 let problem = "it asked before with another sealing key; remove it and join with new keys".into();
                 return Err(Refusal::ServerStanding { server: id, problem });
@@ -164,7 +165,8 @@ pub(super) fn check_sealing_key(key: &Bytes) -> Result<(), Refusal> {
     Err(Refusal::invalid("sealing key", format!("must be {} bytes", limits::SEALING_KEY_BYTES)))
 }
 
-/// What others will be told goes into shell lines and boot scripts: it must be host and port, and nothing else.
+/// What others will be told goes into shell lines and boot scripts: it must be host and port, and
+/// nothing else.
 pub(super) fn check_places(address: &str, urls: &ServerUrls) -> Result<(), Refusal> {
     let is_fit = |text: &str| text.len() <= limits::CLAIM_MAX && muster_cluster::names::is_host_and_port(text);
     if !is_fit(address) {

@@ -8,8 +8,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Puts secrets that were sealed anew with the present data key in place of their old ciphertexts. What has changed since
-/// it was opened stays as it is. Replies with how many were replaced.
+/// Puts secrets that were sealed anew with the present data key in place of their old ciphertexts.
+/// What has changed since it was opened stays as it is. Replies with how many were replaced.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ResealSecrets {

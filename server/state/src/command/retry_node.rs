@@ -6,8 +6,8 @@ use crate::{
     state::Context,
 };
 
-/// Lets a failed node start a new attempt. What it had done is kept if the failed step came after its join: then only
-/// that step is run again.
+/// Lets a failed node start a new attempt. What it had done is kept if the failed step came after
+/// its join: then only that step is run again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RetryNode {
@@ -33,7 +33,8 @@ impl RetryNode {
         if let Some(node) = state.nodes.get_mut(&self.node) {
             node.failure = None;
             let failed: Vec<&mut Step> = node.steps.iter_mut().filter(|step| step.state == StepState::Failed).collect();
-            // An attempt and a step id name a piece of work for ever: the same step again is another attempt's.
+            // An attempt and a step id name a piece of work for ever: the same step again is
+            // another attempt's.
             node.attempt += u32::from(!failed.is_empty());
             failed.into_iter().for_each(|step| *step = Step::waiting(step.kind));
             node.failures = if self.automatic { node.failures } else { 0 };

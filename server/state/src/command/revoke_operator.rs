@@ -16,8 +16,8 @@ use crate::{
 pub struct RevokeOperator {
     /// The operator's name.
     pub name: String,
-    /// Ends the operators, tokens and join lines of [`State::grants_of`] in the same step, so that none of them makes another meanwhile. Names
-    /// the operator who asks for it, and who stays.
+    /// Ends the operators, tokens and join lines of [`State::grants_of`] in the same step, so that
+    /// none of them makes another meanwhile. Names the operator who asks for it, and who stays.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub with_all_but: Option<String>,
 }

@@ -6,8 +6,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Takes a token back: an enrolment token or a server token is no longer good, a bootstrap token is deleted from
-/// its cluster.
+/// Takes a token back: an enrolment token or a server token is no longer good, a bootstrap token is
+/// deleted from its cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RevokeToken {

@@ -8,8 +8,9 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Gives the fleet another root and other intermediates, with keys of their own: somebody may know the present ones. What those have
-/// issued counts until [`super::FinishRotation`], and machines stay attached meanwhile.
+/// Gives the fleet another root and other intermediates, with keys of their own: somebody may know
+/// the present ones. What those have issued counts until [`super::FinishRotation`], and machines
+/// stay attached meanwhile.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RotateAuthorities {

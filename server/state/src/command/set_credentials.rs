@@ -6,8 +6,8 @@ use crate::{
     state::Context,
 };
 
-/// Puts credentials for the API of a cluster that was brought in, in place of those that were there. One that had none is linked
-/// from now on.
+/// Puts credentials for the API of a cluster that was brought in, in place of those that were
+/// there. One that had none is linked from now on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SetCredentials {

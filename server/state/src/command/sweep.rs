@@ -12,7 +12,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Ends and forgets what time has ended, and lets machines in that waited for a node to be away: by the stamp, so that all replicas agree.
+/// Ends and forgets what time has ended, and lets machines in that waited for a node to be away: by
+/// the stamp, so that all replicas agree.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Sweep {}
@@ -85,8 +86,8 @@ fn has_server_waited(server: &ServerRecord, now_ms: u64) -> bool {
     server.standing == ServerStanding::Pending && now_ms.saturating_sub(server.seen_ms) >= limits::PENDING_TTL_MS
 }
 
-/// Kubernetes' token cleaner removes an expired Secret within a second of its time, whoever made it. A token that is
-/// not in the cluster yet has no end: it gets one when it is applied.
+/// Kubernetes' token cleaner removes an expired Secret within a second of its time, whoever made
+/// it. A token that is not in the cluster yet has no end: it gets one when it is applied.
 fn has_run_out(token: &BootstrapToken, now_ms: u64) -> bool {
     match token.state {
         BootstrapTokenState::Present | BootstrapTokenState::Ending => {

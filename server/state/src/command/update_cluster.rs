@@ -9,8 +9,9 @@ use crate::{
     state::Context,
 };
 
-/// Changes what an operator wrote about a cluster. Replies with the new revision; an equal spec is no change. Tokens for nodes that are no
-/// longer named are revoked, and machines that were held back are judged again.
+/// Changes what an operator wrote about a cluster. Replies with the new revision; an equal spec is
+/// no change. Tokens for nodes that are no longer named are revoked, and machines that were held
+/// back are judged again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct UpdateCluster {
@@ -24,7 +25,8 @@ pub struct UpdateCluster {
     pub custodian_secrets: bool,
     /// Tokens for nodes that the text names.
     pub tokens: NodeTokens,
-    /// The cluster itself names the text's endpoint as its own. Without that, none changes once there is a control plane.
+    /// The cluster itself names the text's endpoint as its own. Without that, none changes once
+    /// there is a control plane.
     pub endpoint_confirmed: bool,
 }
 
@@ -102,7 +104,8 @@ fn names_that_left(old: &ClusterSpec, new: &ClusterSpec) -> BTreeSet<NodeName> {
     names.filter(|name| new.named_node(name).is_none()).cloned().collect()
 }
 
-/// A token that was made for one node must not let a machine in once that node is not wanted any more.
+/// A token that was made for one node must not let a machine in once that node is not wanted any
+/// more.
 fn revoke_tokens(state: &mut State, cluster: &ClusterId, names: &BTreeSet<NodeName>, context: Context) {
     let of_cluster = state.enrolment_tokens.values_mut().filter(|token| token.cluster == *cluster);
     let mut revoked = Vec::new();

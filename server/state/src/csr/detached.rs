@@ -1,5 +1,5 @@
-//! Certificate requests of a detached cluster: a custodian tells what it saw, the log decides, a custodian says so to the cluster.
-//! The rules are those of every other cluster.
+//! Certificate requests of a detached cluster: a custodian tells what it saw, the log decides, a
+//! custodian says so to the cluster. The rules are those of every other cluster.
 
 use super::{CsrDecision, NextAction};
 use crate::{
@@ -36,8 +36,9 @@ impl RequestsSeen {
 }
 
 impl State {
-    /// Decides upon all that a custodian saw. What was decided before and not yet said is among it, and decided anew: a node
-    /// may be locked by now. The look was asked for at `asked_ms`, so that it was not before.
+    /// Decides upon all that a custodian saw. What was decided before and not yet said is among it,
+    /// and decided anew: a node may be locked by now. The look was asked for at `asked_ms`, so that
+    /// it was not before.
     pub(crate) fn decide_seen(&mut self, id: &ClusterId, seen: RequestsSeen, asked_ms: u64, context: Context) {
         let before = self.clusters.get(id).and_then(|cluster| cluster.detached_requests.as_ref());
         let known = before.map(|detached_requests| detached_requests.passed_over.clone()).unwrap_or_default();
@@ -62,7 +63,8 @@ impl State {
                     }
                 }
             }
-            // What there is no room to remember is told of again in every look, and must not be said again each time.
+            // What there is no room to remember is told of again in every look, and must not be
+            // said again each time.
             let is_full = detached_requests.passed_over.len() + judged.len() >= limits::REQUESTS_PASSED_MAX;
             if is_full && matches!(self.judge_csr(id, &request.uid, &request.claim), CsrDecision::Wait(_)) {
                 continue;
@@ -83,7 +85,8 @@ impl State {
             judged.push((request, decision));
         }
         for (request, decision) in judged {
-            // Two with one token in one look: the second has locked the node, so the first is not approved either.
+            // Two with one token in one look: the second has locked the node, so the first is not
+            // approved either.
             let decision = match decision {
                 Some(CsrDecision::Approve) => self.decide(id, &request, context),
                 other => other,
@@ -135,8 +138,9 @@ impl State {
         self.keep_verdicts(id, |verdict| !said.contains(verdict));
     }
 
-    /// Approvals of these requests are not said any more, not by a task that is under way either: their node was locked, removed or
-    /// has failed, or their token was taken back. The next look decides anew.
+    /// Approvals of these requests are not said any more, not by a task that is under way either:
+    /// their node was locked, removed or has failed, or their token was taken back. The next look
+    /// decides anew.
     pub(crate) fn recall_approvals(&mut self, id: &ClusterId, requests: &[JudgedRequest]) {
         let is_recalled =
             |verdict: &Verdict| verdict.approve && requests.iter().any(|request| request.uid == verdict.uid);

@@ -26,7 +26,8 @@ fn deny(why: impl Into<String>) -> CsrDecision {
 }
 
 impl State {
-    /// What is to happen to that request in that cluster now. Changes nothing; [`crate::command::DecideCsr`] commits it.
+    /// What is to happen to that request in that cluster now. Changes nothing;
+    /// [`crate::command::DecideCsr`] commits it.
     #[must_use]
     pub fn judge_csr(&self, cluster: &ClusterId, uid: &str, claim: &CsrClaim) -> CsrDecision {
         self.judgement(cluster, uid, claim, self.now_ms).decision
@@ -89,8 +90,9 @@ impl State {
         }
     }
 
-    /// From a join line that was printed for one name: its first request is approved if it is what the kubelet of that name
-    /// asks for. An operator has said who that is; no machine has shown it.
+    /// From a join line that was printed for one name: its first request is approved if it is what
+    /// the kubelet of that name asks for. An operator has said who that is; no machine has shown
+    /// it.
     fn of_join_command(
         &self,
         cluster: &Cluster,
@@ -126,15 +128,17 @@ impl State {
         }
     }
 
-    /// The name that a join line with the token of this requester is for: whether its Node is Ready has to be looked at first.
+    /// The name that a join line with the token of this requester is for: whether its Node is Ready
+    /// has to be looked at first.
     #[must_use]
     pub fn line_name_of(&self, cluster: &ClusterId, claim: &CsrClaim) -> Option<&NodeName> {
         let token = self.bootstrap_tokens.get(&TokenId(claim.user.strip_prefix(TOKEN_USER)?.to_owned()))?;
         token.purpose.line_name().filter(|_| token.cluster == *cluster)
     }
 
-    /// A kubelet renews what it shows to API servers: for its own name and nothing else. One that Muster does not know, because it
-    /// joined by a printed line, must not lose its certificate for that; it gets no more than it has. One that was removed does.
+    /// A kubelet renews what it shows to API servers: for its own name and nothing else. One that
+    /// Muster does not know, because it joined by a printed line, must not lose its certificate for
+    /// that; it gets no more than it has. One that was removed does.
     fn of_renewal(&self, cluster: &Cluster, name: &str, claim: &CsrClaim) -> Judgement {
         let node = NodeName::parse(name).ok().and_then(|name| self.node_named(&cluster.id, &name));
         let decision = if node.is_some_and(|node| node.locked.is_some()) {
@@ -173,13 +177,15 @@ fn why_not_the_holder(node: &Node, request: &Request<'_>) -> Option<String> {
     }
 }
 
-/// Anything in which it is not exactly what the kubelet of that node asks for with a bootstrap token.
+/// Anything in which it is not exactly what the kubelet of that node asks for with a bootstrap
+/// token.
 fn why_not_a_kubelets(claim: &CsrClaim, cluster: &Cluster, (role, name): (Role, &NodeName)) -> Option<String> {
     let group = bootstrap_group(&cluster.spec.name, role);
     why_not_a_clients(claim, name.as_str(), &["system:bootstrappers", &group])
 }
 
-/// Anything in which it is not exactly the request for a client certificate of that node's kubelet, made by a member of these groups.
+/// Anything in which it is not exactly the request for a client certificate of that node's kubelet,
+/// made by a member of these groups.
 fn why_not_a_clients(claim: &CsrClaim, name: &str, groups: &[&str]) -> Option<String> {
     let Some(content) = claim.content.as_ref().filter(|_| claim.is_bounded()) else {
         return Some("it holds no certificate request that can be read".into());

@@ -1,17 +1,21 @@
-//! Approval in strict mode: a request that is right is approved only when nobody else can have made one with the same bootstrap token.
+//! Approval in strict mode: a request that is right is approved only when nobody else can have made
+//! one with the same bootstrap token.
 //!
 //! ```text
 //! NotHeld ──> AwaitingKubelet ──> GracePeriod ──> TokenRevoked ──> Approved
 //!     └──────────────────────────────^
 //! ```
 //!
-//! - `AwaitingKubelet`: the request came before its machine said that its kubelet starts. It may be somebody else's.
-//! - `GracePeriod`: the kubelet has [`limits::CSR_GRACE_PERIOD_MS`] to send its own request, if this one is not it.
-//! - `TokenRevoked`: the token is deleted. API servers accept it from their caches for up to [`limits::TOKEN_FORGOTTEN_MS`] more.
+//! - `AwaitingKubelet`: the request came before its machine said that its kubelet starts. It may be
+//!   somebody else's.
+//! - `GracePeriod`: the kubelet has [`limits::CSR_GRACE_PERIOD_MS`] to send its own request, if
+//!   this one is not it.
+//! - `TokenRevoked`: the token is deleted. API servers accept it from their caches for up to
+//!   [`limits::TOKEN_FORGOTTEN_MS`] more.
 //! - `Approved`: no second request came.
 //!
-//! A second request with the same token, at any time before, is the sign of a stolen token: both are denied and the node is locked.
-//! [`Request::next_state`] holds all transitions.
+//! A second request with the same token, at any time before, is the sign of a stolen token: both
+//! are denied and the node is locked. [`Request::next_state`] holds all transitions.
 
 use super::{CsrClaim, CsrDecision, Judgement};
 use crate::{
@@ -45,7 +49,8 @@ impl Request<'_> {
         match self.hold() {
             // The Secret is there before the state knows of it; but its node gets it after.
             Hold::NotHeld | Hold::AwaitingKubelet | Hold::GracePeriod => self.token.is_live(self.now_ms),
-            // Of one that has run out meanwhile nobody has seen the Secret go, and its cluster's clock may be another.
+            // Of one that has run out meanwhile nobody has seen the Secret go, and its cluster's
+            // clock may be another.
             Hold::TokenRevoked | Hold::Approved => self.token.deleted_ms < self.token.expires_ms,
         }
     }
@@ -102,7 +107,8 @@ pub enum NextAction {
 }
 
 impl State {
-    /// Returns what has to be done about a request at `now_ms`. It decides nothing: only the command that follows does, by its own stamp.
+    /// Returns what has to be done about a request at `now_ms`. It decides nothing: only the
+    /// command that follows does, by its own stamp.
     #[must_use]
     pub fn next_csr_action(&self, cluster: &ClusterId, uid: &str, claim: &CsrClaim, now_ms: u64) -> NextAction {
         self.next_action_at(cluster, uid, claim, now_ms.max(self.now_ms))
@@ -148,7 +154,8 @@ impl State {
         seen.any(|seen| seen.token.as_ref() == Some(&token.id) && seen.hold.is_waiting())
     }
 
-    /// Ends the hold of all requests that came with a token, because an operator revoked it. Returns whether there were any.
+    /// Ends the hold of all requests that came with a token, because an operator revoked it.
+    /// Returns whether there were any.
     pub(crate) fn end_holds(&mut self, token: &TokenId) -> bool {
         let of_nodes = self.nodes.values_mut().flat_map(|node| &mut node.requests);
         let of_lines = self.bootstrap_tokens.get_mut(token).into_iter().flat_map(|token| &mut token.requests);
@@ -171,11 +178,13 @@ impl BootstrapToken {
 }
 
 impl Node {
-    /// Its agent has said that kubeadm has come to where the machine's own kubelet asks for its certificate, or is beyond.
+    /// Its agent has said that kubeadm has come to where the machine's own kubelet asks for its
+    /// certificate, or is beyond.
     pub(crate) fn has_come_to_its_kubelet(&self) -> bool {
         self.steps.iter().any(|step| match step.kind {
             StepKind::JoinWorker | StepKind::JoinWhole => has_started_kubelet(step),
-            // The kubelet of a control plane that joins in steps asks its own API server, which needs its own etcd.
+            // The kubelet of a control plane that joins in steps asks its own API server, which
+            // needs its own etcd.
             StepKind::JoinEtcd | StepKind::JoinFinish => matches!(step.state, StepState::Running | StepState::Done),
             StepKind::Init | StepKind::Custodian | StepKind::JoinPrepare | StepKind::WaitReady | StepKind::Reset => {
                 false

@@ -7,8 +7,9 @@ use sha2::{Digest as _, Sha256};
 
 use crate::Digest;
 
-/// One record of the audit log. Its form as JSON is the line that is exported, and the next record holds the SHA-256 of that line: so
-/// `sha256sum` alone shows that none was changed, taken out or moved.
+/// One record of the audit log. Its form as JSON is the line that is exported, and the next record
+/// holds the SHA-256 of that line: so `sha256sum` alone shows that none was changed, taken out or
+/// moved.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AuditRecord {

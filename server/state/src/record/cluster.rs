@@ -47,13 +47,16 @@ pub struct Permit {
     pub since_ms: u64,
     /// How often it was granted.
     pub grants: u64,
-    /// The holder failed and the machine is clean; evidence from etcd is still wanted before it moves on.
+    /// The holder failed and the machine is clean; evidence from etcd is still wanted before it
+    /// moves on.
     pub evidence_wanted: bool,
     /// The last event when that began: a look at etcd counts if whoever looked knew of it.
     pub evidence_after: u64,
-    /// The holder's machine was reset since, or its node was removed: what it left unstarted in etcd may be taken out.
+    /// The holder's machine was reset since, or its node was removed: what it left unstarted in
+    /// etcd may be taken out.
     pub abandoned: bool,
-    /// Where the holder's etcd would listen, as it was when the permit was granted: its node may be gone.
+    /// Where the holder's etcd would listen, as it was when the permit was granted: its node may be
+    /// gone.
     pub addresses: Vec<String>,
 }
 
@@ -81,8 +84,8 @@ pub struct Cluster {
     pub spec: ClusterSpec,
     /// Grows with every change of the spec.
     pub revision: u64,
-    /// Of a linked cluster whose API server knows no admission policies, before Kubernetes 1.30: a custodian makes and deletes its
-    /// Secrets, since nothing would hold the link to its own.
+    /// Of a linked cluster whose API server knows no admission policies, before Kubernetes 1.30: a
+    /// custodian makes and deletes its Secrets, since nothing would hold the link to its own.
     pub custodian_secrets: bool,
     /// Made here or brought in.
     pub origin: Origin,
@@ -98,7 +101,8 @@ pub struct Cluster {
     pub certificate_key: SealedSecret,
     /// When `kubeadm-certs` was last uploaded under that key; 0: never, or it is to be gone.
     pub certificates_uploaded_ms: u64,
-    /// The join window has ended, and `kubeadm-certs` may still be in the cluster: the leader deletes it.
+    /// The join window has ended, and `kubeadm-certs` may still be in the cluster: the leader
+    /// deletes it.
     pub certificates_ending: bool,
     /// The token made with the cluster, which `kubeadm init` creates.
     pub first_token: Option<TokenId>,
@@ -126,18 +130,21 @@ impl Cluster {
         self.spec.is_linked() && self.credentials.is_some()
     }
 
-    /// Its bootstrap tokens and `kubeadm-certs` are made and deleted by a custodian, not through a link.
+    /// Its bootstrap tokens and `kubeadm-certs` are made and deleted by a custodian, not through a
+    /// link.
     pub fn secrets_by_custodian(&self) -> bool {
         !self.spec.is_linked() || self.custodian_secrets
     }
 
-    /// `kubeadm-certs` is there under the present certificate key, and stays for long enough to join with it.
+    /// `kubeadm-certs` is there under the present certificate key, and stays for long enough to
+    /// join with it.
     #[must_use]
     pub fn has_certificates(&self, now_ms: u64) -> bool {
         now_ms.saturating_sub(self.certificates_uploaded_ms) < crate::limits::CERTIFICATES_FRESH_MS
     }
 
-    /// Muster has taken away the cluster's own approval of renewals: without Muster its kubelets' certificates run out.
+    /// Muster has taken away the cluster's own approval of renewals: without Muster its kubelets'
+    /// certificates run out.
     pub fn needs_muster_for_renewals(&self) -> bool {
         self.initialised && self.origin == Origin::Created && self.spec.csr_approval().is_musters()
     }
@@ -148,17 +155,20 @@ impl Cluster {
     }
 }
 
-/// What a kubeconfig gave. It stands in for the key of the cluster's authority, with which the leader certifies itself elsewhere.
+/// What a kubeconfig gave. It stands in for the key of the cluster's authority, with which the
+/// leader certifies itself elsewhere.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Credentials {
-    /// The kubeconfig, reduced to one server with its authority and one user with inline credentials; sealed. Its revision
-    /// grows with each that takes its place.
+    /// The kubeconfig, reduced to one server with its authority and one user with inline
+    /// credentials; sealed. Its revision grows with each that takes its place.
     pub secret: SealedSecret,
     /// host:port of its server.
     pub server: String,
-    /// Common name of its client certificate; empty for a token, which tells nothing of whose it is.
+    /// Common name of its client certificate; empty for a token, which tells nothing of whose it
+    /// is.
     pub user: String,
-    /// End of its client certificate's validity, milliseconds since the Unix epoch; `None` for a token, whose end is not known.
+    /// End of its client certificate's validity, milliseconds since the Unix epoch; `None` for a
+    /// token, whose end is not known.
     pub not_after_ms: Option<u64>,
 }

@@ -1,4 +1,5 @@
-//! What voters said of their states at one point of the log, so that a replica that went another way is noticed.
+//! What voters said of their states at one point of the log, so that a replica that went another
+//! way is noticed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +11,8 @@ use crate::Digest;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Comparison {
-    /// What each voter's state went through in the window, as one hash, by server. Programs of two revisions have the same.
+    /// What each voter's state went through in the window, as one hash, by server. Programs of two
+    /// revisions have the same.
     pub seen: BTreeMap<u64, Digest>,
     /// What a majority of the voters has, once that is known. Never changes then.
     pub agreed: Option<Digest>,

@@ -72,7 +72,8 @@ pub enum Purpose {
     JoinCommand(Role),
     /// The same for a machine that joins as this node and no other.
     NamedJoinCommand(Role, NodeName),
-    /// A printed line whose machine finds the cluster in a file that it fetches, as this node if one is named: usage authentication only.
+    /// A printed line whose machine finds the cluster in a file that it fetches, as this node if
+    /// one is named: usage authentication only.
     FileJoinCommand(Role, Option<NodeName>),
 }
 
@@ -125,7 +126,8 @@ pub enum TokenDifference {
     Missing,
     /// A Secret of its name is there, and it is none of Muster's.
     Foreign,
-    /// Its Secret is there, and `cluster-info` shows no signature of it that verifies: who discovers by it waits in vain.
+    /// Its Secret is there, and `cluster-info` shows no signature of it that verifies: who
+    /// discovers by it waits in vain.
     Unsigned,
     /// Its Secret is there, and `cluster-info` can't be read to see whether it is signed.
     Unreadable,
@@ -171,9 +173,11 @@ pub struct BootstrapToken {
     pub differs: Option<TokenDifference>,
     /// When it was noted as gone from its cluster; 0: it was not.
     pub deleted_ms: u64,
-    /// The later end that its Secret is about to get, and has once this has become `expires_ms`; 0: none.
+    /// The later end that its Secret is about to get, and has once this has become `expires_ms`; 0:
+    /// none.
     pub renewal_ms: u64,
-    /// Certificate requests that were judged because of it, oldest first; of join lines for one name.
+    /// Certificate requests that were judged because of it, oldest first; of join lines for one
+    /// name.
     pub requests: Vec<JudgedRequest>,
 }
 

@@ -26,7 +26,8 @@ pub enum TaskKind {
     },
     /// Approve and deny certificate requests, each at the version that was seen.
     ConcludeRequests(Vec<Verdict>),
-    /// Look whether the cluster itself names this `HOST:PORT` as its endpoint. Fails if it names another.
+    /// Look whether the cluster itself names this `HOST:PORT` as its endpoint. Fails if it names
+    /// another.
     ConfirmEndpoint(String),
     /// Give the cluster back the binding by which it approves the renewals of its kubelets itself.
     RestoreRenewals,
@@ -82,7 +83,8 @@ impl CustodianTask {
 }
 
 impl TaskKind {
-    /// Two tasks touch the same things: a deletion must not overtake an application of the same token.
+    /// Two tasks touch the same things: a deletion must not overtake an application of the same
+    /// token.
     pub fn overlaps(&self, other: &Self) -> bool {
         self == other
             || (self.is_of_requests() && other.is_of_requests())
@@ -108,8 +110,8 @@ impl TaskKind {
         matches!(self, Self::ObserveRequests { .. } | Self::ConcludeRequests(_))
     }
 
-    /// A custodian that has left it alone for this long, milliseconds, may be off: another takes over. A kubelet waits five
-    /// minutes for its certificate.
+    /// A custodian that has left it alone for this long, milliseconds, may be off: another takes
+    /// over. A kubelet waits five minutes for its certificate.
     #[must_use]
     pub fn patience_ms(&self) -> u64 {
         if self.is_of_requests() { limits::REQUESTS_PATIENCE_MS } else { limits::TASK_PATIENCE_MS }

@@ -26,7 +26,8 @@ pub struct SeenRequest {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RequestsSeen {
-    /// Pending requests that it was not told to pass over, at most [`crate::limits::REQUESTS_SEEN_MAX`].
+    /// Pending requests that it was not told to pass over, at most
+    /// [`crate::limits::REQUESTS_SEEN_MAX`].
     pub requests: Vec<SeenRequest>,
     /// Those to be passed over that still are pending, by uid.
     pub passed_over: BTreeSet<String>,
@@ -64,7 +65,8 @@ pub struct DetachedRequests {
     pub looked_ms: u64,
     /// It saw more than it could tell, and what it told was news: it looks again soon.
     pub more: bool,
-    /// Nodes that have to be looked at before requests that are pending can be decided upon: it looks again at once.
+    /// Nodes that have to be looked at before requests that are pending can be decided upon: it
+    /// looks again at once.
     pub nodes: BTreeSet<NodeName>,
 }
 

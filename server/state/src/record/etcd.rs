@@ -25,7 +25,8 @@ impl WatchedMember {
         !self.member.name.is_empty()
     }
 
-    /// What a join leaves behind that never came to its end: it holds nothing and counts for nothing.
+    /// What a join leaves behind that never came to its end: it holds nothing and counts for
+    /// nothing.
     pub fn is_unstarted_learner(&self) -> bool {
         self.member.learner && !self.is_started()
     }

@@ -49,7 +49,8 @@ pub struct FormerAuthorities {
     pub root: Bytes,
     /// DER of the intermediates by role.
     pub intermediates: BTreeMap<String, Bytes>,
-    /// DER of what this root has certified of its successors, which servers show: the authority for servers, and the key of the root.
+    /// DER of what this root has certified of its successors, which servers show: the authority for
+    /// servers, and the key of the root.
     pub crossing: Vec<Bytes>,
 }
 

@@ -83,7 +83,8 @@ pub struct Certificate {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Identity {
-    /// 1 after enrolment, one more with each renewal; 0 while it has no key, because its record comes from a backup.
+    /// 1 after enrolment, one more with each renewal; 0 while it has no key, because its record
+    /// comes from a backup.
     pub generation: u64,
     /// SHA-256 of the identity key's SPKI.
     pub key: Digest,
@@ -106,7 +107,8 @@ impl Identity {
         next.chain(&self.certificate).map(|issued| issued.not_after_ms).max().unwrap_or_default()
     }
 
-    /// The PKCS#10, DER, of one of the node's two keys that are good: the present one, and the next.
+    /// The PKCS#10, DER, of one of the node's two keys that are good: the present one, and the
+    /// next.
     pub fn request_of(&self, key: &Digest) -> Option<&Bytes> {
         let next = self.next.as_ref().filter(|next| next.key == *key).map(|next| &next.csr);
         if self.key == *key { Some(&self.csr) } else { next }
@@ -125,7 +127,8 @@ pub struct NextIdentity {
     pub certificate: Option<Certificate>,
 }
 
-/// Which starts of its agent attached last: one that another took the place of does not come back, unless two agents hold one key.
+/// Which starts of its agent attached last: one that another took the place of does not come back,
+/// unless two agents hold one key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Instances {
@@ -271,10 +274,12 @@ pub struct Node {
     pub missed_tasks: u32,
     /// The stream of its agent, as far as servers have told.
     pub attached: Option<Attachment>,
-    /// Since when its machine is asked whether it is still there; `None` once it has answered or is taken for gone.
+    /// Since when its machine is asked whether it is still there; `None` once it has answered or is
+    /// taken for gone.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub probed_ms: Option<u64>,
-    /// While it waits: nodes with its marks whose agents have answered meanwhile. It is none of them.
+    /// While it waits: nodes with its marks whose agents have answered meanwhile. It is none of
+    /// them.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub other_than: BTreeSet<NodeId>,
     /// What the cluster's own API says of its Node, where there is a link.
@@ -354,12 +359,14 @@ impl Node {
             && self.steps.iter().all(|step| step.state == StepState::Done || step.kind == StepKind::WaitReady)
     }
 
-    /// Nothing of its attempt goes on after a failure: the attempt is over, or rests at the step that failed.
+    /// Nothing of its attempt goes on after a failure: the attempt is over, or rests at the step
+    /// that failed.
     pub fn has_stopped(&self) -> bool {
         self.steps.is_empty() || self.current_step().is_some_and(|step| step.state == StepState::Failed)
     }
 
-    /// Admitted, holding a key of this fleet, judged fit, nothing under way and nothing held against it.
+    /// Admitted, holding a key of this fleet, judged fit, nothing under way and nothing held
+    /// against it.
     pub fn may_begin(&self) -> bool {
         self.placement().is_some()
             && self.is_proven()
@@ -369,7 +376,8 @@ impl Node {
             && self.failure.is_none()
     }
 
-    /// The cluster has a Ready Node of its name although it has not joined: kubeadm would refuse it.
+    /// The cluster has a Ready Node of its name although it has not joined: kubeadm would refuse
+    /// it.
     pub fn finds_its_name_taken(&self) -> bool {
         let seen = self.api.as_ref().and_then(|witnessed| witnessed.node.as_ref());
         self.steps.is_empty() && seen.is_some_and(|node| node.ready)

@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ClusterId, Digest, NodeName, facts::Facts};
 
-/// A machine that was removed or denied: no token of a pool lets it in again, and nobody renews its kubelet's certificate.
+/// A machine that was removed or denied: no token of a pool lets it in again, and nobody renews its
+/// kubelet's certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemovedNode {

@@ -1,4 +1,5 @@
-//! Muster's own servers: who asked to become one, who was let in, and what each is to be in the Raft group.
+//! Muster's own servers: who asked to become one, who was let in, and what each is to be in the
+//! Raft group.
 
 use std::fmt;
 
@@ -7,7 +8,8 @@ use serde::{Deserialize, Serialize};
 use super::Certificate;
 use crate::{Bytes, Digest, TokenId, version::Version};
 
-/// What a server is to be. What it is in the Raft group at the moment follows, by the leader's hand.
+/// What a server is to be. What it is in the Raft group at the moment follows, by the leader's
+/// hand.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum ServerStanding {
@@ -99,9 +101,11 @@ pub struct ServerRecord {
     pub from: String,
     /// The token it came with.
     pub token: Option<TokenId>,
-    /// Its certificate, once issued. Not secret: it is good only with the key that never left the server.
+    /// Its certificate, once issued. Not secret: it is good only with the key that never left the
+    /// server.
     pub certificate: Option<Certificate>,
-    /// Newest data key epoch it was ever given; 0: none. Kept when it is removed: that epoch has to end then.
+    /// Newest data key epoch it was ever given; 0: none. Kept when it is removed: that epoch has to
+    /// end then.
     pub knew_epoch: u32,
 }
 

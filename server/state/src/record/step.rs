@@ -65,7 +65,8 @@ impl StepKind {
         }
     }
 
-    /// It comes after the machine has become a member: its failure undoes nothing, and it alone is tried again.
+    /// It comes after the machine has become a member: its failure undoes nothing, and it alone is
+    /// tried again.
     pub fn follows_join(self) -> bool {
         match self {
             Self::Custodian | Self::WaitReady => true,

@@ -1,5 +1,5 @@
-//! Random histories: whatever is seen of etcd and asked of it, only what may be taken out is (`world/invariants/etcd.rs` looks after
-//! every command).
+//! Random histories: whatever is seen of etcd and asked of it, only what may be taken out is
+//! (`world/invariants/etcd.rs` looks after every command).
 
 use muster_state::{
     NodeId,

@@ -18,7 +18,8 @@ fn a_control_planes_place_is_given_to_its_machine_installed_anew_once_its_member
     let (mut world, old) = one_at_etcd();
     world.advance_to(&old, StepKind::WaitReady);
     for (members, problem) in [
-        // Nobody has looked, it is there at its address, it is there under its name at another, and it is out.
+        // Nobody has looked, it is there at its address, it is there under its name at another, and
+        // it is out.
         (vec![], "may hold an etcd member"),
         (vec![voter("a", 1), voter("b", 2)], "muster etcd remove c1 b"),
         (

@@ -1,5 +1,6 @@
-//! Each stored type refuses what it does not know, and has the fields and variants that it had. Nothing here lists the types: serde's own words for
-//! what it expected are taken from everything that is golden.
+//! Each stored type refuses what it does not know, and has the fields and variants that it had.
+//! Nothing here lists the types: serde's own words for what it expected are taken from everything
+//! that is golden.
 
 use std::{collections::BTreeSet, fs};
 
@@ -28,7 +29,8 @@ fn refuses_snapshot(value: &Value) -> Option<String> {
     State::from_snapshot(value.to_string().as_bytes()).err().map(|error| error.to_string())
 }
 
-/// Puts a stranger into each place of a value in turn, and collects what was expected there instead.
+/// Puts a stranger into each place of a value in turn, and collects what was expected there
+/// instead.
 struct Prober {
     refuses: Refuses,
     /// Places of one kind are tried once.

@@ -1,6 +1,7 @@
-//! A history that servers of this version have gone through: a program of any later revision gives the same replies, comes to the same states and
-//! hashes them alike, or it has to wait for a version of its own. Otherwise servers of two revisions would drift apart, or stop when they compare
-//! their states.
+//! A history that servers of this version have gone through: a program of any later revision gives
+//! the same replies, comes to the same states and hashes them alike, or it has to wait for a
+//! version of its own. Otherwise servers of two revisions would drift apart, or stop when they
+//! compare their states.
 
 use std::{collections::BTreeSet, fmt::Write as _, fs, path::PathBuf};
 
@@ -49,7 +50,8 @@ impl Replayed {
         self.changed.extend(applied.changes);
     }
 
-    /// The replies, what the commands changed as servers compare it, each part of the state likewise, and the snapshot.
+    /// The replies, what the commands changed as servers compare it, each part of the state
+    /// likewise, and the snapshot.
     fn hash(&mut self) -> String {
         let (mut hash, changed) = (std::mem::take(&mut self.replies), std::mem::take(&mut self.changed));
         self.state.hash_changed(&changed, &mut hash);
@@ -77,7 +79,8 @@ fn record(begin: &State) -> String {
     text
 }
 
-/// Where it begins is the snapshot of the same version. A line is the time and a command, or `=` and the hash at that point.
+/// Where it begins is the snapshot of the same version. A line is the time and a command, or `=`
+/// and the hash at that point.
 fn history_of(version: Version) -> PathBuf {
     golden(&format!("history-{version}.txt"))
 }

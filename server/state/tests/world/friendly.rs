@@ -1,5 +1,5 @@
-//! A conductor, agents and an operator that all do what is next: takes a state forward, and shows that it can go
-//! forward.
+//! A conductor, agents and an operator that all do what is next: takes a state forward, and shows
+//! that it can go forward.
 
 use muster_state::{
     Bytes, ClusterId, Command, CommandEnvelope, NodeId, State, TokenId,
@@ -152,8 +152,8 @@ pub(crate) fn task_for(state: &State, cluster: &ClusterId) -> Option<OpenTask> {
 }
 
 impl World {
-    /// Everybody does what is next until nothing moves any more. An operator frees a permit of which no evidence can
-    /// come because no custodian is left.
+    /// Everybody does what is next until nothing moves any more. An operator frees a permit of
+    /// which no evidence can come because no custodian is left.
     #[track_caller]
     pub(crate) fn settle(&mut self) {
         for _ in 0..400 {

@@ -29,7 +29,8 @@ pub(crate) fn apply_watched(state: &mut State, stamp: Stamp, envelope: CommandEn
     applied
 }
 
-/// The state without what a refusal may change: the time, the stored replies, and what is known of its size.
+/// The state without what a refusal may change: the time, the stored replies, and what is known of
+/// its size.
 fn traceless(state: &State) -> serde_json::Value {
     let mut value = serde_json::to_value(state).expect("a state is JSON");
     let fields = value.as_object_mut().expect("an object");

@@ -120,7 +120,8 @@ pub(crate) fn next_epoch(state: &State) -> StartEpoch {
     StartEpoch { epoch, keys }
 }
 
-/// What is next for the servers: the leader hands keys over and starts epochs, an approved server gets its certificate.
+/// What is next for the servers: the leader hands keys over and starts epochs, an approved server
+/// gets its certificate.
 pub(super) fn next(state: &State) -> Vec<Command> {
     let founder = state.servers.is_empty().then(|| record_server(1).into());
     let epoch = (state.is_epoch_due() && !state.epoch_holders().is_empty()).then(|| next_epoch(state).into());

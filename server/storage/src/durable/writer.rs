@@ -1,4 +1,5 @@
-//! What runs on the storage thread: one turn after the other, each a batch, a sync, and then the acknowledgements.
+//! What runs on the storage thread: one turn after the other, each a batch, a sync, and then the
+//! acknowledgements.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -17,8 +18,8 @@ use crate::record::{Kind, seal_value};
 use crate::thread::end;
 use crate::witness::Witness;
 
-/// Operations in one batch at most. Raft waits for its appends, so there are rarely more than a handful; the bound keeps
-/// one fsync from carrying an unbounded amount of data.
+/// Operations in one batch at most. Raft waits for its appends, so there are rarely more than a
+/// handful; the bound keeps one fsync from carrying an unbounded amount of data.
 const BATCH_OPERATIONS_MAX: usize = 256;
 
 /// What is written and neither durable nor answered yet.
@@ -53,7 +54,8 @@ impl<B: Backend> Writer<B> {
         self.close().unwrap_or_else(|error| end("the log", &error));
     }
 
-    /// The same in a simulation: on virtual time, which the disk takes some of between writing and synchronising.
+    /// The same in a simulation: on virtual time, which the disk takes some of between writing and
+    /// synchronising.
     pub(super) async fn simulate(mut self) {
         while let Some(first) = self.queue.recv().await {
             let mut turn = Turn::default();
@@ -74,7 +76,8 @@ impl<B: Backend> Writer<B> {
         self.backend.close()
     }
 
-    /// Takes everything that waits and writes it. A read sees what was queued before it, so it ends the turn.
+    /// Takes everything that waits and writes it. A read sees what was queued before it, so it ends
+    /// the turn.
     fn begin(&mut self, first: Operation, turn: &mut Turn) -> Result<(), Error> {
         let mut batch = Batch::default();
         let mut next = Some(first);

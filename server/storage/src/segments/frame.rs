@@ -62,7 +62,8 @@ pub(super) fn render(sequence: u64, batch: &Batch) -> (Vec<u8>, Vec<Value>) {
 }
 
 impl<'a> Frame<'a> {
-    /// The frame at the beginning of `bytes`; nothing if it is not whole, or not the one with this sequence.
+    /// The frame at the beginning of `bytes`; nothing if it is not whole, or not the one with this
+    /// sequence.
     pub(super) fn parse(bytes: &'a [u8], sequence: u64) -> Option<Self> {
         let (head, rest) = bytes.split_first_chunk::<HEAD_BYTES>()?;
         let [a, b, c, d, crc @ ..] = *head;

@@ -33,7 +33,8 @@ fn segments(home: &TempDir) -> Vec<PathBuf> {
     found
 }
 
-/// Fills segments with records of which the last `kept` are not removed, beside one value that was written first.
+/// Fills segments with records of which the last `kept` are not removed, beside one value that was
+/// written first.
 fn fill(home: &TempDir, records: usize, kept: usize) {
     let mut segments = opened(home);
     put(&mut segments, "vote", b"for 2");

@@ -131,8 +131,8 @@ fn a_rejection_names_the_longest_order_that_was_possible() {
     assert_eq!(verdict(&history), Verdict::Illegal(vec![0, 1]));
 }
 
-/// What a single copy answers is legal, however long the answers take to arrive; with one answer changed it mostly is not, and
-/// never is an answer legal that no write explains.
+/// What a single copy answers is legal, however long the answers take to arrive; with one answer
+/// changed it mostly is not, and never is an answer legal that no write explains.
 #[test]
 fn histories_of_a_single_copy_are_legal_and_with_a_foreign_value_they_are_not() {
     for seed in 0..200 {

@@ -27,8 +27,8 @@ pub enum Victim {
 /// A kind of fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Kind {
-    /// The victim and so many of those after it in the list are cut off from the others: a minority or a majority, with the
-    /// leader or without.
+    /// The victim and so many of those after it in the list are cut off from the others: a minority
+    /// or a majority, with the leader or without.
     Split {
         /// One of them.
         victim: Victim,
@@ -99,7 +99,8 @@ pub enum Kind {
         /// By whom.
         victim: Victim,
     },
-    /// A server is replaced by a new one: added as a learner, made a voter, and the old one removed.
+    /// A server is replaced by a new one: added as a learner, made a voter, and the old one
+    /// removed.
     Replace {
         /// The server that leaves the group.
         victim: Victim,
@@ -165,7 +166,8 @@ impl Kind {
             // One time in three everything goes dark at once.
             "power-cut" => Self::PowerCut { victim, more: [0, 1, 9][random.usize(0..3)], kept: random.usize(0..3) },
             "pause" => Self::Pause { victim },
-            // Less than an hour in sum, which is how long a reply is remembered; now and then a year.
+            // Less than an hour in sum, which is how long a reply is remembered; now and then a
+            // year.
             "clock-step" => {
                 let by_ms = if random.u8(0..8) == 0 { YEAR_MS } else { random.i64(-300_000..120_000) };
                 Self::ClockStep { victim, by_ms }

@@ -1,4 +1,5 @@
-//! A control plane gets the keys of its cluster: neither a lesser role nor a claim is enough for that.
+//! A control plane gets the keys of its cluster: neither a lesser role nor a claim is enough for
+//! that.
 
 use anyhow::{Result, ensure};
 use muster_agent::Facts;

@@ -176,7 +176,8 @@ fn a_certificate_of_another_role_never_passes_for_a_server() {
             // As it is.
             let error = verifier.check(&fleet.leaf(role, "n").der, &rest, now()).unwrap_err();
             assert_eq!(error, VerifyError::WrongUsage { wanted: "server authentication" });
-            // With a server's identity and usages in it, should that intermediate ever sign such a thing.
+            // With a server's identity and usages in it, should that intermediate ever sign such a
+            // thing.
             let leaf = mk_leaf(&mk_leaf_params(Role::Server, "1"), fleet.issuer(role));
             let error = verifier.check(&leaf.der, &rest, now()).unwrap_err();
             assert_eq!(error, VerifyError::WrongUsage { wanted: "server authentication" });

@@ -1,4 +1,5 @@
-//! The key of a backup: from a file, or asked for. Never an argument, which everyone on the machine could read.
+//! The key of a backup: from a file, or asked for. Never an argument, which everyone on the machine
+//! could read.
 
 use std::path::Path;
 
@@ -8,7 +9,8 @@ use crate::args::BackupKeyArgs;
 use crate::console::Console;
 use crate::exit::{Exit, Failure};
 
-/// For a backup that is about to be made: a key file that is missing is made, a passphrase is asked for twice.
+/// For a backup that is about to be made: a key file that is missing is made, a passphrase is asked
+/// for twice.
 pub(super) fn for_new(args: &BackupKeyArgs, console: &mut Console) -> Result<BackupKey, Failure> {
     match &args.key_file {
         Some(path) if !path.exists() => {

@@ -133,7 +133,8 @@ fn spec(args: ImportArgs, is_linked: bool) -> ClusterSpec {
     ClusterSpec { name: args.name.unwrap_or_default(), kubernetes, ..ClusterSpec::default() }
 }
 
-/// The current context of a kubeconfig, checked and reduced to what is needed before any of it leaves this machine.
+/// The current context of a kubeconfig, checked and reduced to what is needed before any of it
+/// leaves this machine.
 fn read_kubeconfig(path: &Path, console: &mut Console) -> Result<Kubeconfig, Failure> {
     let invalid = |message: String| Failure::new(Exit::Invalid, format!("{}: {}", path.display(), plain(&message)));
     let content = Zeroizing::new(read_file(path, BYTES_MAX as u64, console)?);
@@ -144,8 +145,8 @@ fn read_kubeconfig(path: &Path, console: &mut Console) -> Result<Kubeconfig, Fai
     Ok(kubeconfig)
 }
 
-/// What new control planes need of a PKI directory, checked before any of it leaves this machine. Files of one machine
-/// stay where they are.
+/// What new control planes need of a PKI directory, checked before any of it leaves this machine.
+/// Files of one machine stay where they are.
 fn read_pki(folder: &Path, console: &mut Console) -> Result<Vec<PkiFile>, Failure> {
     let invalid = |message: String| Failure::new(Exit::Invalid, message);
     let files = pki::read_dir(folder).map_err(|error| invalid(format!("cannot read the PKI: {error}")))?;

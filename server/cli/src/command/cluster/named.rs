@@ -1,5 +1,6 @@
-//! Machines that a cluster file knows by name: each gets a token that admits it alone, once. All are made here before the file is applied;
-//! their hashes travel with it, so that either all that is needed exist afterwards, or none.
+//! Machines that a cluster file knows by name: each gets a token that admits it alone, once. All
+//! are made here before the file is applied; their hashes travel with it, so that either all that
+//! is needed exist afterwards, or none.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! `muster cluster rbac`: what an administrator applies where the kubeconfig of a cluster that was brought in may not.
+//! `muster cluster rbac`: what an administrator applies where the kubeconfig of a cluster that was
+//! brought in may not.
 
 use muster_kubeadm::{
     group::GroupError,

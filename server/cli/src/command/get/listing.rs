@@ -17,7 +17,8 @@ const NEXT_SHOWN: usize = 8;
 
 /// Something that is listed.
 pub(in crate::command) trait Item: Serialize + Clone {
-    /// What one is called in JSON and YAML; empty for what has a field `kind` of its own, which always stands in a list.
+    /// What one is called in JSON and YAML; empty for what has a field `kind` of its own, which
+    /// always stands in a list.
     const KIND: &'static str;
     /// What a list of them is called there.
     const LIST: &'static str;

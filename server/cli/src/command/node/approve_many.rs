@@ -1,4 +1,5 @@
-//! `muster node approve --matching` and `--returned`: all machines that wait and that the fleet knows, in one look.
+//! `muster node approve --matching` and `--returned`: all machines that wait and that the fleet
+//! knows, in one look.
 
 use std::path::Path;
 

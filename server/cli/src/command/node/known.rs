@@ -1,4 +1,5 @@
-//! Machines that wait and that the fleet knows, and which of them may be let in together. The command line and both dashboards ask here.
+//! Machines that wait and that the fleet knows, and which of them may be let in together. The
+//! command line and both dashboards ask here.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +27,8 @@ pub(crate) struct Known<'a> {
     pub(crate) left_out: Option<String>,
 }
 
-/// Workers that are to be again what they were, and machines that a cluster file names; by cluster and name.
+/// Workers that are to be again what they were, and machines that a cluster file names; by cluster
+/// and name.
 pub(crate) fn known<'a>(
     nodes: impl Iterator<Item = &'a Node> + Clone,
     specs: &[ClusterSpec],
@@ -63,7 +65,8 @@ fn leave_out_rivals(rivals: &mut [Known<'_>]) {
 }
 
 impl Known<'_> {
-    /// `is_listed`: whether its key is the one that the operator gave for its name, if there is one.
+    /// `is_listed`: whether its key is the one that the operator gave for its name, if there is
+    /// one.
     fn obstacle(&self, is_listed: Option<bool>, is_name_taken: bool) -> Option<String> {
         let machine = self.machine;
         let why = if is_listed == Some(false) {

@@ -1,4 +1,5 @@
-//! What is printed, to the letter, and as those who read it see it. That machines boot by it is shown elsewhere: docs/boot.md.
+//! What is printed, to the letter, and as those who read it see it. That machines boot by it is
+//! shown elsewhere: docs/boot.md.
 
 use clap::Parser as _;
 use serde_json::Value;

@@ -1,4 +1,5 @@
-//! Who may do what only one can at a time, tokens and certificates, and how another machine gets in.
+//! Who may do what only one can at a time, tokens and certificates, and how another machine gets
+//! in.
 
 use maud::{Markup, html};
 

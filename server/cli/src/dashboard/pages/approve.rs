@@ -1,4 +1,5 @@
-//! Letting machines in: one after a look at its key, or all that the fleet knows. What was on the screen goes with it.
+//! Letting machines in: one after a look at its key, or all that the fleet knows. What was on the
+//! screen goes with it.
 
 use maud::{Markup, html};
 use muster_proto::admin::v1::{ApproveNodeRequest, Node};

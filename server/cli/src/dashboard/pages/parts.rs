@@ -85,7 +85,8 @@ pub(super) fn phase(node: &Node) -> Markup {
     html! { span class=(class(kind)) { span aria-hidden="true" { (kind.mark()) " " } (plain(&show::shown_phase(node))) } }
 }
 
-/// A field to choose from. Where the first answer means nothing, a browser sends no form before somebody has chosen.
+/// A field to choose from. Where the first answer means nothing, a browser sends no form before
+/// somebody has chosen.
 pub(super) fn select(name: &str, answers: &[Choice]) -> Markup {
     html! {
         select name=(name) required { @for (shown, meant) in answers { option value=(meant) { (plain(shown)) } } }

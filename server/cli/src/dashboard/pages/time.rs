@@ -126,7 +126,8 @@ fn shortened(name: &str) -> String {
     }
 }
 
-/// Waiting is yellow or grey, work is blue, green or violet, and what went wrong is red. All of them can be told apart on white and on black.
+/// Waiting is yellow or grey, work is blue, green or violet, and what went wrong is red. All of
+/// them can be told apart on white and on black.
 fn colour(phase: &str) -> &'static str {
     match phase {
         "Discovered" | "Approved" | "Preflight" => "#9aa3ad",

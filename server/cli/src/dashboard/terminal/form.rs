@@ -1,4 +1,5 @@
-//! A question before something is done: what it is about, as it was on the screen then, and fields to fill in.
+//! A question before something is done: what it is about, as it was on the screen then, and fields
+//! to fill in.
 
 use muster_proto::admin::v1::{ApproveNodeRequest, Node, NodeRequest};
 use ratatui::Frame;
@@ -158,7 +159,8 @@ impl Form {
         FormOutcome::NotYet
     }
 
-    /// Puts a pasted text into the field where somebody is, or else into the first one that takes a text.
+    /// Puts a pasted text into the field where somebody is, or else into the first one that takes a
+    /// text.
     pub(super) fn paste(&mut self, letters: impl Iterator<Item = char>) {
         let takes_text = |field: &Field| matches!(field.answer, FieldValue::Typed(..));
         if !self.fields.get(self.at).is_some_and(takes_text) {

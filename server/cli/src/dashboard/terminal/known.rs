@@ -1,4 +1,5 @@
-//! Machines that wait and that the fleet knows, as they were when this page was opened: they are let in by what it shows.
+//! Machines that wait and that the fleet knows, as they were when this page was opened: they are
+//! let in by what it shows.
 
 use muster_proto::admin::v1::ApproveNodeRequest;
 use ratatui::text::{Line, Span};

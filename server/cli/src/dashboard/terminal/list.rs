@@ -144,7 +144,8 @@ impl List {
 
     pub(super) fn draw(&mut self, records: &Records, paint: Paint, area: Rect, buffer: &mut Buffer) {
         self.page = usize::from(area.height);
-        // With its title, if that is all that is above it; and no room stays empty that lines above could have.
+        // With its title, if that is all that is above it; and no room stays empty that lines above
+        // could have.
         let first = if self.at <= 1 { 0 } else { self.at.min(self.lines.len().saturating_sub(self.page)) };
         self.top = self.top.min(first).max((self.at + 1).saturating_sub(self.page));
         let columns = Columns::of(usize::from(area.width));

@@ -1,4 +1,5 @@
-//! What somebody at the terminal sees and what keys do. No fleet and no terminal is needed to try it.
+//! What somebody at the terminal sees and what keys do. No fleet and no terminal is needed to try
+//! it.
 
 mod draw;
 
@@ -155,7 +156,8 @@ impl Screen {
             };
         }
         if key.modifiers.contains(KeyModifiers::ALT) {
-            // So terminals send Esc and a key that follows at once: whoever leaves a question must not answer it.
+            // So terminals send Esc and a key that follows at once: whoever leaves a question must
+            // not answer it.
             self.press(KeyCode::Esc.into(), records);
             return self.press(key.code.into(), records);
         }
@@ -179,7 +181,8 @@ impl Screen {
         self.command(key.code, records)
     }
 
-    /// A pasted text goes to where somebody can type, and nowhere else: its letters are no commands.
+    /// A pasted text goes to where somebody can type, and nowhere else: its letters are no
+    /// commands.
     fn paste(&mut self, text: &str) {
         let text = text.chars().filter(|letter| !letter.is_control());
         if !self.faults.is_empty() || self.helps {

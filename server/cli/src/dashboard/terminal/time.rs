@@ -93,7 +93,8 @@ fn legend(picture: &Picture, paint: Paint, room: usize) -> Vec<Line<'static>> {
     lines
 }
 
-/// Letters where there are no colours. Waiting is yellow or grey, work is blue, green or violet, and what went wrong is red.
+/// Letters where there are no colours. Waiting is yellow or grey, work is blue, green or violet,
+/// and what went wrong is red.
 fn look(phase: &str, paint: Paint) -> (char, Color) {
     let (letter, colour) = match phase {
         "" => return (' ', Color::Reset),

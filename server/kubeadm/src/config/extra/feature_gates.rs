@@ -1,6 +1,8 @@
-//! Feature gates that a version does not know. kubeadm refuses one of its own, and a component that is told of one does not start.
+//! Feature gates that a version does not know. kubeadm refuses one of its own, and a component that
+//! is told of one does not start.
 //!
-//! Read off the sources of 1.31 to 1.36 (`pkg/features`, `k8s.io/apiserver/pkg/features` and others; `cmd/kubeadm/app/features`).
+//! Read off the sources of 1.31 to 1.36 (`pkg/features`, `k8s.io/apiserver/pkg/features` and
+//! others; `cmd/kubeadm/app/features`).
 
 use std::ops::RangeInclusive;
 

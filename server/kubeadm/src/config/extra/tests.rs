@@ -199,8 +199,8 @@ fn document(name: &str, kind: &str) -> Value {
     trees.into_iter().find(|tree| tree["kind"] == kind).unwrap()
 }
 
-/// Everything that kubeadm prints as its default must be in the schema; what Muster owns may be refused, nothing may be
-/// unknown or of another shape.
+/// Everything that kubeadm prints as its default must be in the schema; what Muster owns may be
+/// refused, nothing may be unknown or of another shape.
 #[test]
 fn every_field_that_kubeadm_prints_is_known() {
     let vector = "config/init-defaults-kubelet.yaml";

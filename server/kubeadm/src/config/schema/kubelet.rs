@@ -1,6 +1,8 @@
-//! The top-level fields of `KubeletConfiguration`, `kubelet.config.k8s.io/v1beta1`. What they hold is left to the kubelet.
+//! The top-level fields of `KubeletConfiguration`, `kubelet.config.k8s.io/v1beta1`. What they hold
+//! is left to the kubelet.
 //!
-//! Source: `k8s.io/kubelet/config/v1beta1/types.go` of Kubernetes 1.36. Earlier kubelets know fewer and warn of the rest.
+//! Source: `k8s.io/kubelet/config/v1beta1/types.go` of Kubernetes 1.36. Earlier kubelets know fewer
+//! and warn of the rest.
 
 use super::{
     API_VERSION, Field, KIND,

@@ -1,6 +1,8 @@
-//! The top-level fields of `KubeProxyConfiguration`, `kubeproxy.config.k8s.io/v1alpha1`. What they hold is left to kube-proxy.
+//! The top-level fields of `KubeProxyConfiguration`, `kubeproxy.config.k8s.io/v1alpha1`. What they
+//! hold is left to kube-proxy.
 //!
-//! Source: `k8s.io/kube-proxy/config/v1alpha1/types.go` of Kubernetes 1.36. Earlier ones know fewer and warn of the rest.
+//! Source: `k8s.io/kube-proxy/config/v1alpha1/types.go` of Kubernetes 1.36. Earlier ones know fewer
+//! and warn of the rest.
 
 use super::{
     API_VERSION, Field, KIND,

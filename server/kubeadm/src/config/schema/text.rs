@@ -1,4 +1,5 @@
-//! What kubeadm takes in some fields that are text (`apis/kubeadm/validation/validation.go` of 1.36).
+//! What kubeadm takes in some fields that are text (`apis/kubeadm/validation/validation.go` of
+//! 1.36).
 
 use std::net::IpAddr;
 

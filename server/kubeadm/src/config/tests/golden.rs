@@ -1,4 +1,5 @@
-//! Rendered files, frozen: a change here changes what every machine boots with. They lie in `config/golden/`.
+//! Rendered files, frozen: a change here changes what every machine boots with. They lie in
+//! `config/golden/`.
 //!
 //! After an intended change, run these tests with `UPDATE_GOLDEN=1` and read the difference.
 

@@ -1,4 +1,5 @@
-//! `kubeadm config validate` of a real kubeadm 1.36 on what is rendered: `$K8S_LAB/bin/kubeadm`, skipped without.
+//! `kubeadm config validate` of a real kubeadm 1.36 on what is rendered: `$K8S_LAB/bin/kubeadm`,
+//! skipped without.
 //!
 //! It knows `v1beta4` and, as deprecated, `v1beta3`; `v1beta2` has golden files only.
 
@@ -21,7 +22,8 @@ fn kubeadm() -> Option<PathBuf> {
     if lab.is_none() {
         let test = std::thread::current().name().unwrap_or_default().to_owned();
         let line = format!("skipped: {test}: K8S_LAB is not set, so there is no real kubeadm to ask\n");
-        // Written past the capture of `cargo test`, so that a skip is seen although the test passes.
+        // Written past the capture of `cargo test`, so that a skip is seen although the test
+        // passes.
         let _ = std::io::stderr().write_all(line.as_bytes());
     }
     lab.map(|lab| PathBuf::from(lab).join("bin/kubeadm"))
@@ -89,7 +91,8 @@ fn a_real_kubeadm_refuses_an_unknown_field_so_that_its_word_counts() {
     assert!(verdict.contains("noSuchField"), "{verdict}");
 }
 
-/// A value of the right shape for every field that an API has: whatever the schema calls known must be known to kubeadm.
+/// A value of the right shape for every field that an API has: whatever the schema calls known must
+/// be known to kubeadm.
 fn everything(fields: &'static [Field], api: ConfigApi) -> Map<String, Value> {
     let known = fields.iter().filter(|field| field.from <= api && api <= field.until);
     known.filter_map(|field| Some((field.name.to_owned(), sample(field, api)?))).collect()
@@ -141,8 +144,9 @@ fn a_real_kubeadm_knows_every_field_of_the_schema() {
     }
 }
 
-/// An unknown field of a component's document is named by kubeadm. Null is taken for any type but durations: those of the kubelet are what
-/// kubeadm prints as `0s`, and kube-proxy has one at its top.
+/// An unknown field of a component's document is named by kubeadm. Null is taken for any type but
+/// durations: those of the kubelet are what kubeadm prints as `0s`, and kube-proxy has one at its
+/// top.
 #[test]
 fn a_real_kubeadm_knows_every_field_of_the_kubelet_and_of_kube_proxy() {
     let Some(kubeadm) = kubeadm() else { return };

@@ -1,5 +1,6 @@
-//! The name of an authority, byte for byte in what it signs. rcgen 0.14 reads a name into a map, which keeps the last of equal
-//! attributes: of `DC=com, DC=example` the last. A certificate under that name belongs to no authority that anybody knows.
+//! The name of an authority, byte for byte in what it signs. rcgen 0.14 reads a name into a map,
+//! which keeps the last of equal attributes: of `DC=com, DC=example` the last. A certificate under
+//! that name belongs to no authority that anybody knows.
 
 use rcgen::{KeyPair, SigningKey as _};
 use rustls_pki_types::CertificateDer;
@@ -10,7 +11,8 @@ use crate::pki::error::PkiError;
 const SEQUENCE: u8 = 0x30;
 const BIT_STRING: u8 = 0x03;
 
-/// The certificate with that name (DER) as its issuer's, signed anew with the issuer's key if it had another.
+/// The certificate with that name (DER) as its issuer's, signed anew with the issuer's key if it
+/// had another.
 pub(super) fn exactly(
     certificate: CertificateDer<'static>,
     name: &[u8],

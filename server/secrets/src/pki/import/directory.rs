@@ -10,9 +10,9 @@ use super::FILE_BYTES_MAX;
 /// kubeadm makes 22 files; some are added by hand.
 const FILES_MAX: usize = 256;
 
-/// Reads the regular files of `directory` and of its `etcd` directory, by their names relative to it. Links are followed,
-/// other directories are not looked at. A file that is too long is cut one byte past the limit, so that the import
-/// refuses it by name.
+/// Reads the regular files of `directory` and of its `etcd` directory, by their names relative to
+/// it. Links are followed, other directories are not looked at. A file that is too long is cut one
+/// byte past the limit, so that the import refuses it by name.
 ///
 /// # Errors
 /// If a directory or file cannot be read (the message names it), or there are more than 256 files.

@@ -14,8 +14,8 @@ pub const EXPIRES_SOON_MS: u64 = 90 * 24 * 3600 * 1000;
 pub struct ImportReport {
     /// The authorities found.
     pub authorities: Vec<AuthorityReport>,
-    /// Shared files that were not there. Without the service accounts' keys or the front-proxy authority no control plane
-    /// can be added; etcd's authority is missing where etcd is external.
+    /// Shared files that were not there. Without the service accounts' keys or the front-proxy
+    /// authority no control plane can be added; etcd's authority is missing where etcd is external.
     pub missing: Vec<&'static str>,
     /// Files of one machine, which were left alone.
     pub machine: Vec<String>,
@@ -52,8 +52,8 @@ pub struct CertificateReport {
 pub enum KeyReport {
     /// In the import.
     Present,
-    /// Elsewhere: an external authority. kubeadm then signs nothing and `upload-certs` is refused, so control planes must
-    /// bring their own certificates and somebody else must sign kubelets.
+    /// Elsewhere: an external authority. kubeadm then signs nothing and `upload-certs` is refused,
+    /// so control planes must bring their own certificates and somebody else must sign kubelets.
     External,
 }
 

@@ -85,7 +85,8 @@ fn secret<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Zeroizing
 }
 
 impl Document {
-    /// Reads one. What is wrong with it is told by its place only: a reader of YAML quotes what it could not read.
+    /// Reads one. What is wrong with it is told by its place only: a reader of YAML quotes what it
+    /// could not read.
     pub(super) fn read(text: &str) -> Result<Self, KubeconfigError> {
         let options = serde_saphyr::options! { with_snippet: false };
         serde_saphyr::from_str_with_options(text, options).map_err(|error| {

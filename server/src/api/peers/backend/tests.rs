@@ -1,4 +1,5 @@
-//! A voter, and a relay that tries what its place allows: it has the whole state, its own certificate, and all that ever passed through it.
+//! A voter, and a relay that tries what its place allows: it has the whole state, its own
+//! certificate, and all that ever passed through it.
 
 use std::time::Duration;
 
@@ -107,7 +108,8 @@ async fn a_relay_lets_in_whom_a_token_lets_in_and_can_do_nothing_with_what_it_sa
     let honest = machine.proof(server, |statement| TokenProof::new(TOKEN, Purpose::Machine, statement));
     let seen = honest.token.clone().unwrap();
     assert!(server.enrol(RELAY, honest).await.unwrap().admitted);
-    // Its own machine, with the proof of another; with the public key and a signature of its own; with a token that it made up.
+    // Its own machine, with the proof of another; with the public key and a signature of its own;
+    // with a token that it made up.
     let replayed = own.proof(server, |_| seen.clone());
     let made_up = own.proof(server, |statement| TokenProof {
         public_key: seen.public_key.clone(),

@@ -1,5 +1,5 @@
-//! A machine that waits for approval: what an operator must know of it now, and the command that lets it in. That command never
-//! removes a node that answers.
+//! A machine that waits for approval: what an operator must know of it now, and the command that
+//! lets it in. That command never removes a node that answers.
 
 use muster_proto::admin::v1::Node as Wire;
 use muster_state::{
@@ -7,7 +7,8 @@ use muster_state::{
     record::{Node, Standing, Suggestion},
 };
 
-/// Adds it to what is shown of every node. A record from a backup gets nothing: its machine enrols anew, and that entry is approved.
+/// Adds it to what is shown of every node. A record from a backup gets nothing: its machine enrols
+/// anew, and that entry is approved.
 pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
     let Standing::Pending { suggested, from, conflict } = &machine.standing else { return shown };
     let (twin, undoable, former) = (state.twin_of(machine), state.undoable(machine), state.returns_as(machine));

@@ -27,7 +27,8 @@ fn record(server: u8) -> RecordServer {
     }
 }
 
-/// Server 1 is the founder; 2 is to vote, 3 is a learner, 4 was approved and never started, 5 waits, 6 was removed.
+/// Server 1 is the founder; 2 is to vote, 3 is a learner, 4 was approved and never started, 5
+/// waits, 6 was removed.
 fn mk_state() -> State {
     let mut state = State::default();
     let key = SealKey::from_bytes(&[7; 32]).unwrap();

@@ -13,8 +13,8 @@ fn watched(id: &str, name: &str, address: &str, learner: bool) -> WatchedMember 
 }
 
 impl World {
-    /// Three control planes, of which the second failed at its etcd step and was reset, and the third waits. From then on the leader
-    /// looks at etcd.
+    /// Three control planes, of which the second failed at its etcd step and was reset, and the
+    /// third waits. From then on the leader looks at etcd.
     fn after_a_failed_join() -> Self {
         let mut world = Self::new("v1.36.2", 3, 0);
         for (name, address) in [("cp1", "192.0.2.2"), ("cp2", "192.0.2.3")] {

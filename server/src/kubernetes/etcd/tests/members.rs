@@ -1,4 +1,5 @@
-//! A real etcd with the certificates of a cluster: members on loopback addresses of their own, at kubeadm's ports.
+//! A real etcd with the certificates of a cluster: members on loopback addresses of their own, at
+//! kubeadm's ports.
 
 use std::{
     io::Write as _,
@@ -31,8 +32,8 @@ use crate::{
 /// A loaded machine takes its time.
 const UP_WITHIN: Duration = Duration::from_secs(40);
 
-/// The program: of the lab, or the one that is installed, if it lists members by a majority's word, which it does from 3.5 on. Elsewhere
-/// it is said that a test was skipped.
+/// The program: of the lab, or the one that is installed, if it lists members by a majority's word,
+/// which it does from 3.5 on. Elsewhere it is said that a test was skipped.
 #[expect(clippy::disallowed_methods, reason = "where the programs are, is said by the environment")]
 fn program() -> Option<PathBuf> {
     let lab = std::env::var_os("K8S_LAB").map(|lab| PathBuf::from(lab).join("bin"));
@@ -199,7 +200,8 @@ impl Etcd {
         let key = PrivateKeyDer::from_pem_slice(self.text(file::ETCD_CA_KEY).as_bytes()).unwrap();
         let issuer = Issuer::from_ca_cert_der(&ca, KeyPair::try_from(&key).unwrap()).unwrap();
         let mut params = rcgen::CertificateParams::default();
-        // Members call each other from 127.0.0.1, and etcd compares that with the caller's certificate.
+        // Members call each other from 127.0.0.1, and etcd compares that with the caller's
+        // certificate.
         params.subject_alt_names =
             [self.address(number).as_str(), "127.0.0.1"].map(|at| SanType::IpAddress(at.parse().unwrap())).into();
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];

@@ -1,4 +1,5 @@
-//! A group that does what is planned, without a log or a wire: the real state, and a status as a leader would see it.
+//! A group that does what is planned, without a log or a wire: the real state, and a status as a
+//! leader would see it.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -5,9 +5,9 @@ use crate::{
     state::Change,
 };
 
-/// The record from a backup that an approved machine goes on with: one of those it replaces, which was in the very place it
-/// is approved for, has not proved itself since, and is what the machine remembers to have been. Any other machine has not done what
-/// the record says, and joins anew.
+/// The record from a backup that an approved machine goes on with: one of those it replaces, which
+/// was in the very place it is approved for, has not proved itself since, and is what the machine
+/// remembers to have been. Any other machine has not done what the record says, and joins anew.
 pub(super) fn former(state: &State, machine: &Node, replaced: &[NodeId], to: &Placement) -> Option<NodeId> {
     let is_former = |node: &&Node| {
         let was = node.placement();
@@ -20,8 +20,9 @@ pub(super) fn former(state: &State, machine: &Node, replaced: &[NodeId], to: &Pl
     found.next()
 }
 
-/// Joins a machine's new enrolment and its record from a backup: the keys and claims of the one, the id, what it has done and
-/// where it belongs of the other. It must not join again a cluster that it is a member of.
+/// Joins a machine's new enrolment and its record from a backup: the keys and claims of the one,
+/// the id, what it has done and where it belongs of the other. It must not join again a cluster
+/// that it is a member of.
 pub(super) fn come_back(state: &mut State, new: &NodeId, old: &NodeId) {
     let Some(former) = state.take_node(old) else { return };
     go_on(state, new, former, "from the backup");

@@ -14,7 +14,8 @@ use crate::{
 };
 
 impl Enrol {
-    /// Where the machine may go, and the token this costs. Changes nothing, so that a refusal leaves no trace.
+    /// Where the machine may go, and the token this costs. Changes nothing, so that a refusal
+    /// leaves no trace.
     pub(super) fn decide(&self, state: &State, context: Context, known: Option<&Node>) -> Result<Decision, Refusal> {
         let id = known.map_or(&self.candidate, |node| &node.id);
         let Some((token, key_sha256)) = &self.token else {
@@ -30,7 +31,8 @@ impl Enrol {
         }
         check_token(record, context.now_ms)?;
         if has_used {
-            // The id of a machine that was removed: given again, nobody could tell the two uses apart.
+            // The id of a machine that was removed: given again, nobody could tell the two uses
+            // apart.
             return Err(Refusal::Exists { kind: "node".into(), name: id.to_string() });
         }
         let redeems = Some(token.clone());
@@ -54,7 +56,8 @@ impl Enrol {
         let pool = check_fit(&self.facts, spec, token)?;
         let (cluster, name) = (token.cluster.clone(), token.node_name.clone());
         let suggestion = Suggestion { cluster: cluster.clone(), pool: pool.name.clone(), name };
-        // Same hardware under new keys is a planned re-join, or a clone: nothing moves before an operator looks.
+        // Same hardware under new keys is a planned re-join, or a clone: nothing moves before an
+        // operator looks.
         if !state.twins(&self.facts).is_empty() || own_node(state, token, &self.facts).is_some() {
             let home = home(state, &self.facts).filter(|home| {
                 let is_its_name = suggestion.name.is_none() || suggestion.name == home.name;
@@ -62,7 +65,8 @@ impl Enrol {
             });
             return Ok(self.pending(state, Some(home.unwrap_or(suggestion))));
         }
-        // Only a word of an operator that came after it, for this machine alone, counts more than its removal.
+        // Only a word of an operator that came after it, for this machine alone, counts more than
+        // its removal.
         let removed = state.removed_like(&self.key, &self.facts);
         if removed.is_some_and(|removed| token.node_name.is_none() || token.created_ms <= removed.removed_ms) {
             return Ok(self.pending(state, Some(suggestion)));
@@ -118,9 +122,10 @@ impl Enrol {
     }
 }
 
-/// The node that a machine is again, and its place: it has lost its keys, and has kept the token that let it in as that node. Where the token
-/// comes by a way that others can't read, that is as good as a key. An agent that only changes servers is back within
-/// [`limits::NODE_AWAY_MS`], so that a copy of its machine can't take its place meanwhile.
+/// The node that a machine is again, and its place: it has lost its keys, and has kept the token
+/// that let it in as that node. Where the token comes by a way that others can't read, that is as
+/// good as a key. An agent that only changes servers is back within [`limits::NODE_AWAY_MS`], so
+/// that a copy of its machine can't take its place meanwhile.
 pub(super) fn returns(
     state: &State,
     token: &EnrolmentToken,
@@ -145,8 +150,8 @@ fn own_node<'a>(state: &'a State, token: &EnrolmentToken, facts: &Facts) -> Opti
 }
 
 impl State {
-    /// Why the token does not let a machine in that says it has shown one in vain, as a sentence. For operators only: a stranger must
-    /// not learn which tokens there are.
+    /// Why the token does not let a machine in that says it has shown one in vain, as a sentence.
+    /// For operators only: a stranger must not learn which tokens there are.
     pub fn why_token_was_refused(&self, facts: &Facts) -> Option<String> {
         let id = match facts.refused_token.as_str() {
             "" => return None,
@@ -216,15 +221,15 @@ fn as_decided(token: &EnrolmentToken) -> &EnrolmentToken {
     token
 }
 
-/// A planted bug, to show that the tests would see it: the token as the proposer read it before, when nobody had used
-/// it yet. That is redemption split into a read and a write.
+/// A planted bug, to show that the tests would see it: the token as the proposer read it before,
+/// when nobody had used it yet. That is redemption split into a read and a write.
 #[cfg(feature = "planted-bug-split-redemption")]
 fn as_decided(token: &EnrolmentToken) -> EnrolmentToken {
     EnrolmentToken { used_by: Vec::new(), ..token.clone() }
 }
 
-/// Where a machine without a token may go: where its hardware was, unless the cluster file has another place for it by now. What a backup
-/// knows comes first: it is to go on as that.
+/// Where a machine without a token may go: where its hardware was, unless the cluster file has
+/// another place for it by now. What a backup knows comes first: it is to go on as that.
 pub(super) fn destination(state: &State, facts: &Facts) -> Option<Suggestion> {
     let (home, listed) = (home(state, facts), suggest(state, facts));
     let comes_back = state.twins(facts).iter().any(|(_, other)| !other.is_proven());
@@ -258,8 +263,8 @@ fn suggest(state: &State, facts: &Facts) -> Option<Suggestion> {
     })
 }
 
-/// A worker's name under a pool token: the operator's for this hardware, else one made from pool and id. The claimed
-/// host name is not used: a name must never come from a claim.
+/// A worker's name under a pool token: the operator's for this hardware, else one made from pool
+/// and id. The claimed host name is not used: a name must never come from a claim.
 fn free_name(state: &State, token: &EnrolmentToken, pool: &Pool, facts: &Facts, id: &NodeId) -> NodeName {
     let is_free = |name: &NodeName| state.node_named(&token.cluster, name).is_none();
     let mut listed = pool.nodes.iter().filter(|node| !node.selector.is_empty() && facts.fit(&node.selector));

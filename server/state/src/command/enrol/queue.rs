@@ -38,7 +38,8 @@ pub(in crate::command) fn correct(state: &mut State) {
     }
 }
 
-/// Where a machine's token sends it, as long as there is such a pool: an operator's own word counts more than a selector.
+/// Where a machine's token sends it, as long as there is such a pool: an operator's own word counts
+/// more than a selector.
 pub(super) fn by_token(state: &State, node: &Node, suggested: Option<&Suggestion>) -> Option<Suggestion> {
     let _token = node.enrolment_token.as_ref()?;
     suggested.filter(|to| state.clusters.get(&to.cluster).is_some_and(|it| it.spec.pool(&to.pool).is_some())).cloned()

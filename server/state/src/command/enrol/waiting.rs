@@ -1,5 +1,5 @@
-//! Machines that came back with a token of their own before their old stream was missed: they wait as two machines would, and are let in once it
-//! is clear that the node is not there.
+//! Machines that came back with a token of their own before their old stream was missed: they wait
+//! as two machines would, and are let in once it is clear that the node is not there.
 
 use super::{admission::returns, take_place};
 use crate::{

@@ -1,4 +1,5 @@
-//! Two machines or two agents with one key: a copied disk, an image of a machine that had joined, a thief.
+//! Two machines or two agents with one key: a copied disk, an image of a machine that had joined, a
+//! thief.
 
 use muster_cluster::claim;
 
@@ -6,12 +7,12 @@ use crate::{
     NodeId, Refusal, State, command::lock_node::lock_as_copied, facts::Facts, index::other_hardware, record::Instances,
 };
 
-/// So often one agent may take its place back from another before that is no chance: a hello that was carried out late looks like the
-/// first time.
+/// So often one agent may take its place back from another before that is no chance: a hello that
+/// was carried out late looks like the first time.
 const RETURNS_MAX: u32 = 2;
 
-/// Refuses the key on other hardware while the machine that it belongs to is attached. That one goes on, and the other enrols as a machine
-/// of its own.
+/// Refuses the key on other hardware while the machine that it belongs to is attached. That one
+/// goes on, and the other enrols as a machine of its own.
 pub(super) fn check_hardware(state: &State, id: &NodeId, facts: &Facts, instance: u64) -> Result<(), Refusal> {
     let node = state.node(id)?;
     let is_attached = node.attached.is_some() && node.instances.last != instance;
@@ -21,8 +22,8 @@ pub(super) fn check_hardware(state: &State, id: &NodeId, facts: &Facts, instance
     }
 }
 
-/// Locks the node if its key is on other hardware and nobody can tell which machine is the right one, or if two agents take its place from
-/// each other.
+/// Locks the node if its key is on other hardware and nobody can tell which machine is the right
+/// one, or if two agents take its place from each other.
 pub(super) fn notice(
     state: &mut State,
     id: &NodeId,

@@ -18,7 +18,8 @@ pub(super) struct Failure<'a> {
     pub(super) clean: bool,
 }
 
-/// A step failed: notes it with what follows, and ends the attempt unless the machine has joined already.
+/// A step failed: notes it with what follows, and ends the attempt unless the machine has joined
+/// already.
 pub(super) fn apply(state: &mut State, at: &At<'_>, failure: Failure<'_>) {
     let Some(node) = state.nodes.get_mut(at.node) else { return };
     node.failures = node.failures.saturating_add(1);
@@ -53,7 +54,8 @@ pub(super) fn apply(state: &mut State, at: &At<'_>, failure: Failure<'_>) {
     state.refresh_cluster(&cluster);
 }
 
-/// What the cluster file is to blame for fails every machine of a pool alike: it is told once, and stands in each one's record.
+/// What the cluster file is to blame for fails every machine of a pool alike: it is told once, and
+/// stands in each one's record.
 fn is_said_of_pool(state: &State, id: &NodeId) -> bool {
     let told = |node: &Node| {
         let failure =
@@ -65,8 +67,8 @@ fn is_said_of_pool(state: &State, id: &NodeId) -> bool {
     state.nodes.values().any(|node| node.id != *id && told(node).as_ref() == Some(&own))
 }
 
-/// Its request was the only one that came with its token, and it has not joined: perhaps it was not its own, and that of its kubelet
-/// came too late.
+/// Its request was the only one that came with its token, and it has not joined: perhaps it was not
+/// its own, and that of its kubelet came too late.
 fn doubtful(node: &Node) -> Option<String> {
     let token = node.bootstrap_token.as_ref()?;
     let is_it =
@@ -80,8 +82,8 @@ fn doubtful(node: &Node) -> Option<String> {
 }
 
 fn noted(at: &At<'_>, failure: &Failure<'_>, count: u32) -> LastFailure {
-    // What comes after the join is tried again as it is: a member must never be reset for it. And a Node that is not
-    // Ready is waited for without end.
+    // What comes after the join is tried again as it is: a member must never be reset for it. And a
+    // Node that is not Ready is waited for without end.
     let rule = if count >= limits::ATTEMPTS_MAX && at.kind != StepKind::WaitReady {
         Rule::StopAndAsk
     } else if at.kind.follows_join() {

@@ -69,8 +69,9 @@ fn initialised(state: &mut State, cluster: &ClusterId, now_ms: u64) {
     state.event(false, "ClusterInitialised", "the first control plane is up".into(), Some(cluster.clone()), None);
 }
 
-/// Frees the permit on evidence that the holder votes; otherwise asks for evidence, which must be younger than this. `abandoned`:
-/// the machine was reset, so what is left of it in etcd is of no use to anybody.
+/// Frees the permit on evidence that the holder votes; otherwise asks for evidence, which must be
+/// younger than this. `abandoned`: the machine was reset, so what is left of it in etcd is of no
+/// use to anybody.
 pub(super) fn settle_etcd_permit(state: &mut State, cluster: &ClusterId, id: &NodeId, voter: bool, abandoned: bool) {
     let Some(record) = state.clusters.get_mut(cluster) else { return };
     let is_elsewhere = record.spec.has_external_etcd();

@@ -46,7 +46,8 @@ fn learner() -> WatchedMember {
     }
 }
 
-/// What is stored of etcd: its members with everything that may be known of them, and the permit that waits for it.
+/// What is stored of etcd: its members with everything that may be known of them, and the permit
+/// that waits for it.
 pub(in crate::golden) fn etcd() -> (EtcdView, Permit) {
     let view = EtcdView {
         members: vec![learner()],

@@ -21,7 +21,8 @@ pub(super) fn check_step(before: &State, after: &State) {
     }
 }
 
-/// By the state it was decided in: an operator may do what etcd survives, Muster only clears up after a join.
+/// By the state it was decided in: an operator may do what etcd survives, Muster only clears up
+/// after a join.
 fn is_allowed(was: &Cluster, removal: &EtcdRemoval) -> bool {
     let Some(view) = was.etcd.as_ref().filter(|view| view.problem.is_none()) else { return false };
     let Some(watched) = view.member(&removal.member) else { return false };

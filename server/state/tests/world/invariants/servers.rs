@@ -29,7 +29,8 @@ pub(super) fn check(state: &State) {
     check_epochs(state);
 }
 
-/// Only voters have copies of data keys, and what a server was ever given is remembered as long as it matters.
+/// Only voters have copies of data keys, and what a server was ever given is remembered as long as
+/// it matters.
 fn check_epochs(state: &State) {
     let Some(fleet) = &state.fleet else { return };
     assert_eq!(fleet.epochs.keys().next_back(), Some(&fleet.epoch));

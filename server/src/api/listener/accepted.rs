@@ -1,0 +1,106 @@
+//! A connection as tonic gets it.
+
+use std::{
+    io,
+    net::{Ipv4Addr, SocketAddr},
+    pin::Pin,
+    task::{Context, Poll},
+};
+
+use muster_trust::{Peer, Role};
+use tokio::{
+    io::{AsyncRead, AsyncWrite, ReadBuf},
+    net::TcpStream,
+};
+use tokio_rustls::server::TlsStream;
+use tokio_util::sync::{DropGuard, WaitForCancellationFutureOwned};
+use tonic::transport::server::Connected;
+
+use super::{Connection, idle::Patience};
+use crate::web::places::ConnectionSlot;
+
+/// A connection whose handshake is done, or that needs none.
+pub struct Accepted<S = TlsStream<TcpStream>> {
+    stream: S,
+    connection: Connection,
+    patience: Option<Patience>,
+    /// When it must end, if somebody may say so.
+    over: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
+    _gone: DropGuard,
+    _place: Option<ConnectionSlot>,
+    _of_node: Option<ConnectionSlot<(), String>>,
+}
+
+impl<S: Unpin> Accepted<S> {
+    pub(super) fn new(stream: S, connection: Connection) -> Self {
+        let is_operators = connection.peer.as_ref().is_some_and(|peer| peer.spiffe.role() == Role::Operator);
+        let over = is_operators.then(|| Box::pin(connection.over.clone().cancelled_owned()));
+        let _gone = connection.over.clone().drop_guard();
+        Self { stream, connection, patience: None, over, _gone, _place: None, _of_node: None }
+    }
+
+    /// Holds the slots as long as the connection lasts, and ends it when it is idle for too long.
+    pub(super) fn limited(
+        self,
+        patience: Option<Patience>,
+        slot: ConnectionSlot,
+        of_node: Option<ConnectionSlot<(), String>>,
+    ) -> Self {
+        Self { patience, _place: Some(slot), _of_node: of_node, ..self }
+    }
+
+    /// A connection from inside of this process: who calls was proved before.
+    pub(in crate::api) fn from_inside(stream: S, caller: Peer) -> Self {
+        Self::new(stream, Connection::new(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)), Some(caller)))
+    }
+
+    /// The stream, unless it has been idle for too long, or must end.
+    fn live(&mut self, cx: &mut Context<'_>) -> io::Result<Pin<&mut S>> {
+        let is_over = self.connection.over.is_cancelled();
+        if self.over.as_mut().is_some_and(|over| is_over || over.as_mut().poll(cx).is_ready()) {
+            return Err(io::Error::new(io::ErrorKind::ConnectionAborted, "the operator was revoked"));
+        }
+        if let Some(patience) = &mut self.patience {
+            patience.check(cx)?;
+        }
+        Ok(Pin::new(&mut self.stream))
+    }
+}
+
+impl<S: Unpin> Connected for Accepted<S> {
+    type ConnectInfo = Connection;
+    fn connect_info(&self) -> Connection {
+        self.connection.clone()
+    }
+}
+
+impl<S: AsyncRead + Unpin> AsyncRead for Accepted<S> {
+    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        self.live(cx)?.poll_read(cx, buf)
+    }
+}
+
+impl<S: AsyncWrite + Unpin> AsyncWrite for Accepted<S> {
+    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
+        self.live(cx)?.poll_write(cx, buf)
+    }
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bufs: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        self.live(cx)?.poll_write_vectored(cx, bufs)
+    }
+    /// Not for operators: h2 then sends the headers, up to 1 KiB of an answer and its end in one
+    /// record instead of two, and wakes the client once. Each frame of a longer answer costs a
+    /// small record more.
+    fn is_write_vectored(&self) -> bool {
+        self.over.is_none() && self.stream.is_write_vectored()
+    }
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.live(cx)?.poll_flush(cx)
+    }
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(cx)
+    }
+}
