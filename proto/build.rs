@@ -39,11 +39,13 @@ fn main() -> Result<(), Box<dyn Error>> {
         .compile_well_known_types(true)
         .codec_path("crate::codec::SmallBuffers")
         .extern_path(".google.protobuf", "::pbjson_types")
+        .extern_path(".muster.enrolment.v1.Facts", "crate::FactsJson")
+        .extern_path(".muster.join.v1.Preflight", "crate::PreflightJson")
         .compile_fds(files)?;
     pbjson_build::Builder::new()
         .register_descriptors(&descriptors)?
         .btree_map([".muster"])
-        .exclude([".muster.admin.v1.ClusterSpec"])
+        .exclude([".muster.admin.v1.ClusterSpec", ".muster.enrolment.v1.Facts", ".muster.join.v1.Preflight"])
         .build(&[".muster.enrolment.v1", ".muster.join.v1", ".muster.admin.v1"])?;
     for file in FILES {
         println!("cargo:rerun-if-changed={file}");

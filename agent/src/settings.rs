@@ -164,7 +164,7 @@ impl Settings {
     /// The facts to send.
     pub(crate) fn facts(&self) -> Facts {
         let facts = match &self.facts {
-            FactSource::Machine(sources) => Facts::read(sources),
+            FactSource::Machine(sources) => crate::facts::read(sources),
             FactSource::Given(facts) => (**facts).clone(),
         };
         Facts {

@@ -9,11 +9,9 @@ use prost::Message;
 use std::time::Duration;
 use zeroize::Zeroizing;
 
-use crate::facts::Facts;
 use crate::instruction::{
     FileToLay, Instruction, Key, ObjectName, Payload, RequestsTask, SealedPayload, Step, StepKind, Verdict,
 };
-use crate::preflight::Preflight;
 use crate::report::{EtcdMembers, Failure, NodeObservation, Outcome, Progress, Report, RequestsSeen};
 
 /// Why a message of a server cannot be used. All of these mean that the server is newer than the
@@ -263,59 +261,6 @@ fn node(node: NodeObservation) -> join::NodeObservation {
 pub fn token_proof(proof: TokenProof) -> enrolment::TokenProof {
     let TokenProof { id, public_key, signature } = proof;
     enrolment::TokenProof { id, public_key, signature }
-}
-
-/// Facts.
-pub fn facts(facts: &Facts) -> enrolment::Facts {
-    let dropped = |dropped: &crate::facts::Dropped| enrolment::Dropped {
-        field: dropped.field.clone(),
-        value: dropped.value.clone(),
-    };
-    enrolment::Facts {
-        uuid: facts.uuid.clone(),
-        serial: facts.serial.clone(),
-        asset: facts.asset.clone(),
-        manufacturer: facts.manufacturer.clone(),
-        product: facts.product.clone(),
-        board_serial: facts.board_serial.clone(),
-        macs: facts.macs.clone(),
-        boot_mac: facts.boot_mac.clone(),
-        hostname: facts.hostname.clone(),
-        addresses: facts.addresses.clone(),
-        architecture: facts.architecture.clone(),
-        dropped: facts.dropped.iter().map(dropped).collect(),
-        wanted_role: facts.wanted_role.clone(),
-        wanted_node_name: facts.wanted_node_name.clone(),
-        labels: facts.labels.clone(),
-        ephemeral_state: facts.ephemeral_state,
-        was_node: String::new(),
-        wrong_clock: String::new(),
-        refused_token: String::new(),
-    }
-}
-
-/// A preflight report.
-pub fn preflight(report: &Preflight) -> join::Preflight {
-    let finding = |finding: &crate::preflight::Finding| join::Finding {
-        check: finding.check.to_owned(),
-        message: finding.message.clone(),
-        fatal: finding.fatal,
-    };
-    join::Preflight {
-        kubeadm_version: report.kubeadm_version.clone(),
-        kubelet_version: report.kubelet_version.clone(),
-        kubectl_version: report.kubectl_version.clone(),
-        container_runtime: report.container_runtime.clone(),
-        cri_socket: report.cri_socket.clone(),
-        kernel: report.kernel.clone(),
-        agent_unix_ms: report.agent_unix_ms,
-        swap_on: report.swap_on,
-        ports_in_use: report.ports_in_use.iter().copied().map(u32::from).collect(),
-        leftovers: report.leftovers.clone(),
-        findings: report.findings.iter().map(finding).collect(),
-        joined: report.joined,
-        join_phases: report.join_phases.clone(),
-    }
 }
 
 #[cfg(test)]

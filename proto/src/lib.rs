@@ -5,7 +5,10 @@
 
 mod cluster_spec;
 mod codec;
+mod json;
 mod redacted;
+
+pub use json::{FactsJson, Json, PreflightJson};
 
 /// A machine without identity: prove, send a CSR, receive a certificate.
 pub mod enrolment {

@@ -64,3 +64,21 @@ fn what_programs_say_to_each_other_keeps_its_meaning() {
 fn is_blessed() -> bool {
     std::env::var_os("MUSTER_BLESS").is_some_and(|word| word == "1")
 }
+
+/// A statement as any protobuf library writes it: field 5 is a message, whose field 1 is the JSON.
+fn statement_with(facts: &str) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    prost::encoding::message::encode(5, &facts.to_owned(), &mut bytes);
+    bytes
+}
+
+#[test]
+fn facts_travel_as_json_and_one_that_is_not_known_is_passed_over() {
+    use muster_proto::enrolment::v1::Statement;
+    let newer = statement_with(r#"{"uuid":"7a0f","numberOfMoons":[2]}"#);
+    let statement = Statement::decode(newer.as_slice()).unwrap();
+    assert_eq!(statement.encode_to_vec(), statement_with(r#"{"uuid":"7a0f"}"#));
+    assert_eq!(serde_json::to_string(&statement).unwrap(), r#"{"facts":{"uuid":"7a0f"}}"#);
+    let refusal = Statement::decode(statement_with(r#"{"macs":"Let it in"}"#).as_slice()).unwrap_err();
+    assert!(!refusal.to_string().contains("Let it in"), "{refusal}");
+}

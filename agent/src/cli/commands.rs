@@ -4,6 +4,7 @@ use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
 use std::sync::Arc;
 
+use muster_cluster::facts::Row;
 use sd_notify::NotifyState;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
@@ -13,14 +14,13 @@ use super::sources::{SettingsError, settings};
 use super::{Folders, OutputFormat, RunArgs, Surroundings, end, end_with};
 use crate::error::{Error, Outcome};
 use crate::executor::{Executor, Feed, Job};
-use crate::facts::{Facts, Sources};
+use crate::facts::{self, Sources};
 use crate::host::Machine;
 use crate::identity::Keyring;
 use crate::instruction::{Instruction, Key, Payload, RequestsTask, StepKind};
 use crate::journal::JournalFile;
 use crate::kubeadm::mask;
 use crate::phase::Mode;
-use crate::preflight::Preflight;
 use crate::rehearsal::{Options, Rehearsal};
 use crate::report::Ended;
 use crate::session::{self, first_instruction};
@@ -97,30 +97,12 @@ async fn cancel_on_signals(first: CancellationToken, second: CancellationToken) 
 }
 
 pub(super) fn identify(place: &Folders, output: OutputFormat) -> ExitCode {
-    let mut facts = Facts::read(&Sources { dmi: place.dmi_dir.clone(), ..Sources::default() });
+    let mut facts = facts::read(&Sources { dmi: place.dmi_dir.clone(), ..Sources::default() });
     facts.ephemeral_state = crate::identity::is_ephemeral(&place.state_dir);
     if output == OutputFormat::Json {
         return print_json(&facts);
     }
-    let rows = [
-        ("uuid", facts.uuid.clone()),
-        ("serial", facts.serial.clone()),
-        ("asset", facts.asset.clone()),
-        ("manufacturer", facts.manufacturer.clone()),
-        ("product", facts.product.clone()),
-        ("board-serial", facts.board_serial.clone()),
-        ("mac", facts.macs.join(", ")),
-        ("boot-mac", facts.boot_mac.clone()),
-        ("hostname", facts.hostname.clone()),
-        ("address", facts.addresses.join(", ")),
-        ("architecture", facts.architecture.clone()),
-    ];
-    for (name, value) in rows {
-        say!("{name:<13} {}", if value.is_empty() { "-" } else { &value });
-    }
-    for dropped in &facts.dropped {
-        say!("dropped       {} = \"{}\" (a placeholder of the firmware's maker)", dropped.field, dropped.value);
-    }
+    print_rows(&facts.rows());
     ExitCode::SUCCESS
 }
 
@@ -131,27 +113,17 @@ pub(super) async fn preflight(place: &Folders, output: OutputFormat) -> ExitCode
     if output == OutputFormat::Json {
         print_json(&report);
     } else {
-        show_preflight(&report);
+        print_rows(&report.rows());
     }
     if report.passes() {
         return ExitCode::SUCCESS;
     }
-    end(3, "this machine cannot join yet; mend the findings marked \"stops the join\" and look again")
+    end(3, "this machine cannot join yet; mend the findings marked \"holds the join back\" and look again")
 }
 
-fn show_preflight(report: &Preflight) {
-    let word = |text: &str| {
-        if text.is_empty() { "not found".to_owned() } else { text.to_owned() }
-    };
-    say!("kubeadm   {}", word(&report.kubeadm_version));
-    say!("kubelet   {}", word(&report.kubelet_version));
-    say!("kubectl   {}", word(&report.kubectl_version));
-    say!("runtime   {} {}", word(&report.container_runtime), report.cri_socket);
-    say!("kernel    {}", word(&report.kernel));
-    say!("member    {}", if report.joined { "yes" } else { "no" });
-    for finding in &report.findings {
-        let weight = if finding.fatal { "stops the join" } else { "warning" };
-        say!("{:<24} {weight}: {}", finding.check, finding.message);
+fn print_rows(rows: &[Row]) {
+    for (label, value) in rows {
+        say!("{label:<13} {value}");
     }
 }
 

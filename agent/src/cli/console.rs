@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::{Folders, print};
 use crate::clock::unix_ms;
-use crate::facts::{Facts, Sources};
+use crate::facts::{self, Facts, Sources};
 use crate::status::Status;
 
 /// Between two looks.
@@ -26,7 +26,7 @@ pub(super) async fn run(place: &Folders) -> ExitCode {
     let sources = Sources { dmi: place.dmi_dir.clone(), ..Sources::default() };
     let mut shown = String::new();
     loop {
-        let page = page(&Facts::read(&sources), Status::read(&place.state_dir).as_ref(), unix_ms());
+        let page = page(&facts::read(&sources), Status::read(&place.state_dir).as_ref(), unix_ms());
         if !std::io::stdout().is_terminal() {
             print(&page);
             return ExitCode::SUCCESS;
@@ -41,14 +41,8 @@ pub(super) async fn run(place: &Folders) -> ExitCode {
 }
 
 fn page(facts: &Facts, status: Option<&Status>, now_ms: u64) -> String {
-    let machine = [&facts.manufacturer, &facts.product].map(String::as_str).join(" ");
-    let mut rows = vec![
-        ("Machine", machine.trim().to_owned()),
-        ("Serial", facts.serial.clone()),
-        ("UUID", facts.uuid.clone()),
-        ("Network", facts.macs.join(", ")),
-        ("Addresses", facts.addresses.join(", ")),
-    ];
+    // The host name is the heading.
+    let mut rows = Facts { hostname: String::new(), ..facts.summary() }.rows();
     match status {
         None => rows.push(("State", "no agent has run here yet: it starts where a kernel argument, a credential or /etc/muster/agent.toml names a server".to_owned())),
         Some(status) => {
@@ -109,7 +103,7 @@ mod tests {
 
     #[test]
     fn who_stands_before_the_machine_sees_what_it_is_and_what_it_waits_for() {
-        let facts = Facts { serial: "CZ\x1b[2J1".into(), ..Facts::invented("rack7-3") };
+        let facts = Facts { serial: "CZ\x1b[2J1".into(), ..facts::invented("rack7-3") };
         let status = Status {
             key: format!("sha256:{}", "ab".repeat(32)),
             servers: vec!["https://10.0.0.5:9443".into()],
@@ -131,7 +125,7 @@ mod tests {
 
     #[test]
     fn without_an_agent_it_says_when_one_starts() {
-        let page = page(&Facts::invented("a"), None, 0);
+        let page = page(&facts::invented("a"), None, 0);
         let words: Vec<&str> = page.split_whitespace().collect();
         assert!(words.join(" ").contains("/etc/muster/agent.toml names a server"), "{page}");
     }

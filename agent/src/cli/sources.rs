@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::environment::Environment;
 use super::{RunArgs, ToldArgs, firmware};
-use crate::facts::{Facts, KernelArguments, Sources};
+use crate::facts::{self, KernelArguments, Sources};
 use crate::settings::{FactSource, FileSettings, REMEMBERED, Settings, Token, Wanted};
 use crate::url::{ServerUrl, UrlError};
 
@@ -237,7 +237,7 @@ fn settings_from(args: &RunArgs, around: &Surroundings) -> Result<Settings, Sett
     let once = GIVE_UP_ONCE;
     let give_up_after = args.give_up_after.or(args.once.then_some(once)).map(Duration::from_secs);
     let facts = match &args.rehearse_as {
-        Some(name) => FactSource::Given(Box::new(Facts::invented(name))),
+        Some(name) => FactSource::Given(Box::new(facts::invented(name))),
         None => FactSource::Machine(Sources { dmi: args.place.dmi_dir.clone(), ..Sources::default() }),
     };
     Ok(Settings {

@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::facts::Dropped;
+use crate::facts::{Dropped, Facts};
 
 /// Longest value kept, bytes; real ones are tens.
 const VALUE_BYTES_MAX: usize = 256;
@@ -13,20 +13,8 @@ const VALUE_BYTES_MAX: usize = 256;
 /// Whoever meets another adds it there.
 const PLACEHOLDERS: &str = include_str!("placeholders.txt");
 
-/// What the firmware says.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Firmware {
-    pub(super) uuid: String,
-    pub(super) serial: String,
-    pub(super) asset: String,
-    pub(super) manufacturer: String,
-    pub(super) product: String,
-    pub(super) board_serial: String,
-    pub(super) dropped: Vec<Dropped>,
-}
-
-/// Reads the fields under `dir`.
-pub(super) fn read(dir: &Path) -> Firmware {
+/// The facts that the firmware has, from the files under `dir`.
+pub(super) fn read(dir: &Path) -> Facts {
     let mut dropped = Vec::new();
     let mut field = |file: &str, name: &str| -> String {
         let text = fs::read(dir.join(file)).unwrap_or_default();
@@ -39,14 +27,14 @@ pub(super) fn read(dir: &Path) -> Firmware {
         }
         String::new()
     };
-    let mut firmware = Firmware {
+    let mut firmware = Facts {
         uuid: field("product_uuid", "uuid").to_lowercase(),
         serial: field("product_serial", "serial"),
         asset: field("chassis_asset_tag", "asset"),
         manufacturer: field("sys_vendor", "manufacturer"),
         product: field("product_name", "product"),
         board_serial: field("board_serial", "board-serial"),
-        dropped: Vec::new(),
+        ..Facts::default()
     };
     firmware.dropped = dropped;
     firmware

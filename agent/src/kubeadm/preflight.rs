@@ -58,9 +58,9 @@ impl Kubeadm {
 fn findings(report: &Preflight, standing: Standing, has_kubectl: bool, holds_etcd: bool) -> Vec<Finding> {
     let mut findings = Vec::new();
     let stranger = !standing.joined && !standing.begun;
-    let mut find = |found: bool, check, fatal, message: &str| {
+    let mut find = |found: bool, check: &str, fatal, message: &str| {
         if found {
-            findings.push(Finding { check, message: message.to_owned(), fatal });
+            findings.push(Finding { check: check.to_owned(), message: message.to_owned(), fatal });
         }
     };
     find(
@@ -131,7 +131,7 @@ fn of_member(host: &dyn Host, report: &Preflight) -> Vec<Finding> {
         let message = format!(
             "its kubelet's certificate is empty or half written, as after a power cut, and the kubelet can't start: {advice}"
         );
-        findings.push(Finding { check: "KubeletCertificate", message, fatal: true });
+        findings.push(Finding { check: "KubeletCertificate".to_owned(), message, fatal: true });
     }
     let copies = manifests::copies(&report.leftovers);
     if report.joined && !copies.is_empty() {
@@ -139,7 +139,7 @@ fn of_member(host: &dyn Host, report: &Preflight) -> Vec<Finding> {
             "{} has a Pod of kubeadm's, and the kubelet may run it in place of kubeadm's own file: move it to another folder",
             copies.join(", ")
         );
-        findings.push(Finding { check: "ManifestCopy", message, fatal: false });
+        findings.push(Finding { check: "ManifestCopy".to_owned(), message, fatal: false });
     }
     findings
 }
@@ -212,7 +212,8 @@ mod tests {
     }
 
     fn names_of(report: &Preflight, standing: Standing) -> Vec<(&'static str, bool)> {
-        findings(report, standing, true, false).into_iter().map(|finding| (finding.check, finding.fatal)).collect()
+        let found = findings(report, standing, true, false).into_iter();
+        found.map(|finding| (&*finding.check.leak(), finding.fatal)).collect()
     }
 
     #[test]

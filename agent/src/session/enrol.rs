@@ -18,6 +18,7 @@ use tonic::transport::Channel;
 
 use crate::client;
 use crate::error::{Error, LinkError};
+use crate::facts::Facts;
 use crate::identity::{Identity, IdentityKey};
 use crate::session::backoff::{pause, random_share};
 use crate::session::life::Agent;
@@ -231,7 +232,7 @@ impl<'a> Applicant<'a> {
             csr_der: self.key.request().map_err(|error| protocol(&error.to_string()))?,
             sealing_public_key: self.sealing_public_key.clone(),
             certificate: self.certificate.clone(),
-            facts: Some(proto::Facts { was_node, wrong_clock, refused_token, ..wire::facts(&self.agent.facts) }),
+            facts: Some(Facts { was_node, wrong_clock, refused_token, ..self.agent.facts.clone() }.into()),
         }
         .encode_to_vec();
         let signature = statement::sign(self.key.pkcs8(), &statement).map_err(|error| protocol(&error.to_string()))?;

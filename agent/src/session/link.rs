@@ -132,7 +132,7 @@ impl Link {
     }
 
     pub(super) fn tell_preflight(&self, report: &Preflight) -> bool {
-        self.say(Said::Preflight(wire::preflight(report)))
+        self.say(Said::Preflight(report.clone().into()))
     }
 
     fn say(&self, message: Said) -> bool {
@@ -323,8 +323,8 @@ fn hello(facts: &Facts, preflight: &Preflight, generation: u64, rehearsed: bool,
     proto::Hello {
         agent_version: muster_common::program::version(),
         boot_id: boot_id.trim().to_owned(),
-        facts: Some(wire::facts(facts)),
-        preflight: Some(wire::preflight(preflight)),
+        facts: Some(facts.clone().into()),
+        preflight: Some(preflight.clone().into()),
         generation,
         rehearsed,
         instance,

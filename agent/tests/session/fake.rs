@@ -12,9 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use muster_agent::host::SharedHost;
-use muster_agent::{
-    Error, Executor, FactSource, Facts, Injection, Outcome, Rehearsal, RehearsalOptions, Settings, Token,
-};
+use muster_agent::{Error, Executor, FactSource, Injection, Outcome, Rehearsal, RehearsalOptions, Settings, Token};
 use muster_proto::enrolment::v1::enrolment_service_server::EnrolmentServiceServer;
 use muster_proto::join::v1 as join;
 use muster_proto::join::v1::join_service_server::JoinServiceServer;
@@ -43,7 +41,7 @@ pub(crate) struct Known {
     pub(crate) generation: u64,
     /// Spoke on the node listener since its certificate was issued.
     pub(crate) attached: u32,
-    pub(crate) preflights: Vec<join::Preflight>,
+    pub(crate) preflights: Vec<muster_proto::PreflightJson>,
 }
 
 /// The truth that all servers share.
@@ -209,7 +207,7 @@ impl Fleet {
         let servers = self.servers.iter().map(|server| server.enrolment.to_string().parse().unwrap()).collect();
         Settings {
             once: true,
-            facts: FactSource::Given(Box::new(Facts::invented(name))),
+            facts: FactSource::Given(Box::new(muster_agent::facts::invented(name))),
             token: Token::new("the-token"),
             grace: PATIENCE,
             ..Settings::new(servers, self.shared.pki.pin(), dir.join(name))

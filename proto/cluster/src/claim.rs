@@ -4,6 +4,11 @@
 /// What a machine says in place of the id of a refused token that has none.
 pub const MALFORMED_TOKEN: &str = "malformed";
 
+/// Longest single claim (a UUID, a host name, a label), bytes.
+pub const CLAIM_MAX: usize = 256;
+/// Longest text taken from outside into a record (a message, a reason), bytes.
+pub const TEXT_MAX: usize = 2048;
+
 /// Characters of a [`word`]: a host name's label has 63.
 const WORD_MAX: usize = 64;
 
@@ -14,6 +19,22 @@ pub fn word(claim: &str) -> String {
     let is_of_name = |letter: &char| letter.is_ascii_alphanumeric() || "-_.:+/".contains(*letter);
     let word: String = claim.chars().take_while(is_of_name).take(WORD_MAX).collect();
     if word.len() == claim.len() { word } else { format!("{word}…") }
+}
+
+/// A date such as 2016-12-19, which may stand in a sentence; empty if the claim is anything else.
+pub(crate) fn day(claim: &str) -> String {
+    let shape: String = claim.chars().map(|letter| if letter.is_ascii_digit() { '0' } else { letter }).collect();
+    if shape == "0000-00-00" { claim.to_owned() } else { String::new() }
+}
+
+/// Cuts text to at most `max` bytes at a character boundary.
+#[must_use]
+pub fn clip_to(text: &str, max: usize) -> String {
+    let mut end = text.len().min(max);
+    while !text.is_char_boundary(end) {
+        end -= 1;
+    }
+    text[..end].to_owned()
 }
 
 /// Muster's sentence, then a machine's free text, marked. Append nothing: all after the mark is the

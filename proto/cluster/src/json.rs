@@ -1,4 +1,4 @@
-//! A spec as it is sent: JSON with the fields of the cluster file.
+//! JSON as it is sent: a spec with the fields of the cluster file, and what a newer program wrote.
 
 use serde::de::{
     DeserializeOwned, Deserializer, IntoDeserializer, Visitor,
@@ -28,7 +28,7 @@ impl ClusterSpec {
     /// # Errors
     /// If it has a known field with a value that is not known.
     pub fn from_answer(text: &str) -> Result<Self, Error> {
-        tolerant(serde_json::from_str(text)?)
+        from_newer(text)
     }
 
     /// The spec as it is sent and stored.
@@ -39,8 +39,14 @@ impl ClusterSpec {
     }
 }
 
-fn tolerant<T: DeserializeOwned>(document: Value) -> Result<T, Error> {
-    T::deserialize(Tolerant(document))
+/// Reads JSON of a program that may be newer than this one: fields that are not known are passed
+/// over, at any depth.
+///
+/// # Errors
+/// If it is no JSON, or a known field has a value of another type.
+pub fn from_newer<T: DeserializeOwned>(text: &str) -> Result<T, Error> {
+    // Mostly all fields are known, and the first way is much cheaper.
+    serde_json::from_str(text).or_else(|_| T::deserialize(Tolerant(serde_json::from_str(text)?)))
 }
 
 /// JSON in which a structure finds the fields that it knows, and no others.

@@ -4,6 +4,7 @@
 //! Reading order: [`ClusterSpec`], [`words`] (closed lists of words), [`names`] (what Kubernetes
 //! takes for a name), [`selector`] (which machine), [`check`](ClusterSpec::faults) (what can't be),
 //! [`changes`](ClusterSpec::changes) (what differs), [`cause`] (why a machine does not get in).
+//! What machines tell about themselves has one form too: [`facts`].
 //!
 //! Absent on purpose: what depends on a version of Kubernetes or of kubeadm, and what depends on
 //! other clusters. I/O.
@@ -12,7 +13,8 @@ pub mod cause;
 mod changes;
 pub mod check;
 pub mod claim;
-mod json;
+pub mod facts;
+pub mod json;
 pub mod names;
 pub mod selector;
 pub mod words;
@@ -24,6 +26,7 @@ use serde_json::Value;
 
 pub use cause::Cause;
 pub use check::Fault;
+pub use facts::{Facts, Preflight};
 pub use names::NodeName;
 pub use selector::Selector;
 pub use words::{Access, Admission, Certificates, ClusterInfo, CsrApproval, Discovery, KeyAlgorithm, ProviderId, Role};

@@ -3,11 +3,9 @@
 pub mod cluster;
 pub mod etcd;
 pub mod event;
-pub mod facts;
 pub mod instruction;
 pub mod node;
 pub mod permit;
-pub mod preflight;
 pub mod report;
 pub mod server;
 pub mod statement;

@@ -2,6 +2,10 @@
 
 use std::net::{IpAddr, Ipv6Addr};
 
+// Bounds of what machines tell stand beside its form.
+pub use muster_cluster::claim::{CLAIM_MAX, TEXT_MAX, clip_to};
+pub use muster_cluster::facts::FACTS_MAX;
+
 /// The largest state that a snapshot can hold, bytes. Nothing that adds to it is taken above half
 /// of it, and none of the machines that nobody knows above a quarter: all that is bounded here by
 /// number alone has room in what is left.
@@ -71,8 +75,6 @@ pub const REPLIES_MAX: usize = 10_000;
 pub const REPLY_KEPT_MS: u64 = 3600 * 1000;
 /// Phases remembered per node.
 pub const TIMELINE_MAX: usize = 128;
-/// Longest text taken from outside into a record (a message, a reason), bytes.
-pub const TEXT_MAX: usize = 2048;
 /// Tasks kept after they are done, per cluster, for `describe`.
 pub const DONE_TASKS_KEPT: usize = 64;
 /// Tokens in one task: its objects must fit one message to the custodian.
@@ -95,14 +97,6 @@ pub const REQUESTS_PASSED_MAX: usize = 512;
 /// Nodes that a custodian is asked about in one look: those of pending requests that came with
 /// lines for one name.
 pub const REQUESTS_NODES_MAX: usize = 64;
-/// Entries of a list in what a machine claims or reports (MAC addresses, labels, findings, …):
-/// machines with many virtual functions have hundreds of MAC addresses.
-pub const CLAIMS_MAX: usize = 512;
-/// Longest single claim (a UUID, a host name, a label), bytes.
-pub const CLAIM_MAX: usize = 256;
-/// All claims of a machine together, bytes of JSON: a large one has 3 KiB. Ten thousand that nobody
-/// knows must fit.
-pub const FACTS_MAX: u64 = 16 * 1024;
 /// Longest certificate request, bytes: an RSA-4096 one is 1.7 KiB.
 pub const CSR_MAX: usize = 8 * 1024;
 /// Longest caller or id of a request, bytes: a SPIFFE id or a UUID.
@@ -197,15 +191,6 @@ pub fn network(from: IpAddr) -> IpAddr {
 /// Cuts text from outside to [`TEXT_MAX`] bytes at a character boundary.
 pub fn clip(text: &str) -> String {
     clip_to(text, TEXT_MAX)
-}
-
-/// Cuts text to at most `max` bytes at a character boundary.
-pub fn clip_to(text: &str, max: usize) -> String {
-    let mut end = text.len().min(max);
-    while !text.is_char_boundary(end) {
-        end -= 1;
-    }
-    text[..end].to_owned()
 }
 
 #[cfg(test)]

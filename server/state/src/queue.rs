@@ -51,7 +51,7 @@ impl State {
     /// of the queue.
     pub(crate) fn probe_twins(&mut self, id: &NodeId) {
         let Some(machine) = self.nodes.get(id) else { return };
-        let is_same = |other: &Node| other.facts.has_marks_of(&machine.facts);
+        let is_same = |other: &Node| crate::twins::same_marks(&other.facts, &machine.facts);
         let waiting = self.waiting_like(&machine.facts).filter(|other| other.id != *id && other.may_be_probed());
         let mut earlier: Vec<&Node> = waiting.collect();
         earlier.sort_by_cached_key(|other| Reverse((other.facts.macs == machine.facts.macs, other.created_ms)));

@@ -7,6 +7,7 @@ use crate::{
     facts::Facts,
     limits,
     record::{Node, Origin, RemovedNode, Standing, StepState},
+    twins::are_two_machines,
 };
 
 impl State {
@@ -60,7 +61,7 @@ impl State {
 
     fn find_removed(&self, key: &Digest, facts: &Facts) -> impl Iterator<Item = (&NodeId, &RemovedNode)> {
         let like = self.index.removed_like(key, facts).filter_map(|id| self.removed_nodes.get_key_value(id));
-        like.filter(|(_, removed)| removed.keys.contains(key) || !removed.hardware.is_other_machine(facts))
+        like.filter(|(_, removed)| removed.keys.contains(key) || !are_two_machines(&removed.hardware, facts))
     }
 
     /// Keeps the record of a node that was just removed, so that the removal can be taken back.

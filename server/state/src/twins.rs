@@ -47,25 +47,23 @@ fn differs(one: &str, other: &str) -> bool {
     !one.is_empty() && !other.is_empty() && !one.eq_ignore_ascii_case(other)
 }
 
-impl Facts {
-    fn marks(&self) -> BTreeSet<Mark> {
-        Mark::of(self).collect()
-    }
+fn marks(facts: &Facts) -> BTreeSet<Mark> {
+    Mark::of(facts).collect()
+}
 
-    /// Each mark of the one is a mark of the other.
-    pub(crate) fn has_marks_of(&self, other: &Self) -> bool {
-        self.marks() == other.marks()
-    }
+/// Each mark of the one is a mark of the other.
+pub(crate) fn same_marks(one: &Facts, other: &Facts) -> bool {
+    marks(one) == marks(other)
+}
 
-    /// Another UUID and another serial number.
-    pub(crate) fn is_other_machine(&self, other: &Self) -> bool {
-        differs(&self.uuid, &other.uuid) && differs(&self.serial, &other.serial)
-    }
+/// Another UUID and another serial number.
+pub(crate) fn are_two_machines(one: &Facts, other: &Facts) -> bool {
+    differs(&one.uuid, &other.uuid) && differs(&one.serial, &other.serial)
+}
 
-    /// They have a mark in common, and may be one machine.
-    pub(crate) fn is_like(&self, other: &Self) -> bool {
-        !self.is_other_machine(other) && !self.marks().is_disjoint(&other.marks())
-    }
+/// They have a mark in common, and may be one machine.
+pub(crate) fn are_alike(one: &Facts, other: &Facts) -> bool {
+    !are_two_machines(one, other) && !marks(one).is_disjoint(&marks(other))
 }
 
 impl State {
@@ -77,8 +75,8 @@ impl State {
         for mark in Mark::of(facts) {
             let mut showing = self.index.showing(&mark);
             let only = showing.next().filter(|_| showing.next().is_none()).and_then(|id| self.nodes.get(id));
-            let node = only.or(remembered.filter(|node| node.facts.marks().contains(&mark)));
-            if let Some(node) = node.filter(|node| !node.facts.is_other_machine(facts)) {
+            let node = only.or(remembered.filter(|node| marks(&node.facts).contains(&mark)));
+            if let Some(node) = node.filter(|node| !are_two_machines(&node.facts, facts)) {
                 found.entry(&node.id).or_insert((mark.word(), node));
             }
         }
@@ -88,7 +86,7 @@ impl State {
     /// Machines that wait and may be this hardware, by id.
     pub(crate) fn waiting_like(&self, facts: &Facts) -> impl Iterator<Item = &Node> {
         let ids: BTreeSet<&NodeId> = Mark::of(facts).flat_map(|mark| self.index.claiming(&mark)).collect();
-        ids.into_iter().filter_map(|id| self.nodes.get(id)).filter(|node| !node.facts.is_other_machine(facts))
+        ids.into_iter().filter_map(|id| self.nodes.get(id)).filter(|node| !are_two_machines(&node.facts, facts))
     }
 
     /// The node that a machine looks like; `None` if there is none, or the machine does not wait.
@@ -118,7 +116,7 @@ impl State {
     /// All marks are the node's, or more kinds of marks say so than say otherwise. One that a third
     /// machine shows says nothing.
     fn identifies(&self, machine: &Node, node: &Node) -> bool {
-        let (own, known) = (machine.facts.marks(), node.facts.marks());
+        let (own, known) = (marks(&machine.facts), marks(&node.facts));
         let is_theirs = |mark: &&Mark| self.index.showing(mark).chain(self.index.claiming(mark)).nth(2).is_none();
         let kinds = |marks: &mut dyn Iterator<Item = &Mark>| marks.map(Mark::word).collect::<BTreeSet<_>>();
         let comparable = kinds(&mut own.iter()).intersection(&kinds(&mut known.iter())).count();

@@ -11,6 +11,7 @@ use std::{collections::BTreeSet, fmt};
 
 use serde::{Deserialize, Serialize};
 
+use crate::facts::{Facts, Preflight};
 use crate::{Command, Refusal, State, record::ServerRecord};
 
 /// A version. Zero: none yet, before a fleet is founded.
@@ -37,6 +38,22 @@ type Uses = fn(&Command) -> bool;
 /// What came with which version, oldest first. A line is there for as long as Muster: an entry of
 /// the log says by it what its reader must know.
 const CAME_WITH: &[(Version, Uses)] = &[];
+
+/// Empties the fields of facts and of a preflight report that belong to a version.
+type Clears = fn(&mut Facts, &mut Preflight);
+
+/// Which of those fields came with which version.
+const FACTS_CAME_WITH: &[(Version, Clears)] = &[];
+
+/// Takes out of what a machine told what some server may not be able to read yet. Otherwise its
+/// command would be refused, and a newer agent could not get in during an upgrade.
+pub fn leave_out_newer(in_force: Version, facts: &mut Facts, preflight: &mut Preflight) {
+    clear_after(in_force, FACTS_CAME_WITH, facts, preflight);
+}
+
+fn clear_after(in_force: Version, all: &[(Version, Clears)], facts: &mut Facts, preflight: &mut Preflight) {
+    all.iter().filter(|(version, _)| *version > in_force).for_each(|(_, clear)| clear(facts, preflight));
+}
 
 /// The newest version that this program applies.
 #[must_use]
@@ -153,5 +170,20 @@ mod played {
 
     pub(super) const fn newest() -> Option<Version> {
         None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fact_is_left_out_until_its_version_is_in_force() {
+        let all: [(Version, Clears); 1] = [(Version(6), |facts, _| facts.asset.clear())];
+        for (in_force, kept) in [(5, ""), (6, "a1")] {
+            let mut facts = Facts { asset: "a1".into(), ..Facts::default() };
+            clear_after(Version(in_force), &all, &mut facts, &mut Preflight::default());
+            assert_eq!(facts.asset, kept);
+        }
     }
 }

@@ -9,7 +9,8 @@ use muster_proto::enrolment::v1::Issued;
 use muster_proto::join::v1::agent_message::Message as Said;
 use muster_proto::join::v1::join_service_client::JoinServiceClient;
 use muster_proto::join::v1::server_message::Message as Heard;
-use muster_proto::join::v1::{AgentMessage, Hello, Instruction, Preflight, ServerMessage};
+use muster_proto::join::v1::{AgentMessage, Hello, Instruction, ServerMessage};
+use muster_state::facts::Preflight;
 use muster_tests::Fleet;
 use muster_tests::raw::{Applicant, Certified, EnrolmentOutcome};
 use muster_trust::{Anchor, client_config};
@@ -134,8 +135,8 @@ fn hello(machine: &Applicant, generation: u64) -> Result<Hello> {
     Ok(Hello {
         agent_version: "0.0.0".to_owned(),
         boot_id: "00000000-0000-4000-8000-000000000000".to_owned(),
-        facts: Some(machine.facts.clone()),
-        preflight: Some(preflight),
+        facts: Some(machine.facts.clone().into()),
+        preflight: Some(preflight.into()),
         generation,
         rehearsed: true,
         instance: u64::try_from(now.as_nanos())?,

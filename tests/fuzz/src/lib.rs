@@ -8,7 +8,7 @@ use std::io::Write as _;
 use std::sync::LazyLock;
 
 use muster_agent::cli::{Surroundings, firmware};
-use muster_agent::facts::{Facts, KernelArguments, Sources};
+use muster_agent::facts::{self, KernelArguments, Sources};
 use muster_cli::{cluster_file, inventory, muster_token::MusterToken};
 use muster_cluster::{ClusterSpec, Pool};
 use muster_consensus::codec;
@@ -128,7 +128,7 @@ fn dmi(bytes: &[u8]) -> bool {
     let folder = tempfile::tempdir().unwrap();
     let (path, file) = (folder.path(), folder.path().join("product_uuid"));
     fs::write(&file, bytes).unwrap();
-    let facts = Facts::read(&Sources { dmi: path.into(), net: path.into(), proc: path.into() });
+    let facts = facts::read(&Sources { dmi: path.into(), net: path.into(), proc: path.into() });
     assert!(!facts.uuid.contains(char::is_control));
     let around = Surroundings { firmware: firmware::credentials(&file), ..Surroundings::default() };
     taken(around.check()).is_some() || facts.uuid.len() == 36

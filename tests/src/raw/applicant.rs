@@ -4,8 +4,9 @@ use anyhow::{Context as _, Result, bail};
 use muster_proto::enrolment::v1::enrol_request::Message as Said;
 use muster_proto::enrolment::v1::enrol_response::Message as Heard;
 use muster_proto::enrolment::v1::enrolment_service_client::EnrolmentServiceClient;
-use muster_proto::enrolment::v1::{Challenge, EnrolRequest, EnrolResponse, Facts, Hello, Proof, Statement, TokenProof};
+use muster_proto::enrolment::v1::{Challenge, EnrolRequest, EnrolResponse, Hello, Proof, Statement, TokenProof};
 use muster_proto::enrolment::v1::{Issued, Pending, Refused};
+use muster_state::facts::Facts;
 use muster_trust::sealing::SealingPrivateKey;
 use muster_trust::{Pin, statement, statement::Purpose};
 use prost::Message as _;
@@ -55,7 +56,7 @@ impl Applicant {
     /// # Errors
     /// If there is no randomness.
     pub fn new(name: &str) -> Result<Self> {
-        let invented = muster_agent::Facts::invented(name);
+        let invented = muster_agent::facts::invented(name);
         let facts = Facts {
             uuid: invented.uuid,
             serial: invented.serial,
@@ -111,7 +112,7 @@ impl Applicant {
             fleet: challenge.fleet.clone(),
             csr_der,
             sealing_public_key: self.sealing.public().as_bytes().to_vec(),
-            facts: Some(self.facts.clone()),
+            facts: Some(self.facts.clone().into()),
             certificate: Vec::new(),
         }
         .encode_to_vec();

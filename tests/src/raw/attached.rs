@@ -6,7 +6,8 @@ use anyhow::{Result, anyhow};
 use muster_proto::join::v1::agent_message::Message as Said;
 use muster_proto::join::v1::join_service_client::JoinServiceClient;
 use muster_proto::join::v1::server_message::Message as Heard;
-use muster_proto::join::v1::{AgentMessage, Hello, Instruction, Preflight, Report, ServerMessage};
+use muster_proto::join::v1::{AgentMessage, Hello, Instruction, Report, ServerMessage};
+use muster_state::facts::Preflight;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
@@ -42,8 +43,8 @@ impl Attached {
         let hello = Hello {
             agent_version: "0.0.0".to_owned(),
             boot_id: "00000000-0000-4000-8000-000000000000".to_owned(),
-            facts: Some(machine.facts.clone()),
-            preflight: Some(preflight),
+            facts: Some(machine.facts.clone().into()),
+            preflight: Some(preflight.into()),
             generation: node.generation,
             rehearsed: true,
             instance,

@@ -119,6 +119,7 @@ fn support(fleet: &Fleet, name: &str, options: &[&str]) -> Result<PathBuf> {
     for file in ["doctor.txt", "host/server.toml", "host/server.log", "host/metrics.txt", "fleet/events.json"] {
         assert!(fs::metadata(inside.join(file))?.len() > 100, "{file}");
     }
+    assert_eq!(fs::read_to_string(inside.join("fleet/facts.txt"))?.matches("UUID:").count(), 2);
     let nodes: Value = serde_json::from_str(&fs::read_to_string(inside.join("fleet/nodes.json"))?)?;
     assert_eq!(nodes["items"].as_array().map(Vec::len), Some(2), "{nodes}");
     Ok(inside)

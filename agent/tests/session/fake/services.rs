@@ -116,7 +116,7 @@ impl Service {
             (world.certificate_age, world.stranger)
         };
         let (certificate_chain, fingerprint) = self.shared.pki.issue(&statement.csr_der, node_id, age, stranger);
-        let facts = statement.facts.clone().unwrap_or_default();
+        let facts = statement.facts.clone().unwrap_or_default().0;
         self.shared.change(|world| {
             let node = world.nodes.entry(node_id.to_owned()).or_insert_with(|| Known {
                 fingerprint: String::new(),

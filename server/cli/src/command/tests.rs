@@ -9,10 +9,10 @@ mod servers;
 mod waiting;
 
 use clap::Parser as _;
+use muster_cluster::Facts;
 use muster_cluster::{ClusterSpec, NamedNode, NodeName, Pool, Role};
 use muster_proto::Timestamp as At;
 use muster_proto::admin::v1::{Cluster, Node, Status};
-use muster_proto::enrolment::v1::Facts;
 
 use super::enrolment::testing::PIN;
 use super::{call, refuse_early};
@@ -122,7 +122,7 @@ fn mk_node(id: &str, name: &str, phase: &str) -> Node {
         connected: true,
         key_fingerprint: format!("sha256:{}", "ab".repeat(32)),
         facts_revision: 3,
-        facts: Some(Facts { hostname: "localhost".into(), ..Facts::default() }),
+        facts: Some(Facts { hostname: "localhost".into(), ..Facts::default() }.into()),
         ..Node::default()
     }
 }

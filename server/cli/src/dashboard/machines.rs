@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use muster_cluster::Role;
 use muster_proto::admin::v1::{Cluster, Node, Permit, Token};
-use muster_proto::enrolment::v1::Facts;
 use serde::{Deserialize, Serialize};
 
 use super::board::{Records, now};
@@ -80,25 +79,29 @@ pub(super) fn since(node: &Node) -> i64 {
     node.phase_since.as_ref().or(node.created.as_ref()).map_or(0, |at| at.seconds)
 }
 
-/// What is known of who it is, line by line. Host name, product, numbers and addresses are its own
-/// word.
+/// What the fleet knows of who it is, line by line.
 pub(super) fn identity(node: &Node) -> Vec<(&'static str, String)> {
-    let none = Facts::default();
-    let facts = node.facts.as_ref().unwrap_or(&none);
-    let rows = [
+    printable([
         ("Key", node.key_fingerprint.clone()),
         ("Cluster", node.cluster.clone()),
         ("Pool", node.pool.clone()),
         ("Let in by", node.assurance.clone()),
-        ("Host name", facts.hostname.clone()),
-        ("Product", format!("{} {}", facts.manufacturer, facts.product)),
-        ("Serial", facts.serial.clone()),
-        ("UUID", facts.uuid.clone()),
-        ("MAC", facts.macs.join(", ")),
-        ("Addresses", facts.addresses.join(", ")),
         ("Agent", node.agent_version.clone()),
         ("Id", node.id.clone()),
-    ];
+    ])
+}
+
+/// The heading above [`claims`].
+pub(super) const CLAIMS: &str = "What the machine says of itself";
+
+/// Its facts, then its preflight report, line by line.
+pub(super) fn claims(node: &Node) -> Vec<(&'static str, String)> {
+    let facts = node.facts.iter().flat_map(|facts| facts.rows());
+    printable(facts.chain(node.preflight.iter().flat_map(|report| report.rows())))
+}
+
+/// The rows that have a value, with control characters and invisible ones written out.
+pub(super) fn printable(rows: impl IntoIterator<Item = (&'static str, String)>) -> Vec<(&'static str, String)> {
     rows.into_iter().filter(|(_, value)| !value.trim().is_empty()).map(|(name, value)| (name, plain(&value))).collect()
 }
 

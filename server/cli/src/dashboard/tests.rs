@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 use axum::Router;
 use axum::body::{Body, to_bytes};
 use http::{Extensions, HeaderMap, Request, header};
+use muster_cluster::Facts;
 use muster_cluster::{ClusterSpec, Pool};
 use muster_proto::admin::v1::{Cluster, Node, PhaseTime, Token};
-use muster_proto::enrolment::v1::Facts;
 use tokio::sync::mpsc::Receiver;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
@@ -128,7 +128,7 @@ pub(super) fn mk_node(number: usize, phase: &str) -> Node {
         phase: phase.into(),
         connected: true,
         assurance: "Token".into(),
-        facts: Some(facts),
+        facts: Some(facts.into()),
         timeline: vec![PhaseTime { phase: "Joining".into(), entered_unix_ms: 1, left_unix_ms: 5_000 }],
         ..Node::default()
     }

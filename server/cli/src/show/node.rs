@@ -1,9 +1,8 @@
 //! Nodes.
 
 use jiff::Timestamp;
+use muster_cluster::Facts;
 use muster_proto::admin::v1::{Node, StepStatus};
-use muster_proto::enrolment::v1::Facts;
-use muster_proto::join::v1::{Finding, Preflight};
 
 use super::{Columns, Fields};
 use crate::console::{Paint, Table, age, age_since, span, stamp};
@@ -24,7 +23,7 @@ pub(crate) fn node_table(nodes: &[Node], wide: bool, now: Timestamp) -> Table {
 
 fn cells(node: &Node, now: Timestamp) -> [String; 14] {
     let none = Facts::default();
-    let facts = node.facts.as_ref().unwrap_or(&none);
+    let facts = node.facts.as_deref().unwrap_or(&none);
     let mac = if facts.boot_mac.is_empty() { facts.macs.first() } else { Some(&facts.boot_mac) };
     [
         label(node).to_owned(),
@@ -118,13 +117,7 @@ pub(crate) fn node_fields(node: &Node, now: Timestamp) -> Fields {
         .add("Boot id", node.boot_id.clone())
         .add("Created", stamp(node.created.as_ref()))
         .add("Last seen", stamp(node.last_seen.as_ref()));
-    if let Some(facts) = &node.facts {
-        fields.section(format!("Claimed by the machine (revision {})", node.facts_revision));
-        claims(&mut fields, facts);
-    }
-    if let Some(preflight) = &node.preflight {
-        preflight_fields(&mut fields, preflight);
-    }
+    claims(&mut fields, node);
     requests(&mut fields, node);
     steps(&mut fields, &node.steps);
     failure(&mut fields, node, now);
@@ -164,51 +157,17 @@ fn certificate(node: &Node) -> String {
     }
 }
 
-/// What a machine says about itself.
-pub(crate) fn claims(fields: &mut Fields, facts: &Facts) {
-    let labels: Vec<String> = facts.labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
-    let dropped: Vec<String> =
-        facts.dropped.iter().map(|dropped| format!("{} {:?}", dropped.field, dropped.value)).collect();
-    fields
-        .below("Hostname", facts.hostname.clone())
-        .below("UUID", facts.uuid.clone())
-        .below("Serial", facts.serial.clone())
-        .below("Asset", facts.asset.clone())
-        .below("Board serial", facts.board_serial.clone())
-        .below("Manufacturer", facts.manufacturer.clone())
-        .below("Product", facts.product.clone())
-        .below("MACs", facts.macs.join(", "))
-        .below("Boot MAC", facts.boot_mac.clone())
-        .below("Addresses", facts.addresses.join(", "))
-        .below("Architecture", facts.architecture.clone())
-        .below("Wants role", facts.wanted_role.clone())
-        .below("Wants name", facts.wanted_node_name.clone())
-        .below("Labels", labels.join(", "))
-        .below("Dropped", dropped.join(", "))
-        .below("State", if facts.ephemeral_state { "ephemeral: keys are lost at a reboot" } else { "" });
-}
-
-fn preflight_fields(fields: &mut Fields, preflight: &Preflight) {
-    let ports: Vec<String> = preflight.ports_in_use.iter().map(ToString::to_string).collect();
-    fields
-        .section("Preflight")
-        .below("kubeadm", preflight.kubeadm_version.clone())
-        .below("kubelet", preflight.kubelet_version.clone())
-        .below("kubectl", preflight.kubectl_version.clone())
-        .below("Runtime", preflight.container_runtime.clone())
-        .below("CRI socket", preflight.cri_socket.clone())
-        .below("Kernel", preflight.kernel.clone())
-        .below("Swap", if preflight.swap_on { "on" } else { "off" })
-        .below("Ports in use", ports.join(", "))
-        .below("Leftovers", preflight.leftovers.join(", "));
-    for finding in &preflight.findings {
-        fields.below("Finding", finding_text(finding));
+/// What a machine says about itself: its facts, and its preflight report if it has sent one.
+pub(crate) fn claims(fields: &mut Fields, node: &Node) {
+    let title = format!("Claimed by the machine (revision {})", node.facts_revision);
+    let facts = node.facts.as_ref().map(|facts| (title, facts.rows()));
+    let preflight = node.preflight.as_ref().map(|report| ("Preflight".to_owned(), report.rows()));
+    for (title, rows) in facts.into_iter().chain(preflight) {
+        fields.section(title);
+        for (label, value) in rows {
+            fields.below(label, value);
+        }
     }
-}
-
-fn finding_text(finding: &Finding) -> String {
-    let weight = if finding.fatal { "holds the join back" } else { "warning" };
-    format!("{}: {} ({weight})", finding.check, finding.message)
 }
 
 fn steps(fields: &mut Fields, steps: &[StepStatus]) {

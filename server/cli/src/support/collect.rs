@@ -22,7 +22,7 @@ use crate::console::{Document, json_pretty, plain, stamp};
 use crate::doctor::host::{HostAnswers, HostLook};
 use crate::doctor::{Diagnosis, Fleet, Measurements};
 use crate::exit::Failure;
-use crate::show::{is_phase, label};
+use crate::show::{Fields, claims, is_phase, label};
 
 /// Last lines of a log in the journal, and bytes of one in a file.
 const LOG_LINES: &str = "--lines=10000";
@@ -203,6 +203,11 @@ fn lists(fleet: &Fleet, bundle: &mut Bundle) -> Result<(), Failure> {
         let nodes = NodeList { items: fleet.nodes.clone() };
         let what = "machines: what they are, their steps, and what went wrong";
         bundle.add("fleet/nodes.json", what, document("NodeList", &nodes)?);
+        let mut fields = Fields::default();
+        for node in &fleet.nodes {
+            claims(fields.add("Node", label(node)), node);
+        }
+        bundle.add("fleet/facts.txt", "what each machine says of itself", fields.render());
     }
     if fleet.has("events") {
         let events = EventList { items: fleet.events.clone() };

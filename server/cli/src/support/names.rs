@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write as _;
 use std::net::IpAddr;
 
-use muster_cluster::Selector;
+use muster_cluster::facts::Identifies;
+use muster_cluster::{Facts, Selector};
 use muster_proto::admin::v1::{Operator, Status, Token};
-use muster_proto::enrolment::v1::Facts;
 
 use super::reasons;
 use super::secrets::{escape, without, without_pem};
@@ -63,7 +63,8 @@ impl Names {
         }
         for node in &fleet.nodes {
             self.add("node", &node.name);
-            node.facts.iter().for_each(|facts| self.add_facts(facts));
+            node.facts.iter().for_each(|facts| self.add_claims(facts.identities()));
+            node.preflight.iter().for_each(|report| self.add_claims(report.identities()));
         }
         // Some are gone, and their events are not.
         for event in &fleet.events {
@@ -94,8 +95,8 @@ impl Names {
 
     /// Of a machine that may not have come yet.
     fn add_selector(&mut self, selector: &Selector) {
-        let Selector { hostname, serial, board_serial, asset, labels, .. } = selector.clone();
-        self.add_facts(&Facts { hostname, serial, board_serial, asset, labels, ..Facts::default() });
+        let Selector { hostname, uuid, serial, board_serial, asset, labels, .. } = selector.clone();
+        self.add_claims(Facts { hostname, uuid, serial, board_serial, asset, labels, ..Facts::default() }.identities());
     }
 
     /// Learns how this host and its user are called.
@@ -108,13 +109,16 @@ impl Names {
         self.add("user", &user.unwrap_or_default().to_string_lossy());
     }
 
-    fn add_facts(&mut self, facts: &Facts) {
-        self.add_host(&facts.hostname);
-        self.add("node", &facts.wanted_node_name);
-        for serial in [&facts.serial, &facts.board_serial, &facts.asset] {
-            self.add("serial", serial);
+    fn add_claims<'a>(&mut self, claims: impl Iterator<Item = (Identifies, &'a str)>) {
+        for (identifies, claim) in claims.filter(|(identifies, _)| *identifies != Identifies::No) {
+            // As it will stand in texts and in JSON.
+            for form in [claim, &plain(claim), serde_json::Value::from(claim).to_string().trim_matches('"')] {
+                match identifies {
+                    Identifies::As(kind) => self.add(kind, form),
+                    _ => self.add_host(form),
+                }
+            }
         }
-        facts.labels.values().for_each(|value| self.add("label", value));
     }
 
     fn add_servers(&mut self, status: &Status) {
@@ -296,7 +300,7 @@ mod tests {
             labels: [("site".to_owned(), "frankfurt".to_owned())].into(),
             ..Facts::default()
         };
-        let node = Node { name: "cp-1".into(), facts: Some(facts), ..Node::default() };
+        let node = Node { name: "cp-1".into(), facts: Some(facts.into()), ..Node::default() };
         let gone = Event { node_name: "cp-9".into(), ..Event::default() };
         let mut names = Names::default();
         names.learn(&Fleet { nodes: vec![node], events: vec![gone], ..Fleet::default() }, &[]);
@@ -316,10 +320,28 @@ mod tests {
     }
 
     #[test]
+    fn a_claim_that_identifies_is_hidden_in_rows_and_in_json_whatever_its_form() {
+        let facts = Facts {
+            uuid: "secret7".into(),
+            asset: "secret\u{7}\"8".into(),
+            macs: vec!["secret9".into()],
+            product: "PowerEdge".into(),
+            ..Facts::default()
+        };
+        let rows: Vec<String> = facts.rows().iter().map(|(_, value)| plain(value)).collect();
+        let text = format!("{} {}", rows.join(" "), serde_json::json!(facts));
+        let mut names = Names::default();
+        let nodes = vec![Node { facts: Some(facts.into()), ..Node::default() }];
+        names.learn(&Fleet { nodes, ..Fleet::default() }, &[]);
+        let hidden = names.hide(&text);
+        assert!(!hidden.contains("secret") && hidden.contains("PowerEdge"), "{hidden}");
+    }
+
+    #[test]
     fn a_machine_with_a_strange_name_does_not_bring_the_names_of_others_back() {
         let named = |name: &str, hostname: &str| Node {
             name: name.into(),
-            facts: Some(Facts { hostname: hostname.into(), ..Facts::default() }),
+            facts: Some(Facts { hostname: hostname.into(), ..Facts::default() }.into()),
             ..Node::default()
         };
         for strange in ["\"", "", "-", "1\"", " ,", "\\n", "p-1\"", ": \"c"] {

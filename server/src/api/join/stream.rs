@@ -9,8 +9,10 @@ use muster_proto::join::v1::{
 use muster_state::{
     Bytes, Refusal,
     command::{CompleteTask, RecordDetached, RecordHello},
+    facts::{Facts, Preflight},
     limits::{CLAIM_MAX, PROBE_MS, clip_to},
     record::{Attachment, CustodianTask},
+    version::leave_out_newer,
 };
 use tokio::{
     sync::{mpsc, oneshot},
@@ -61,12 +63,14 @@ impl NodeStream {
     }
 
     fn command_of(&self, hello: Hello) -> Result<RecordHello, Status> {
+        let mut facts = hello.facts.unwrap_or_default().0.accepted().map_err(Status::invalid_argument)?;
+        let preflight = self.accept(&mut facts, hello.preflight.unwrap_or_default().0);
         Ok(RecordHello {
             node: self.node.id.clone(),
             boot_id: hello.boot_id,
             agent_version: hello.agent_version,
-            facts: wire::facts::parse(hello.facts.unwrap_or_default()).map_err(Status::invalid_argument)?,
-            preflight: wire::preflight::parse(hello.preflight.unwrap_or_default(), self.server.ledger.clock_ms()),
+            facts,
+            preflight,
             rehearsed: hello.rehearsed,
             stream: Some(self.attachment()),
             key: None,
@@ -74,6 +78,14 @@ impl NodeStream {
             streams: 0,
             relayed: false,
         })
+    }
+
+    /// The report as it is proposed. What the state's version does not have yet is taken out of it,
+    /// and out of the facts.
+    fn accept(&self, facts: &mut Facts, preflight: Preflight) -> Preflight {
+        let mut preflight = preflight.accepted(self.server.ledger.clock_ms());
+        leave_out_newer(self.server.ledger.read(|state| state.version), facts, &mut preflight);
+        preflight
     }
 
     /// The fleet believes that the agent is attached by this stream.
@@ -249,7 +261,7 @@ async fn take(stream: &NodeStream, message: FromAgent) -> Result<(), Status> {
     let NodeStream { server, node, .. } = stream;
     match message {
         FromAgent::Hello(hello) => server.ledger.propose(stream.command_of(hello)?).await.map_err(status::of_propose),
-        FromAgent::Preflight(preflight) => fresh_preflight(stream, preflight).await,
+        FromAgent::Preflight(preflight) => fresh_preflight(stream, preflight.0).await,
         FromAgent::Probe(Probe {}) => match last_hello(stream) {
             Some(known) => server.ledger.propose(known).await.map_err(status::of_propose),
             None => Ok(()),
@@ -267,10 +279,9 @@ async fn take(stream: &NodeStream, message: FromAgent) -> Result<(), Status> {
     }
 }
 
-async fn fresh_preflight(stream: &NodeStream, preflight: muster_proto::join::v1::Preflight) -> Result<(), Status> {
-    let Some(known) = last_hello(stream) else { return Ok(()) };
-    let command =
-        RecordHello { preflight: wire::preflight::parse(preflight, stream.server.ledger.clock_ms()), ..known };
+async fn fresh_preflight(stream: &NodeStream, preflight: Preflight) -> Result<(), Status> {
+    let Some(mut command) = last_hello(stream) else { return Ok(()) };
+    command.preflight = stream.accept(&mut command.facts, preflight);
     stream.server.ledger.propose(command).await.map_err(status::of_propose)
 }
 

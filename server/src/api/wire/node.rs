@@ -11,7 +11,7 @@ use muster_state::{
 };
 use strum::VariantArray as _;
 
-use super::{facts, preflight, time::timestamp};
+use super::time::timestamp;
 use crate::operations::OperationError;
 
 /// Who says that a node of a detached cluster is Ready: its own agent.
@@ -36,8 +36,8 @@ pub fn render(state: &State, node: &Node) -> Wire {
         assurance: node.placement().map(|placement| format!("{:?}", placement.assurance)).unwrap_or_default(),
         key_fingerprint: if node.is_proven() { node.identity.key.to_string() } else { String::new() },
         facts_revision: node.facts_revision,
-        facts: Some(facts::render(&node.facts)),
-        preflight: node.preflight.as_ref().map(preflight::render),
+        facts: Some(node.facts.clone().into()),
+        preflight: node.preflight.clone().map(Into::into),
         connected: node.attached.is_some(),
         rehearsed: node.rehearsed,
         locked: node.locked.is_some(),

@@ -8,7 +8,6 @@ use muster_state::{
 };
 use prost::Message as _;
 
-use super::facts;
 use crate::{
     operations::{admit_server, enrol_machine},
     peers::backend::ProofAsk,
@@ -76,6 +75,6 @@ pub fn parse_machine(signed: &[u8]) -> Result<enrol_machine::Claims, String> {
     else {
         return Err("the statement is no enrolment statement".to_owned());
     };
-    let facts = facts::parse(facts.unwrap_or_default())?;
+    let facts = facts.unwrap_or_default().0.accepted()?;
     Ok(enrol_machine::Claims { nonce, fleet, csr_der, sealing_key: sealing_public_key, facts, certificate })
 }

@@ -68,7 +68,7 @@ impl Enrol {
             return Err(Refusal::invalid("csr", format!("is longer than {} bytes", limits::CSR_MAX)));
         }
         self.facts = self.facts.bounded();
-        self.facts.check_length()?;
+        self.facts.check_length().map_err(|problem| Refusal::invalid("facts", problem))?;
         self.from = limits::clip_to(&self.from, limits::CLAIM_MAX);
         let known = state.index.by_key(&self.key).cloned();
         let id = match known {
@@ -123,7 +123,8 @@ impl Enrol {
     fn queued(self, state: &mut State, context: Context, id: NodeId) -> Result<NodeId, Refusal> {
         let node = state.node(&id)?;
         let Decision { standing, redeems, replaces } = self.decide(state, context, Some(node))?;
-        let (was_probed, has_new_marks) = (node.probed_ms.is_some(), !node.facts.has_marks_of(&self.facts));
+        let (was_probed, has_new_marks) =
+            (node.probed_ms.is_some(), !crate::twins::same_marks(&node.facts, &self.facts));
         take_place(state, replaces.as_ref());
         if matches!(standing, Standing::Admitted(_)) {
             state.readmit(&self.key, &self.facts);

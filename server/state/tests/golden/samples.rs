@@ -17,7 +17,7 @@ use muster_state::{
         RemoveWaiting, RenewAuthorities, RenewEnrolmentToken, RenewIdentity, ReplaceCertificateKey, Report, RetryNode,
         RevokeToken, ServerRequested, StepOutcome, Sweep, TaskOutcome, UnlockNode, UpdateCluster,
     },
-    facts::{Finding, Preflight, Selector},
+    facts::{Dropped, Finding, Preflight, Selector},
     record::{
         Attachment, CaCertificate, Certificate, EtcdMember, Observation, Origin, PermitKind, Purpose, Role,
         StepKind as Step, TaskKind,
@@ -107,7 +107,7 @@ fn machines() -> Vec<(&'static str, CommandEnvelope)> {
     let (node, key) = (|| "n1".into(), digest(1));
     let mut enrol = world::enrol(1, Some(("t1".into(), digest(3))));
     enrol.facts.labels.insert("rack".into(), "7".into());
-    enrol.facts.dropped.push(("serial".into(), "To Be Filled By O.E.M.".into()));
+    enrol.facts.dropped.push(Dropped { field: "serial".into(), value: "To Be Filled By O.E.M.".into() });
     let approve = ApproveNode {
         node: node(),
         key,

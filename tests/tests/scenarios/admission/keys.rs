@@ -2,7 +2,7 @@
 //! that.
 
 use anyhow::{Result, ensure};
-use muster_agent::Facts;
+use muster_agent::facts;
 
 use super::{Site, text};
 
@@ -26,7 +26,7 @@ fn the_role_approve_lets_workers_in_and_is_neither_offered_nor_allowed_a_control
 
 /// An inventory that has the machine of that name.
 fn import(site: &Site, name: &str, pool: &str) -> Result<()> {
-    let rack = site.file("rack.csv", &format!("name,pool,serial\n{name},{pool},{}\n", Facts::invented(name).serial))?;
+    let rack = site.file("rack.csv", &format!("name,pool,serial\n{name},{pool},{}\n", facts::invented(name).serial))?;
     site.run(&format!("node import {rack}")).map(drop)
 }
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
+use muster_cluster::Facts;
 use muster_proto::admin::v1::{Cluster, Event, Node, Permit, Server, Token};
-use muster_proto::enrolment::v1::Facts;
 use serde::Serialize;
 
 use crate::args::Format;
@@ -65,7 +65,7 @@ impl Item for Node {
 
     fn note(&self) -> Option<String> {
         let is_special = |facts: &Facts| !facts.refused_token.is_empty() || !facts.was_node.is_empty();
-        let is_due = self.has_twin || self.next.is_empty() || self.facts.as_ref().is_some_and(is_special);
+        let is_due = self.has_twin || self.next.is_empty() || self.facts.as_deref().is_some_and(is_special);
         (is_due && !self.from.is_empty()).then(|| format!("{}: {}", self.id, self.message))
     }
 

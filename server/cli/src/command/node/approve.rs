@@ -25,10 +25,7 @@ pub(super) async fn run(
     let place = place(args, &node, session, cluster).await?;
     let mut fields = show::Fields::default();
     fields.add("Node", node.id.clone()).add("Key fingerprint", node.key_fingerprint.clone());
-    if let Some(facts) = &node.facts {
-        fields.section(format!("Claimed by the machine (revision {})", node.facts_revision));
-        show::claims(&mut fields, facts);
-    }
+    show::claims(&mut fields, &node);
     let refuse = format!("muster node deny {}", plain(&node.id));
     let applicant = Applicant { kind: "node", fingerprint: &node.key_fingerprint, fields, refuse };
     compare(&applicant, args.fingerprint.as_deref(), args.yes, console)?;

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
+use muster_cluster::Facts;
 use muster_cluster::{ClusterSpec, NodeName, Role, claim};
 use muster_proto::admin::v1::{ApproveNodeRequest, Node};
-use muster_proto::enrolment::v1::Facts;
 use muster_trust::Pin;
 
 use crate::client::request_id;

@@ -51,11 +51,11 @@ async fn all_machines_that_the_file_names_are_let_in_after_one_look_at_what_diff
 
 #[tokio::test]
 async fn workers_that_lost_their_keys_take_their_own_places_by_one_command() {
-    let facts = |serial: &str| muster_proto::enrolment::v1::Facts { serial: serial.into(), ..Default::default() };
+    let facts = |serial: &str| muster_cluster::Facts { serial: serial.into(), ..Default::default() };
     let of = |id: &str, name: &str, phase: &str, serial: &str| Node {
         cluster: "prod".into(),
         pool: "w".into(),
-        facts: Some(facts(serial)),
+        facts: Some(facts(serial).into()),
         ..mk_node(id, name, phase)
     };
     let waits = |id: &str, was: &str, serial: &str| Node {

@@ -82,7 +82,8 @@ fn actions(view: &View<'_>, node: &Node) -> Markup {
 fn identity(node: &Node) -> Markup {
     html! {
         dl { @for (name, value) in machines::identity(node) { dt { (name) } dd { (value) } } }
-        p.note { "Host name, product, numbers and addresses are what the machine says of itself." }
+        p.note { (machines::CLAIMS) ":" }
+        dl { @for (name, value) in machines::claims(node) { dt { (name) } dd { (value) } } }
     }
 }
 

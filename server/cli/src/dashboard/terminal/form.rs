@@ -15,7 +15,7 @@ use crate::console::plain;
 use crate::dashboard::actions::{Action, approval};
 use crate::dashboard::board::Records;
 use crate::dashboard::choices::{self, places, twins};
-use crate::dashboard::machines::{Kind, called, identity};
+use crate::dashboard::machines::{Kind, called, printable};
 
 /// No wider than that: lines stay readable.
 const WIDTH: u16 = 100;
@@ -76,8 +76,9 @@ impl Form {
         }
         let mut about = vec![("", "Compare its key with the one on the machine's own screen:".to_owned())];
         about.push(("", plain(&node.key_fingerprint)));
-        let is_claim = |(name, _): &(&str, String)| !["Key", "Cluster", "Pool", "Let in by", "Agent"].contains(name);
-        about.extend(identity(node).into_iter().filter(is_claim));
+        // All of it must fit the window.
+        about.extend(printable(node.facts.iter().flat_map(|facts| facts.summary().rows())));
+        about.push(("Id", plain(&node.id)));
         Self::new(format!("Let {} in", called(node)), about, fields, "let it in", What::Approve(approval(node)))
     }
 

@@ -7,7 +7,7 @@ use super::text::{Paint, QUIET, STRONG, column, field, fold, wrap};
 use super::time;
 use crate::console::plain;
 use crate::dashboard::board::Records;
-use crate::dashboard::machines::{Kind, age, called, for_ms, identity, since};
+use crate::dashboard::machines::{CLAIMS, Kind, age, called, claims, for_ms, identity, since};
 use crate::show;
 
 /// So many events are shown, the latest.
@@ -65,8 +65,8 @@ pub(super) fn state(node: &Node, paint: Paint, room: usize) -> Lines {
 pub(super) fn who(node: &Node, room: usize) -> Lines {
     let mut lines = vec![title("Identity")];
     lines.extend(identity(node).into_iter().flat_map(|(name, value)| field(name, &value, room)));
-    let own_word = "Host name, product, numbers and addresses are what the machine says of itself.";
-    lines.extend(wrap(own_word, room).into_iter().map(|line| Line::styled(line, QUIET)));
+    lines.extend(wrap(CLAIMS, room).into_iter().map(|line| title(&line)));
+    lines.extend(claims(node).into_iter().flat_map(|(name, value)| field(name, &value, room)));
     lines
 }
 

@@ -98,6 +98,7 @@ fn ten_thousand_machines_are_drawn_and_searched_within_a_second() {
     assert!(text.contains("1 of 10000 machines") && text.contains("w-004711"), "{text}");
     seat.press(KeyCode::Enter);
     seat.press(KeyCode::Enter);
+    seat.press(KeyCode::End);
     assert!(seat.text().contains("S004711"), "{}", seat.text());
 }
 

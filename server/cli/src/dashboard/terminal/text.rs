@@ -101,18 +101,18 @@ pub(super) fn fold(text: &str, room: usize) -> Vec<String> {
 
 /// `name  value`, the value on as many lines as it needs.
 pub(super) fn field(name: &str, value: &str, room: usize) -> Vec<Line<'static>> {
-    const NAMES: usize = 10;
+    let names = (width(name) + 1).max(14);
     // A key is compared whole: it stays on one line where there is one for it.
-    let own_line = width(value) + NAMES > room && width(value) + 2 <= room && !value.contains(' ');
+    let own_line = width(value) + names > room && width(value) + 2 <= room && !value.contains(' ');
     let mut lines = Vec::new();
     if own_line {
         lines.push(Line::styled(name.to_owned(), QUIET));
         lines.push(Line::raw(format!("  {}", plain(value))));
         return lines;
     }
-    for (number, part) in wrap(value, room.saturating_sub(NAMES)).into_iter().enumerate() {
+    for (number, part) in wrap(value, room.saturating_sub(names)).into_iter().enumerate() {
         let name = if number == 0 { name } else { "" };
-        lines.push(Line::from(vec![Span::styled(column(name, NAMES), QUIET), Span::raw(part)]));
+        lines.push(Line::from(vec![Span::styled(column(name, names), QUIET), Span::raw(part)]));
     }
     lines
 }

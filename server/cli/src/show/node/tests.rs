@@ -1,8 +1,8 @@
 //! Nodes as people see them.
 
+use muster_cluster::facts::Dropped;
 use muster_proto::Timestamp as At;
 use muster_proto::admin::v1::{Event, LastFailure, PhaseTime};
-use muster_proto::enrolment::v1::Dropped;
 
 use super::*;
 use crate::console::testing::noon;
@@ -36,7 +36,7 @@ fn mk_node() -> Node {
         assurance: "Bound".into(),
         key_fingerprint: "sha256:abab".into(),
         facts_revision: 2,
-        facts: Some(mk_facts()),
+        facts: Some(mk_facts().into()),
         connected: true,
         rehearsed: true,
         attempt: 1,

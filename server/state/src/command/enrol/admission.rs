@@ -146,7 +146,7 @@ pub(super) fn returns(
 /// The node that this token was made for and has let in, if the hardware may be that node's.
 fn own_node<'a>(state: &'a State, token: &EnrolmentToken, facts: &Facts) -> Option<&'a Node> {
     let node = state.node_named(&token.cluster, token.node_name.as_ref()?)?;
-    (node.enrolment_token.as_ref() == Some(&token.id) && node.facts.is_like(facts)).then_some(node)
+    (node.enrolment_token.as_ref() == Some(&token.id) && crate::twins::are_alike(&node.facts, facts)).then_some(node)
 }
 
 impl State {

@@ -1,0 +1,113 @@
+//! Bounds, cleaning and rows of what machines tell.
+
+use serde_json::json;
+
+use super::*;
+use crate::claim::{CLAIM_MAX, TEXT_MAX};
+
+fn finding(check: &str, fatal: bool) -> Finding {
+    Finding { check: check.into(), message: "do this".into(), fatal }
+}
+
+#[test]
+fn json_has_the_names_that_scripts_read_and_nothing_that_is_empty() {
+    let facts = Facts { uuid: "u".into(), board_serial: "b".into(), ephemeral_state: true, ..Facts::default() };
+    assert_eq!(json!(facts), json!({ "uuid": "u", "boardSerial": "b", "ephemeralState": true }));
+}
+
+#[test]
+fn what_a_newer_agent_tells_is_passed_over_but_the_state_does_not_read_it() {
+    let told = r#"{"kernel":"6.1","tpm":{"version":[2,0]},"findings":[{"check":"Swap","fatal":true,"lines":["a"]}]}"#;
+    let report: Preflight = crate::json::from_newer(told).unwrap();
+    assert_eq!((report.kernel.as_str(), report.passes()), ("6.1", false));
+    assert!(serde_json::from_str::<Preflight>(told).is_err());
+    assert!(crate::json::from_newer::<Facts>(r#"{"uuid":7}"#).is_err());
+}
+
+#[test]
+fn a_server_spells_marks_in_one_way_and_takes_no_sentence_for_a_day_or_a_token() {
+    let told = Facts {
+        uuid: " 7A0F\n".into(),
+        hostname: "N1".into(),
+        serial: "Ab".into(),
+        macs: vec!["BB".into(), "aa".into(), "bb".into()],
+        wrong_clock: "2026-12-23, which is right".into(),
+        refused_token: "abc is fine".into(),
+        ..Facts::default()
+    };
+    let clean =
+        json!({ "uuid": "7a0f", "hostname": "n1", "serial": "Ab", "macs": ["aa", "bb"], "refusedToken": "abc…" });
+    assert_eq!(json!(told.accepted().unwrap()), clean);
+    let day = Facts { wrong_clock: "2016-12-19".into(), ..Facts::default() };
+    assert_eq!(day.clone().accepted(), Ok(day));
+}
+
+#[test]
+fn a_server_refuses_a_long_text_a_long_list_and_facts_that_are_long_together() {
+    let long = || "x".repeat(TEXT_MAX + 1);
+    for (facts, why) in [
+        (json!({ "product": long() }), "a hardware fact is longer"),
+        (json!({ "addresses": [long()] }), "a hardware fact is longer"),
+        (json!({ "labels": { long(): "" } }), "a hardware fact is longer"),
+        (json!({ "macs": vec!["a"; LIST_MAX + 1] }), "more than 64 entries"),
+        (json!({ "addresses": vec!["x".repeat(TEXT_MAX); 8] }), "longer than 16384 bytes"),
+    ] {
+        let refusal = serde_json::from_value::<Facts>(facts).unwrap().accepted().unwrap_err();
+        assert!(refusal.contains(why), "{refusal}");
+    }
+    let at_the_bounds = Facts { product: "x".repeat(TEXT_MAX), macs: vec!["a".into(); LIST_MAX], ..Facts::default() };
+    assert!(at_the_bounds.accepted().is_ok());
+}
+
+#[test]
+fn the_state_cuts_every_text_and_list() {
+    let long = || "é".repeat(CLAIM_MAX);
+    let facts = Facts {
+        asset: long(),
+        macs: vec![long(); STORED_LIST_MAX + 1],
+        labels: (0..=STORED_LIST_MAX).map(|number| (format!("{number:04}{}", long()), long())).collect(),
+        dropped: vec![Dropped { field: long(), value: long() }],
+        ..Facts::default()
+    }
+    .bounded();
+    assert_eq!((facts.macs.len(), facts.labels.len()), (STORED_LIST_MAX, STORED_LIST_MAX));
+    let texts = facts.values().flat_map(|(_, value)| value.texts());
+    assert!(texts.filter(|text| !text.is_empty()).all(|text| text.len() == CLAIM_MAX));
+}
+
+#[test]
+fn warnings_do_not_push_out_what_holds_a_machine_back_and_the_server_sets_the_offset() {
+    let mut findings = vec![finding("Swap", false); LIST_MAX];
+    findings.push(Finding { message: "x".repeat(TEXT_MAX + 1), ..finding("Leftovers", true) });
+    let report = Preflight { findings, agent_unix_ms: 400, clock_offset_ms: 7, ..Preflight::default() }.accepted(1000);
+    assert_eq!((report.findings.len(), report.findings[0].message.len()), (LIST_MAX, TEXT_MAX));
+    assert_eq!((report.passes(), report.agent_unix_ms, report.clock_offset_ms), (false, 0, -600));
+}
+
+#[test]
+fn rows_show_what_is_set_and_has_a_label() {
+    let report = Preflight {
+        agent_unix_ms: 1,
+        swap_on: true,
+        ports_in_use: vec![2379, 6443],
+        joined: true,
+        findings: vec![finding("Swap", false), finding("Leftovers", true)],
+        ..Preflight::default()
+    };
+    let shown = json!([
+        ["Swap", "on"],
+        ["Ports in use", "2379, 6443"],
+        ["Member", "yes"],
+        ["Finding", "Swap: do this (warning)"],
+        ["Finding", "Leftovers: do this (holds the join back)"],
+    ]);
+    assert_eq!(json!(report.rows()), shown);
+}
+
+#[test]
+fn each_value_says_whether_it_identifies_a_machine() {
+    let facts = json!({ "hostname": "n1", "product": "box", "macs": ["a", "b"], "labels": { "site": "rome" } });
+    let facts: Facts = serde_json::from_value(facts).unwrap();
+    let told: Vec<_> = facts.identities().filter(|(_, text)| !text.is_empty()).collect();
+    assert_eq!(told, [(Host, "n1"), (No, "box"), (As("mac"), "a"), (As("mac"), "b"), (As("label"), "rome")]);
+}

@@ -1,0 +1,82 @@
+//! Messages with one field, `string json = 1`, that hold a serde type of `muster-cluster`. The JSON
+//! is parsed once, when the message is decoded. With `-o json` it is the object itself.
+
+use std::ops::{Deref, DerefMut};
+
+use prost::bytes::{Buf, BufMut};
+use prost::encoding::{DecodeContext, WireType, skip_field, string};
+use prost::{DecodeError, Message};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+/// Number of the one field.
+const FIELD: u32 = 1;
+
+/// A value as a message. Decoding passes over fields that this program does not know: the sender
+/// may be newer.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Json<T>(pub T);
+
+/// `muster.enrolment.v1.Facts`.
+pub type FactsJson = Json<muster_cluster::Facts>;
+/// `muster.join.v1.Preflight`.
+pub type PreflightJson = Json<muster_cluster::Preflight>;
+
+impl<T: Serialize> Json<T> {
+    fn text(&self) -> String {
+        // These types hold texts, numbers, lists and maps with texts as keys: all of that is JSON.
+        serde_json::to_string(&self.0).unwrap_or_default()
+    }
+}
+
+impl<T> Deref for Json<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.0
+    }
+}
+
+impl<T> DerefMut for Json<T> {
+    fn deref_mut(&mut self) -> &mut T {
+        &mut self.0
+    }
+}
+
+impl<T> From<T> for Json<T> {
+    fn from(value: T) -> Self {
+        Self(value)
+    }
+}
+
+impl<T: Default + Serialize + DeserializeOwned + Send + Sync> Message for Json<T> {
+    fn encode_raw(&self, buf: &mut impl BufMut) {
+        string::encode(FIELD, &self.text(), buf);
+    }
+
+    #[expect(deprecated, reason = "prost has no other way to say why a message can't be decoded")]
+    fn merge_field(
+        &mut self,
+        tag: u32,
+        wire_type: WireType,
+        buf: &mut impl Buf,
+        context: DecodeContext,
+    ) -> Result<(), DecodeError> {
+        if tag != FIELD {
+            return skip_field(wire_type, tag, buf, context);
+        }
+        let mut text = String::new();
+        string::merge(wire_type, &mut text, buf, context)?;
+        // serde's own words would repeat the sender's text.
+        self.0 = muster_cluster::json::from_newer(&text).map_err(|_| DecodeError::new("JSON of another form"))?;
+        Ok(())
+    }
+
+    fn encoded_len(&self) -> usize {
+        string::encoded_len(FIELD, &self.text())
+    }
+
+    fn clear(&mut self) {
+        self.0 = T::default();
+    }
+}
