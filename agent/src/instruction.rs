@@ -165,6 +165,8 @@ pub struct Instruction {
     pub cluster: String,
     /// The phase in people's words.
     pub phase: String,
+    /// The fleet counts the join as failed.
+    pub has_failed: bool,
     /// What is waited for, for the console.
     pub message: String,
     /// Start nothing new.

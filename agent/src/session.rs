@@ -259,7 +259,7 @@ impl Session {
             // A rehearsal takes on the cluster's version.
             self.clocks.preflight_at = Instant::now();
         }
-        if next.phase != "Failed" {
+        if !next.has_failed {
             self.clocks.failed_since = None;
         } else if self.clocks.failed_since.is_none() {
             self.clocks.failed_since = Some(Instant::now());

@@ -40,12 +40,14 @@ pub enum WireError {
 /// [`WireError::StepKind`]. The whole instruction is refused: leaving a step out would change the
 /// order of the others.
 pub fn instruction(message: join::Instruction) -> Result<Instruction, WireError> {
+    let phase = message.phase();
     Ok(Instruction {
         revision: message.revision,
         attempt: message.attempt,
         node_name: message.node_name,
         cluster: message.cluster,
-        phase: message.phase,
+        phase: phase.as_str_name().to_owned(),
+        has_failed: phase == enrolment::Phase::Failed,
         message: message.message,
         hold: message.hold,
         steps: message.steps.into_iter().map(step).collect::<Result<_, _>>()?,

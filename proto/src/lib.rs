@@ -32,6 +32,7 @@ pub mod join {
 /// Operators: clusters, pools, nodes, tokens, permits, events.
 pub mod admin {
     /// Version 1.
+    #[expect(clippy::large_enum_variant, reason = "generated: a message is decoded into it and taken apart at once")]
     pub mod v1 {
         tonic::include_proto!("muster.admin.v1");
         include!(concat!(env!("OUT_DIR"), "/muster.admin.v1.serde.rs"));

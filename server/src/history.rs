@@ -223,7 +223,7 @@ mod tests {
             sequence,
             at_ms: 1000 * sequence,
             warning: false,
-            reason: "NodeReady".to_owned(),
+            reason: muster_state::Reason::PhaseChanged,
             message: format!("node {sequence} is Ready"),
             cluster: None,
             node: None,

@@ -2,6 +2,7 @@
 //! refusals out.
 
 mod confirmed;
+mod journal;
 mod node_watch;
 #[cfg(test)]
 pub(crate) mod testing;
@@ -12,6 +13,7 @@ use std::{
 };
 
 use confirmed::Confirmed;
+pub use journal::{Journal, Revision};
 use muster_state::{Change, NodeId, Refusal, Request, State, TypedCommand};
 pub use node_watch::NodeWatch;
 use node_watch::NodeWatches;
@@ -20,7 +22,7 @@ use tracing::Instrument as _;
 
 use crate::web::metrics::{self, Proposal};
 use crate::web::traces;
-use muster_consensus::{Changes, Consensus, Update};
+use muster_consensus::{Changes, Consensus};
 use muster_storage::process;
 
 pub use muster_consensus::{Checkpoint, Margin, Member, MembershipError, Peer, ReadError, Role, Status};
@@ -190,6 +192,11 @@ impl Ledger {
         self.watches.watch_fleet()
     }
 
+    /// What has changed of late.
+    pub fn journal(&self) -> &Journal {
+        &self.watches.journal
+    }
+
     /// Whether this server votes, as far as it knows.
     pub fn votes(&self) -> bool {
         self.consensus.votes()
@@ -229,22 +236,6 @@ pub struct Watch {
     changes: Changes<State>,
 }
 
-/// What may look different.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Moved {
-    /// These nodes, or none.
-    Nodes(Vec<NodeId>),
-    /// Changes were missed: anything may.
-    Anything,
-}
-
-fn node_of(change: &Change) -> Option<NodeId> {
-    match change {
-        Change::Node(id) => Some(id.clone()),
-        Change::Cluster(_) | Change::Server(_) | Change::Event(_) | Change::Fleet | Change::Other => None,
-    }
-}
-
 /// The server is stopping: nothing more will change.
 #[derive(Debug, thiserror::Error)]
 #[error("the server is stopping")]
@@ -254,14 +245,5 @@ impl Watch {
     /// Waits until something of concern changed, or until changes were missed and it may have.
     pub async fn changed(&mut self) -> Result<(), Stopped> {
         self.changes.next().await.map(|_| ()).ok_or(Stopped)
-    }
-
-    /// The same, and says which nodes may look different.
-    pub async fn next(&mut self) -> Result<Moved, Stopped> {
-        match self.changes.next().await {
-            None => Err(Stopped),
-            Some(Update::Resync) => Ok(Moved::Anything),
-            Some(Update::Changed { changes, .. }) => Ok(Moved::Nodes(changes.iter().filter_map(node_of).collect())),
-        }
     }
 }

@@ -38,7 +38,7 @@ const ROOMS: &[(&str, &str)] = &[
     ("cli", "audit backup kubeadm pki suggestion"),
     // What a server does.
     // `kubernetes`: a cluster is looked at before it is brought in.
-    ("api", "backup clock kubeadm kubernetes ledger operations peers pki releases sessions sign_in suggestion web"),
+    ("api", "backup clock kubeadm kubernetes ledger operations peers pki releases sessions sign_in web"),
     // Above the api: a browser's calls are its operator's, made from inside. `cli`: the pages are
     // the command line's own.
     ("dashboard", "api cli operations sign_in web"),

@@ -205,9 +205,9 @@ impl Race {
         for (number, answer) in [first, second, third].into_iter().enumerate() {
             match answer {
                 Ok(EnrolmentOutcome::Issued(_)) => drop(self.winners.insert(number)),
-                Ok(EnrolmentOutcome::Refused(refused)) if refused.reason == "TokenSpent" => {}
+                Ok(EnrolmentOutcome::Refused(refused)) if refused.reason().as_str_name() == "TokenSpent" => {}
                 Ok(EnrolmentOutcome::Refused(refused)) if !refused.retryable => {
-                    bail!("{}: {}", refused.reason, refused.message)
+                    bail!("{}: {}", refused.reason().as_str_name(), refused.message)
                 }
                 _ => unanswered += 1,
             }

@@ -33,6 +33,7 @@ fn mk_instruction(attempt: u32, steps: Vec<Step>) -> Instruction {
         node_name: "n1".to_owned(),
         cluster: "prod".to_owned(),
         phase: "Joining".to_owned(),
+        has_failed: false,
         message: String::new(),
         hold: false,
         steps,

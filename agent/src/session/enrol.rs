@@ -7,6 +7,7 @@ use muster_proto::enrolment::v1 as proto;
 use muster_proto::enrolment::v1::enrol_request::Message as Said;
 use muster_proto::enrolment::v1::enrol_response::Message as Heard;
 use muster_proto::enrolment::v1::enrolment_service_client::EnrolmentServiceClient;
+use muster_proto::enrolment::v1::refused::Reason;
 use muster_trust::{Anchor, IdentityCell, Pin, ServerVerifier, client_config_with, statement};
 use prost::Message;
 use rustls::ClientConfig;
@@ -124,15 +125,18 @@ impl<'a> Applicant<'a> {
                     return Ok(*identity);
                 }
                 // To come again is the answer to a probe.
-                Ok(EnrolmentOutcome::Refused(refused)) if refused.reason == "Probe" => {
+                Ok(EnrolmentOutcome::Refused(refused)) if refused.reason() == Reason::Probe => {
                     (offset, tries, unreachable_since) = (at.wrapping_sub(1), 1, Instant::now());
                 }
                 Ok(EnrolmentOutcome::Refused(refused)) if settings.once && !refused.retryable => {
-                    return Err(Error::Refused { reason: refused.reason, message: refused.message });
+                    return Err(Error::Refused {
+                        reason: refused.reason().as_str_name().to_owned(),
+                        message: refused.message,
+                    });
                 }
                 Ok(EnrolmentOutcome::Refused(refused)) => {
                     unreachable_since = Instant::now();
-                    tracing::warn!(reason = %refused.reason, "not now: {}", refused.message);
+                    tracing::warn!(reason = %refused.reason().as_str_name(), "not now: {}", refused.message);
                     agent.status.tell(|now| now.message.clone_from(&refused.message));
                     self.after_refusal(&refused, at).await;
                 }
@@ -151,7 +155,7 @@ impl<'a> Applicant<'a> {
 
     /// Where its token does not let it in, the machine shows itself to operators without it.
     async fn after_refusal(&mut self, refused: &proto::Refused, at: usize) {
-        let waits_for_name = refused.reason == "NameTaken";
+        let waits_for_name = refused.reason() == Reason::NameTaken;
         let Some(token) = self.token.take_if(|_| is_about_token(refused) || waits_for_name) else { return };
         token.id().clone_into(&mut self.refused_token);
         if waits_for_name {
@@ -281,7 +285,10 @@ impl<'a> Applicant<'a> {
 
 /// Whether another token, or none, may get another answer.
 fn is_about_token(refused: &proto::Refused) -> bool {
-    refused.reason.starts_with("Token") || refused.reason == "NotYourToken"
+    matches!(
+        refused.reason(),
+        Reason::TokenUnknown | Reason::TokenExpired | Reason::TokenSpent | Reason::TokenRevoked | Reason::NotYourToken
+    )
 }
 
 fn protocol(what: &str) -> LinkError {

@@ -303,7 +303,8 @@ impl Dial {
             Ok(EnrolmentOutcome::Issued(identity)) if identity.node_id == self.identity.node_id => Ok(*identity),
             Ok(EnrolmentOutcome::Issued(_) | EnrolmentOutcome::Pending) => Err(LinkError::NotThisNode),
             Ok(EnrolmentOutcome::Refused(refused)) => {
-                Err(LinkError::Refused { reason: refused.reason, message: refused.message, passes: refused.retryable })
+                let reason = refused.reason().as_str_name().to_owned();
+                Err(LinkError::Refused { reason, message: refused.message, passes: refused.retryable })
             }
             Err(error) => Err(error),
         })

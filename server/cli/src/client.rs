@@ -10,6 +10,7 @@ pub(super) mod renewal;
 mod sealed;
 mod session;
 mod told;
+mod watch;
 
 #[cfg(test)]
 pub(super) mod testing;
@@ -17,6 +18,8 @@ pub(super) mod testing;
 mod tests;
 
 pub(super) use connect::Accept;
-pub(super) use follow::Patience;
+pub(super) use find::{one_node, readable};
+pub use follow::Patience;
 pub use session::{Client, Session, request_id};
 pub(super) use told::ResponseMetadata;
+pub use watch::{Update, Watch};

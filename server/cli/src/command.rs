@@ -16,6 +16,7 @@ mod help;
 mod join_command;
 mod node;
 mod operator;
+mod phase;
 mod pin;
 mod seal;
 mod server;

@@ -8,7 +8,7 @@ use tokio_util::sync::CancellationToken;
 use muster_consensus::mesh::{LONG, Mesh, until};
 use muster_consensus::{Consensus, Options, Peer, ServerId, fleet};
 use muster_secrets::seal::SealKey;
-use muster_state::{Bytes, command::*, record::ServerUrls, version};
+use muster_state::{Bytes, Reason, command::*, record::ServerUrls, version};
 use muster_storage::process::Simulated;
 use tempfile::TempDir;
 use tokio::task::AbortHandle;
@@ -144,7 +144,7 @@ impl Group {
 
     fn told(&self, at: usize) -> Vec<Option<u64>> {
         self.servers[at].ledger.read(|state| {
-            state.events.iter().filter(|event| event.reason == "StatesDiffer").map(|event| event.server).collect()
+            state.events.iter().filter(|event| event.reason == Reason::StatesDiffer).map(|event| event.server).collect()
         })
     }
 }

@@ -23,6 +23,7 @@ const TABLE: &[(&str, Listener)] = &[
     ("/muster.join.v1.JoinService/Attach", Listener::Nodes),
     ("/muster.join.v1.JoinService/Renew", Listener::Nodes),
     ("/muster.admin.v1.AdminService/GetStatus", Listener::Operators),
+    ("/muster.admin.v1.AdminService/Watch", Listener::Operators),
     ("/muster.admin.v1.AdminService/CreateCluster", Listener::Operators),
     ("/muster.admin.v1.AdminService/ImportCluster", Listener::Operators),
     ("/muster.admin.v1.AdminService/SetClusterCredentials", Listener::Operators),
@@ -31,7 +32,6 @@ const TABLE: &[(&str, Listener)] = &[
     ("/muster.admin.v1.AdminService/DeleteCluster", Listener::Operators),
     ("/muster.admin.v1.AdminService/RemoveEtcdMember", Listener::Operators),
     ("/muster.admin.v1.AdminService/ListNodes", Listener::Operators),
-    ("/muster.admin.v1.AdminService/WatchNodes", Listener::Operators),
     ("/muster.admin.v1.AdminService/ApproveNode", Listener::Operators),
     ("/muster.admin.v1.AdminService/DenyNode", Listener::Operators),
     ("/muster.admin.v1.AdminService/RetryNode", Listener::Operators),
@@ -80,7 +80,7 @@ const ROLES: &[(OperatorRole, &[&str])] = &[
             "GetStatus",
             "ListClusters",
             "ListNodes",
-            "WatchNodes",
+            "Watch",
             "ListTokens",
             "ListPermits",
             "ListEvents",
@@ -154,6 +154,16 @@ mod tests {
         assert_eq!((role("ListNodes"), role("ApproveNode")), (OperatorRole::Look, OperatorRole::Approve));
         for call in ["CreateToken", "CreateJoinCommand", "TakeBackup", "RemoveNode", "AddOperator", "Anything"] {
             assert_eq!(role(call), OperatorRole::Administer, "{call}");
+        }
+    }
+
+    #[test]
+    fn whoever_may_watch_may_list_each_kind_that_a_watch_shows() {
+        use muster_proto::admin::v1::Kind;
+        let role = |call: &str| role_for(&format!("/muster.admin.v1.AdminService/{call}"));
+        for kind in (1..).map_while(|number| Kind::try_from(number).ok()) {
+            let list = if kind == Kind::Status { "GetStatus".to_owned() } else { format!("List{kind:?}s") };
+            assert!(role(&list) <= role("Watch"), "{list}");
         }
     }
 

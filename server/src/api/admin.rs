@@ -17,8 +17,8 @@ mod seal;
 mod servers;
 mod stream;
 mod tokens;
+mod watch;
 mod watch_events;
-mod watch_nodes;
 
 use muster_proto::admin::v1::{
     AddOperatorRequest, ApplyClusterRequest, ApplyClusterResponse, ApproveNodeRequest, ApproveServerRequest, AuditLine,
@@ -32,7 +32,7 @@ use muster_proto::admin::v1::{
     RenewTokenRequest, RevokeOperatorRequest, RevokeTokenRequest, RotateAuthoritiesRequest, RotateDataKeyRequest, Seal,
     Server as ServerView, ServerList, ServerRequest, SetClusterCredentialsRequest, Status as Overview,
     TakeBackupRequest, TakeSnapshotRequest, TakeSnapshotResponse, Token, TokenList, TransferLeaderRequest,
-    TransferLeaderResponse, admin_service_server::AdminService,
+    TransferLeaderResponse, WatchRequest, WatchResponse, admin_service_server::AdminService,
 };
 use tonic::{Request, Response, Status};
 
@@ -50,7 +50,7 @@ pub struct Admin {
 
 #[tonic::async_trait]
 impl AdminService for Admin {
-    type WatchNodesStream = Streamed<Node>;
+    type WatchStream = Streamed<WatchResponse>;
     type WatchEventsStream = Streamed<Event>;
     type FollowLogsStream = Streamed<LogLine>;
     type TakeBackupStream = Streamed<BackupPart>;
@@ -58,6 +58,10 @@ impl AdminService for Admin {
 
     async fn get_status(&self, request: Request<GetStatusRequest>) -> RpcResult<Overview> {
         overview::get(&self.server, &request).await
+    }
+
+    async fn watch(&self, request: Request<WatchRequest>) -> RpcResult<Self::WatchStream> {
+        watch::start(&self.server, request)
     }
 
     async fn create_cluster(&self, request: Request<CreateClusterRequest>) -> RpcResult<Cluster> {
@@ -90,10 +94,6 @@ impl AdminService for Admin {
 
     async fn list_nodes(&self, request: Request<ListNodesRequest>) -> RpcResult<NodeList> {
         nodes::list(&self.server, request)
-    }
-
-    async fn watch_nodes(&self, request: Request<ListNodesRequest>) -> RpcResult<Self::WatchNodesStream> {
-        watch_nodes::start(&self.server, request)
     }
 
     async fn approve_node(&self, request: Request<ApproveNodeRequest>) -> RpcResult<Node> {

@@ -9,7 +9,7 @@ use std::{ops::RangeInclusive, pin::Pin, sync::Arc, time::Duration};
 use muster_proto::enrolment::v1::{
     Challenge, EnrolRequest, EnrolResponse, Hello, Issued, JoinServerResponse, Pending, Proof, Refused,
     enrol_request::Message as RequestMessage, enrol_response::Message as ResponseMessage,
-    enrolment_service_server::EnrolmentService,
+    enrolment_service_server::EnrolmentService, refused::Reason,
 };
 use muster_state::{
     NodeId, Refusal,
@@ -93,14 +93,18 @@ impl EnrolmentService for Enrolment {
 }
 
 /// Counts a refusal if it was the machine's identity that was refused, and not the moment.
-fn count(reason: &str) {
+fn count(reason: Reason) {
     let failure = match reason {
-        "TokenUnknown" | "TokenSpent" | "TokenExpired" | "TokenRevoked" | "NotYourToken" => {
+        Reason::TokenUnknown
+        | Reason::TokenSpent
+        | Reason::TokenExpired
+        | Reason::TokenRevoked
+        | Reason::NotYourToken => AuthenticationFailure::Token,
+        Reason::ServerTokenUnknown | Reason::ServerTokenSpent | Reason::ServerTokenExpired => {
             AuthenticationFailure::Token
         }
-        "ServerTokenUnknown" | "ServerTokenSpent" | "ServerTokenExpired" => AuthenticationFailure::Token,
-        "BadStatement" | "BadCertificateRequest" => AuthenticationFailure::Proof,
-        "Locked" => AuthenticationFailure::Locked,
+        Reason::BadStatement | Reason::BadCertificateRequest => AuthenticationFailure::Proof,
+        Reason::Locked => AuthenticationFailure::Locked,
         _ => return,
     };
     metrics::authentication_failed(failure);
@@ -115,7 +119,8 @@ enum End {
 
 impl From<Refusal> for End {
     fn from(refusal: Refusal) -> Self {
-        Self::Refused(refused(refusal.word(), refusal.to_string(), false))
+        let reason = Reason::from_str_name(refusal.word()).unwrap_or(Reason::Other);
+        Self::Refused(refused(reason, refusal.to_string(), false))
     }
 }
 
@@ -123,10 +128,10 @@ impl From<SignError> for End {
     fn from(error: SignError) -> Self {
         match error {
             SignError::Refused(refusal) => refusal.into(),
-            SignError::Statement(message) => Self::Refused(refused("BadStatement", message, false)),
-            SignError::Token(message) => Self::Refused(refused("TokenUnknown", message, false)),
-            SignError::Request(message) => Self::Refused(refused("BadCertificateRequest", message, false)),
-            other => Self::Refused(refused("Unavailable", other.to_string(), true)),
+            SignError::Statement(message) => Self::Refused(refused(Reason::BadStatement, message, false)),
+            SignError::Token(message) => Self::Refused(refused(Reason::TokenUnknown, message, false)),
+            SignError::Request(message) => Self::Refused(refused(Reason::BadCertificateRequest, message, false)),
+            other => Self::Refused(refused(Reason::Unavailable, other.to_string(), true)),
         }
     }
 }
@@ -141,8 +146,8 @@ async fn end<A>(
     let last = match ended {
         Ok(last) => Ok(last),
         Err(End::Refused(refused)) => {
-            tracing::info!(reason = refused.reason, from, "an enrolment was refused");
-            count(&refused.reason);
+            tracing::info!(reason = refused.reason().as_str_name(), from, "an enrolment was refused");
+            count(refused.reason());
             Ok(refuse(refused))
         }
         Err(End::Broken(status)) => Err(status),
@@ -193,7 +198,7 @@ async fn until_news<A>(
         () = answers.closed() => Err(End::Gone),
         () = server.stopping.cancelled() => Err(End::Broken(Status::unavailable("the server is stopping"))),
         changed = timeout_at(closing, changed) => match changed {
-            Err(_) => Err(End::Refused(refused("Unavailable", "still pending; come again".into(), true))),
+            Err(_) => Err(End::Refused(refused(Reason::Unavailable, "still pending; come again".into(), true))),
             Ok(changed) => changed.map_err(|_stopped| End::Gone),
         },
     }
@@ -216,7 +221,7 @@ async fn prove<A>(
         let next = if protocol > newest { "upgrade the servers first" } else { "install a newer program there" };
         let message =
             format!("this server speaks enrolment protocols {oldest} to {newest}, the other end {protocol}: {next}");
-        return Err(End::Refused(refused("BadStatement", message, false)));
+        return Err(End::Refused(refused(Reason::BadStatement, message, false)));
     }
     let nonce = enrol_machine::nonce().map_err(|err| End::Broken(Status::internal(err.to_string())))?;
     let challenge = Challenge { nonce: nonce.to_vec(), fleet: server.fleet.to_string() };
@@ -243,13 +248,13 @@ fn is_admitted(server: &Server, id: &NodeId) -> Result<bool, End> {
     server.ledger.read(|state| {
         let Some(node) = state.nodes.get(id) else {
             let text = "this entry of the queue is gone: an operator removed it, or the machine goes on as another node; asking again";
-            return Err(End::Refused(refused("Unavailable", text.into(), true)));
+            return Err(End::Refused(refused(Reason::Unavailable, text.into(), true)));
         };
         let refusal = match (&node.locked, &node.standing) {
             (Some(reason), _) => Refusal::Locked(reason.clone()),
             (None, Standing::Denied(reason)) => Refusal::Denied(reason.clone()),
             (None, Standing::Pending { .. }) if node.probed_ms.is_some() => {
-                return Err(End::Refused(refused("Probe", "come again at once to keep the place in the queue".into(), true)));
+                return Err(End::Refused(refused(Reason::Probe, "come again at once to keep the place in the queue".into(), true)));
             }
             (None, Standing::Pending { .. }) => return Ok(false),
             (None, Standing::Admitted(_)) => return Ok(true),
@@ -280,7 +285,7 @@ fn issued(server: &Server, id: &NodeId, certificate: Certificate) -> Issued {
     }
 }
 
-fn refused(reason: &str, message: String, retryable: bool) -> Refused {
+fn refused(reason: Reason, message: String, retryable: bool) -> Refused {
     Refused { reason: reason.into(), message, retryable }
 }
 

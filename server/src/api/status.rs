@@ -136,7 +136,8 @@ pub fn taken_over(by: &str) -> Status {
     with_reason(Code::Aborted, format!("another {by} of this node has taken over"), "TakenOver")
 }
 
-fn with_reason(code: Code, message: String, reason: &'static str) -> Status {
+/// A status with the closed word that says why.
+pub fn with_reason(code: Code, message: String, reason: &'static str) -> Status {
     let mut status = Status::new(code, message);
     status.metadata_mut().insert(REASON, MetadataValue::from_static(reason));
     status

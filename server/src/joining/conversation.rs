@@ -155,7 +155,8 @@ impl Applicant<'_> {
                     pending(Pending { server: server_id, fingerprint: key_fingerprint });
                 }
                 Some(Heard::Refused(refused)) => {
-                    let (reason, message, retryable) = (refused.reason, refused.message, refused.retryable);
+                    let (reason, message, retryable) =
+                        (refused.reason().as_str_name().to_owned(), refused.message, refused.retryable);
                     return Err(JoinError::Refused { reason, message, retryable });
                 }
                 Some(Heard::Admitted(admitted)) => {

@@ -11,7 +11,7 @@ use muster_consensus::{Changes, Update};
 use muster_state::{Change, NodeId, State};
 use tokio::sync::{Notify, watch};
 
-use super::Stopped;
+use super::{Journal, Revision, Stopped};
 
 /// All who wait for a node.
 #[derive(Clone, Default)]
@@ -19,6 +19,8 @@ pub(super) struct NodeWatches {
     // Held for map operations only, never over an await.
     inner: Arc<Mutex<Inner>>,
     fleet: watch::Sender<()>,
+    /// Kept by the same task, which hears of these entries anyway.
+    pub(super) journal: Journal,
 }
 
 #[derive(Default)]
@@ -32,16 +34,20 @@ struct Inner {
 impl NodeWatches {
     /// Whether anybody here may have to be woken for a change.
     pub(super) fn concerns(change: &Change) -> bool {
-        matches!(change, Change::Node(_) | Change::Server(_) | Change::Fleet)
+        !matches!(change, Change::Event(_) | Change::Other)
     }
 
     /// Wakes those whom a change concerns, until the server stops.
     pub(super) async fn run(self, mut changes: Changes<State>) {
         while let Some(update) = changes.next().await {
             match update {
-                Update::Changed { changes, .. } => self.tell(&changes),
+                Update::Changed { index, stamp, changes } => {
+                    self.tell(&changes);
+                    self.journal.add(Revision { index, mark: stamp.now_ms }, changes);
+                }
                 // Changes were missed: anything may have happened.
                 Update::Resync => {
+                    self.journal.forget();
                     self.lock().waiting.values().for_each(|woken| woken.notify_one());
                     self.fleet.send_replace(());
                 }
@@ -91,7 +97,7 @@ impl Inner {
             }
             // Every node is told where the servers are.
             Change::Server(_) => self.waiting.values().for_each(|woken| woken.notify_one()),
-            Change::Cluster(_) | Change::Event(_) | Change::Fleet | Change::Other => {}
+            Change::Cluster(_) | Change::Event(_) | Change::TokenGone(_) | Change::Fleet | Change::Other => {}
         }
     }
 }

@@ -1,7 +1,7 @@
 //! What one node must do now, as a pure function of the state. No secret is in it.
 
 use muster_state::{
-    NodeId, State,
+    NodeId, Phase, State,
     record::{CustodianTask, Node, StepKind, StepState, TaskKind},
 };
 
@@ -16,8 +16,8 @@ pub struct Instruction {
     pub cluster: String,
     /// Its Kubernetes version.
     pub kubernetes_version: String,
-    /// Word of the phase.
-    pub phase: String,
+    /// Where the node is.
+    pub phase: Phase,
     /// What is waited for.
     pub message: String,
     /// Run nothing new.
@@ -100,7 +100,7 @@ pub fn of(state: &State, id: &NodeId) -> Option<Instruction> {
         node_name: place.map(|place| place.name.to_string()).unwrap_or_default(),
         cluster: spec.map(|spec| spec.name.clone()).unwrap_or_default(),
         kubernetes_version: spec.map(|spec| spec.kubernetes.version.clone()).unwrap_or_default(),
-        phase: node.phase.to_string(),
+        phase: node.phase,
         message: node.message.clone(),
         hold: node.locked.is_some(),
         complete: !node.steps.is_empty() && node.steps.iter().all(|step| step.state == StepState::Done),

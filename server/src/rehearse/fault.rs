@@ -1,18 +1,15 @@
 //! What goes wrong half-way, and how long it takes until somebody leads again.
 
-use std::time::Duration;
-
 use anyhow::ensure;
 use muster_cli::{args::Fault, client::Session};
-use muster_proto::admin::v1::{GetStatusRequest, Status};
-use tokio::time::{Instant, sleep};
+use muster_proto::admin::v1::{GetStatusRequest, Kind, Status, put::Item};
+use tokio::time::Instant;
 
-use super::{machines::Machines, progress::Progress, servers::Servers};
-
-/// A vote takes about a second; a busy machine needs more.
-const ELECTION_WITHIN: Duration = Duration::from_secs(30);
-/// Between two looks at who leads.
-const LOOK_AGAIN: Duration = Duration::from_millis(20);
+use super::{
+    machines::Machines,
+    progress::{Progress, first},
+    servers::Servers,
+};
 
 /// Has it happen, and waits until the servers go on.
 pub(super) async fn strike(
@@ -54,14 +51,9 @@ async fn status(session: &Session) -> anyhow::Result<Status> {
 }
 
 async fn successor(session: &Session, old: &Status) -> anyhow::Result<Status> {
-    let deadline = Instant::now() + ELECTION_WITHIN;
-    loop {
-        match status(session).await {
-            Ok(status) if status.leader_id != 0 && status.raft_term > old.raft_term => return Ok(status),
-            Ok(_) => {}
-            Err(error) => ensure!(Instant::now() < deadline, "no server answers: {error:#}"),
-        }
-        ensure!(Instant::now() < deadline, "nobody leads within {ELECTION_WITHIN:?}");
-        sleep(LOOK_AGAIN).await;
-    }
+    let pick = |item| match item {
+        Item::Status(status) if status.leader_id != 0 && status.raft_term > old.raft_term => Some(status),
+        _ => None,
+    };
+    first(session, Kind::Status, "another server leads", pick).await
 }

@@ -7,24 +7,21 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::bail;
+use anyhow::{Context as _, bail};
 use indicatif::{ProgressBar, ProgressStyle};
-use muster_proto::admin::v1::GetStatusRequest;
+use muster_proto::admin::v1::{Kind, WatchRequest, put::Item};
+use muster_proto::enrolment::v1::Phase;
+use tokio::time::timeout;
 
-use muster_cli::client::Session;
+use muster_cli::client::{Patience, Session, Update, Watch};
 
-/// Between two looks.
-const LOOK_AGAIN: Duration = Duration::from_millis(100);
 /// Between two lines.
 const SAY_AGAIN: Duration = Duration::from_secs(1);
 /// If nothing moves for so long, nothing will.
 const STANDSTILL: Duration = Duration::from_secs(60);
-/// Phases of machines that are in the middle of their join, or further.
-const UNDER_WAY: &[&str] =
-    &["Joining", "Preparing", "WaitingForEtcdPermit", "JoiningEtcd", "Finishing", "WaitingForNodeReady", "Ready"];
 
 /// How many machines are in each phase.
-type Phases = BTreeMap<String, u32>;
+type Phases = BTreeMap<Phase, u32>;
 
 /// How far the machines of one cluster are.
 pub(super) struct Progress<'a> {
@@ -37,9 +34,29 @@ pub(super) struct Progress<'a> {
     bar: Option<ProgressBar>,
 }
 
+/// Watches a kind until `pick` takes one of it.
+pub(super) async fn first<T>(
+    session: &Session,
+    kind: Kind,
+    what: &str,
+    pick: impl Fn(Item) -> Option<T>,
+) -> anyhow::Result<T> {
+    let mut watch = Watch::new(&[kind], WatchRequest::default());
+    let watching = async {
+        loop {
+            if let Update::Put(_, item) = watch.next(session, Patience::Endless).await?
+                && let Some(found) = pick(*item)
+            {
+                return anyhow::Ok(found);
+            }
+        }
+    };
+    timeout(STANDSTILL, Box::pin(watching)).await.with_context(|| format!("{what}: not within {STANDSTILL:?}"))?
+}
+
 /// Half of the machines have begun to join.
 pub(super) fn is_half_way(phases: &Phases, total: u32) -> bool {
-    let under_way = phases.iter().filter(|(phase, _)| UNDER_WAY.contains(&phase.as_str()));
+    let under_way = phases.iter().filter(|(phase, _)| (Phase::Preparing..=Phase::Ready).contains(*phase));
     under_way.map(|(_, count)| count).sum::<u32>() * 2 >= total
 }
 
@@ -48,7 +65,7 @@ pub(super) fn are_all_ready(phases: &Phases, total: u32) -> bool {
 }
 
 fn ready(phases: &Phases) -> u32 {
-    phases.get("Ready").copied().unwrap_or_default()
+    phases.get(&Phase::Ready).copied().unwrap_or_default()
 }
 
 impl<'a> Progress<'a> {
@@ -63,36 +80,37 @@ impl<'a> Progress<'a> {
         Self { session, cluster, total, began: Instant::now(), phases: Phases::new(), said: None, bar }
     }
 
-    /// Looks until `reached`. Servers may be away meanwhile: a fail-over takes about a second.
+    /// Watches until `reached`. Servers may be away meanwhile: a fail-over takes about a second.
     ///
     /// # Errors
     /// If nothing moves any more.
     pub(super) async fn until(&mut self, reached: impl Fn(&Phases, u32) -> bool) -> anyhow::Result<()> {
         let mut moved = Instant::now();
+        let request = WatchRequest { cluster: self.cluster.to_owned(), ..WatchRequest::default() };
+        let mut watch = Watch::new(&[Kind::Status], request);
         while !reached(&self.phases, self.total) {
-            let request = GetStatusRequest { cluster: self.cluster.to_owned(), ..GetStatusRequest::default() };
-            let look = self.session.call(async |mut client| client.get_status(request.clone()).await);
-            let status = Box::pin(look).await;
-            let mut phases = Phases::new();
-            for line in status.iter().flat_map(|status| &status.nodes) {
-                *phases.entry(line.phase.clone()).or_default() += line.count;
-            }
-            if status.is_ok() && phases != self.phases {
-                self.phases = phases;
-                moved = Instant::now();
+            let next = Box::pin(watch.next(self.session, Patience::Endless));
+            let update = timeout(STANDSTILL.saturating_sub(moved.elapsed()), next).await;
+            let Ok(update) = update else { bail!("nothing has moved for {STANDSTILL:?}: {}", self.histogram()) };
+            if let Update::Put(_, item) = update?
+                && let Item::Status(status) = *item
+            {
+                let mut phases = Phases::new();
+                for line in &status.nodes {
+                    *phases.entry(line.phase()).or_default() += line.count;
+                }
+                if phases != self.phases {
+                    (self.phases, moved) = (phases, Instant::now());
+                }
             }
             self.show();
-            if moved.elapsed() > STANDSTILL {
-                let why = status.err().map_or_else(String::new, |failure| format!("; {failure}"));
-                bail!("nothing has moved for {STANDSTILL:?}: {}{why}", self.histogram());
-            }
-            tokio::time::sleep(LOOK_AGAIN).await;
         }
         Ok(())
     }
 
     fn histogram(&self) -> String {
-        let phases: Vec<String> = self.phases.iter().map(|(phase, count)| format!("{phase} {count}")).collect();
+        let phases: Vec<String> =
+            self.phases.iter().map(|(phase, count)| format!("{} {count}", phase.as_str_name())).collect();
         phases.join("  ")
     }
 

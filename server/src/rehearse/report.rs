@@ -34,8 +34,8 @@ impl Report {
         let now: BTreeMap<&str, &Node> = now.iter().map(|node| (node.id.as_str(), node)).collect();
         for old in before {
             let node = now.get(old.id.as_str()).with_context(|| format!("{} is lost", old.name))?;
-            let entered = |node: &Node| -> Vec<(String, u64)> {
-                node.timeline.iter().map(|span| (span.phase.clone(), span.entered_unix_ms)).collect()
+            let entered = |node: &Node| -> Vec<(i32, u64)> {
+                node.timeline.iter().map(|span| (span.phase, span.entered_unix_ms)).collect()
             };
             ensure!(entered(node).starts_with(&entered(old)), "{} has another past than before", old.name);
             ensure!(node.attempt <= 1, "{} had to begin anew", old.name);
@@ -89,7 +89,7 @@ fn list(nodes: &[Node]) {
     println!("{:<22} {:<14} {:<20} {:>9}", "NAME", "ROLE", "PHASE", "TOOK");
     for node in nodes {
         let rehearsed = if node.rehearsed { " (rehearsed)" } else { "" };
-        let phase = format!("{}{rehearsed}", node.phase);
+        let phase = format!("{}{rehearsed}", node.phase().as_str_name());
         println!("{:<22} {:<14} {:<20} {:>8.2}s", node.name, node.role, phase, seconds(took_ms(node)));
     }
     println!();
@@ -100,8 +100,11 @@ fn list(nodes: &[Node]) {
 fn phases(nodes: &[Node]) -> Vec<(String, Vec<u64>)> {
     let (mut spans, mut first): (BTreeMap<&str, Vec<u64>>, BTreeMap<&str, u64>) = Default::default();
     for span in nodes.iter().flat_map(|node| &node.timeline).filter(|span| span.left_unix_ms != 0) {
-        spans.entry(&span.phase).or_default().push(span.left_unix_ms.saturating_sub(span.entered_unix_ms));
-        let entered = first.entry(&span.phase).or_insert(span.entered_unix_ms);
+        spans
+            .entry(span.phase().as_str_name())
+            .or_default()
+            .push(span.left_unix_ms.saturating_sub(span.entered_unix_ms));
+        let entered = first.entry(span.phase().as_str_name()).or_insert(span.entered_unix_ms);
         *entered = (*entered).min(span.entered_unix_ms);
     }
     let mut all: Vec<_> = spans.into_iter().map(|(phase, spans)| (phase.to_owned(), spans)).collect();

@@ -17,7 +17,8 @@ use muster_cli::{
     muster_token::MusterToken,
 };
 use muster_proto::admin::v1::{
-    ApproveServerRequest, CreateServerTokenRequest, GetStatusRequest, ListServersRequest, Server, ServerRequest,
+    ApproveServerRequest, CreateServerTokenRequest, GetStatusRequest, Kind, ListServersRequest, Server, ServerRequest,
+    put::Item, server::State as ServerState,
 };
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
@@ -144,7 +145,8 @@ impl Servers {
         let mut join = self.command(&folder);
         join.args(["server", "join", &endpoint, "--ca", pin, "--token-file"]).arg(&file).arg("--config").arg(&config);
         let mut join = ChildGuard(join.spawn().context("`muster server join` can't be started")?);
-        let server = wait_for(session, "a server asks to join", |server| server.state == "Pending").await?;
+        let server =
+            wait_for(session, "a server asks to join", |server| server.state() == ServerState::Pending).await?;
         approve(session, &server).await?;
         let ended = self.ended(&mut join.0).await?;
         ensure!(ended.success(), "`muster server join` ended with {ended}; see {}", log(&folder).display());
@@ -360,16 +362,8 @@ async fn approve(session: &Session, server: &Server) -> anyhow::Result<()> {
 }
 
 async fn wait_for(session: &Session, what: &str, is: impl Fn(&Server) -> bool) -> anyhow::Result<Server> {
-    let deadline = Instant::now() + STEP_WITHIN;
-    loop {
-        let request = ListServersRequest::default();
-        let servers = session.call(async |mut client| client.list_servers(request).await).await?;
-        if let Some(found) = servers.items.into_iter().find(&is) {
-            return Ok(found);
-        }
-        ensure!(Instant::now() < deadline, "{what}: not within {STEP_WITHIN:?}");
-        sleep(LOOK_AGAIN).await;
-    }
+    let pick = |item| if let Item::Server(server) = item { Some(server).filter(&is) } else { None };
+    super::progress::first(session, Kind::Server, what, pick).await
 }
 
 fn log(folder: &Path) -> PathBuf {

@@ -121,7 +121,7 @@ fn certificates(state: &State) {
 fn events(state: &State, seen: u64) {
     for event in state.events.iter().rev().take_while(|event| event.sequence > seen) {
         let kind = if event.warning { "Warning" } else { "Normal" };
-        counter!(names::EVENTS, "type" => kind, "reason" => event.reason.clone()).increment(1);
+        counter!(names::EVENTS, "type" => kind, "reason" => event.reason.word()).increment(1);
     }
 }
 

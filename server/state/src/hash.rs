@@ -22,7 +22,7 @@ impl State {
                 Change::Cluster(id) => add(hash, &self.clusters.get(id)),
                 Change::Server(id) => add(hash, &self.servers.get(id)),
                 // Counted above, or compared part by part.
-                Change::Event(_) | Change::Fleet | Change::Other => {}
+                Change::Event(_) | Change::TokenGone(_) | Change::Fleet | Change::Other => {}
             }
         }
     }

@@ -7,8 +7,8 @@ use muster_cluster::{Admission, ClusterSpec, Selector};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClusterId, Digest, NodeName, Refusal, State, TokenId, command::CreateEnrolmentToken, limits, record::TokenStanding,
-    state::Context,
+    ClusterId, Digest, NodeName, Reason, Refusal, State, TokenId, command::CreateEnrolmentToken, limits,
+    record::TokenStanding, state::Context,
 };
 
 /// Tokens for nodes of pools whose admission is `bound`. A node that has enrolled gets none.
@@ -81,7 +81,7 @@ impl State {
             let Some(pool) = pool.filter(|_| !is_here && (earlier.is_empty() || given.replace)) else { continue };
             for earlier in earlier {
                 let text = format!("token {earlier} was revoked: {node} has a new one");
-                self.event(false, "TokenRevoked", text, Some(cluster.clone()), None);
+                self.event(false, Reason::TokenRevoked, text, Some(cluster.clone()), None);
                 if let Some(token) = self.enrolment_tokens.get_mut(&earlier) {
                     token.revoked_ms = Some(context.now_ms);
                 }

@@ -10,7 +10,7 @@ use std::cmp::Reverse;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Change, NodeId, State, limits, record::Node};
+use crate::{Change, NodeId, Reason, State, limits, record::Node};
 
 const HOUR_MS: u64 = 3600 * 1000;
 
@@ -24,7 +24,7 @@ pub(crate) struct QueueEvents {
 
 impl State {
     /// Adds an event that a stranger can cause, unless there were too many.
-    pub(crate) fn queue_event(&mut self, warning: bool, reason: &str, message: String, id: &NodeId) {
+    pub(crate) fn queue_event(&mut self, warning: bool, reason: Reason, message: String, id: &NodeId) {
         if self.now_ms.saturating_sub(self.queue_events.since_ms) >= HOUR_MS {
             self.queue_events = QueueEvents { since_ms: self.now_ms, count: 0 };
         }
@@ -35,7 +35,7 @@ impl State {
         self.node_event(warning, reason, message, id);
         if self.queue_events.count == limits::QUEUE_EVENTS_MAX {
             let text = "many machines ask to be let in, and for up to an hour no event tells of more: `muster get nodes` lists all";
-            self.event(true, "QueueEventsOmitted", text.into(), None, None);
+            self.event(true, Reason::QueueEventsOmitted, text.into(), None, None);
         }
     }
 

@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    Bytes, Digest, FleetId, Phase, State,
+    Bytes, Digest, FleetId, Phase, Reason, State,
     audit::Action,
     record::{Fleet, Identity, Node, SealedSecret, Standing, TaskState, TokenStanding},
     secrets::SecretName,
@@ -99,7 +99,7 @@ impl State {
         self.replies.clear();
         self.reindex();
         self.add_audit_record(Action::new("muster restore", "RestoreFleet", message.clone()));
-        self.event(true, "FleetRestored", message, None, None);
+        self.event(true, Reason::FleetRestored, message, None, None);
         self.show_all();
         self.changes.clear();
         Ok(self)

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    Digest, Refusal, State, TokenId,
+    Digest, Reason, Refusal, State, TokenId,
     record::{ServerRecord, ServerStanding},
 };
 
@@ -55,7 +55,7 @@ impl State {
     }
 
     /// Adds an event about a server.
-    pub(crate) fn server_event(&mut self, warning: bool, reason: &str, message: String, server: u64) {
+    pub(crate) fn server_event(&mut self, warning: bool, reason: Reason, message: String, server: u64) {
         self.event(warning, reason, message, None, None);
         if let Some(event) = self.events.back_mut() {
             event.server = Some(server);

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClusterId, Command, CommandEnvelope, NodeId, NodeName, Phase, Refusal, Reply, TokenId, TypedCommand,
+    ClusterId, Command, CommandEnvelope, NodeId, NodeName, Phase, Reason, Refusal, Reply, TokenId, TypedCommand,
     bytes::Digest,
     command::Request,
     index::Index,
@@ -43,6 +43,8 @@ pub enum Change {
     /// The fleet's own record, its data keys, or what its servers found when they compared their
     /// states.
     Fleet,
+    /// A token is forgotten. A list of the tokens no longer shows that it was there.
+    TokenGone(TokenId),
     /// Tokens, permits: something for the conductor to look at.
     Other,
 }
@@ -291,7 +293,7 @@ impl State {
     pub(crate) fn event(
         &mut self,
         warning: bool,
-        reason: &str,
+        reason: Reason,
         message: String,
         cluster: Option<ClusterId>,
         node: Option<NodeId>,
@@ -299,8 +301,7 @@ impl State {
         self.last_event += 1;
         let (sequence, at_ms) = (self.last_event, self.now_ms);
         let message = limits::clip(&message);
-        let (reason, server) = (reason.into(), None);
-        self.events.push_back(Event { sequence, at_ms, warning, reason, message, cluster, node, server });
+        self.events.push_back(Event { sequence, at_ms, warning, reason, message, cluster, node, server: None });
         while self.events.len() > limits::EVENTS_MAX {
             self.events.pop_front();
         }
@@ -308,7 +309,7 @@ impl State {
     }
 
     /// Adds an event about a node.
-    pub(crate) fn node_event(&mut self, warning: bool, reason: &str, message: String, id: &NodeId) {
+    pub(crate) fn node_event(&mut self, warning: bool, reason: Reason, message: String, id: &NodeId) {
         let cluster = self.nodes.get(id).and_then(|node| node.placement().map(|place| place.cluster.clone()));
         self.event(warning, reason, message, cluster, Some(id.clone()));
     }
@@ -357,10 +358,10 @@ impl State {
         self.changes.push(Change::Node(id.clone()));
         if let Some(text) = text {
             if phase == Phase::PendingApproval {
-                return self.queue_event(false, "PhaseChanged", text, id);
+                return self.queue_event(false, Reason::PhaseChanged, text, id);
             }
             let warning = matches!(phase, Phase::Failed | Phase::Locked | Phase::Denied);
-            self.node_event(warning, "PhaseChanged", text, id);
+            self.node_event(warning, Reason::PhaseChanged, text, id);
         }
     }
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use muster_state::{State, limits};
+use muster_state::{Reason, State, limits};
 use sha2::{Digest as _, Sha256};
 
 use crate::world::{self, World, servers::compare};
@@ -18,7 +18,7 @@ fn voters(count: u8) -> World {
 }
 
 fn told(world: &World) -> Vec<Option<u64>> {
-    world.state.events.iter().filter(|event| event.reason == "StatesDiffer").map(|event| event.server).collect()
+    world.state.events.iter().filter(|event| event.reason == Reason::StatesDiffer).map(|event| event.server).collect()
 }
 
 fn word(server: u64, digest: u8) -> muster_state::command::CompareState {

@@ -2,7 +2,7 @@
 //! comes is told.
 
 use muster_state::{
-    Command, CommandEnvelope, Phase, Refusal,
+    Command, CommandEnvelope, Phase, Reason, Refusal,
     command::{DeleteCluster, RecordHello, RemoveNode},
     record::{Attachment, Standing},
 };
@@ -25,7 +25,7 @@ fn a_cluster_that_is_deleted_takes_all_of_it_along_and_its_name_is_free() {
     assert!(state.nodes_of(&"c1".into()).next().is_none() && state.nodes.len() == 1, "one waits for an operator");
     let keys_of = |secret: &str| secret.contains("c1");
     assert!(state.secrets().all(|(name, _)| !keys_of(&name.to_string())), "a key of its authorities is left");
-    let told = state.events.iter().find(|event| event.reason == "ClusterDeleted").expect("an event");
+    let told = state.events.iter().find(|event| event.reason == Reason::ClusterDeleted).expect("an event");
     assert!(told.warning && told.message.contains("5 nodes") && told.message.ends_with("built anew"), "{told:?}");
     assert_eq!(world.enrol(9, Some(token)), Err(Refusal::TokenRevoked("t-late".into())));
 

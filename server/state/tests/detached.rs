@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use muster_state::{
-    ClusterId, NodeId, TokenId,
+    ClusterId, NodeId, Reason, TokenId,
     command::{
         CompleteTask, CreateCluster, LockNode, MintBootstrapToken, OpenTask, RemoveNode, Report, RevokeToken,
         StepOutcome, TaskOutcome, UpdateCluster,
@@ -185,7 +185,7 @@ fn requests_without_end_do_not_drive_all_else_out_of_the_events() {
         let crowd = (0..limits::REQUESTS_SEEN_MAX).map(|at| request(&format!("f{round}-{at}"), &claim));
         see(&mut world, crowd.collect());
     }
-    let told = world.state.events.iter().filter(|event| event.reason == "CsrWaiting").count();
+    let told = world.state.events.iter().filter(|event| event.reason == Reason::CsrWaiting).count();
     assert_eq!(told, limits::REQUESTS_TOLD_MAX as usize);
     assert_eq!(
         world.state.last_event - before,
@@ -238,7 +238,7 @@ fn what_is_for_a_person_or_for_nobody_here_is_told_once_and_passed_over() {
     see(&mut world, vec![request("u1", &of_line), request("u2", &foreign)]);
     assert_eq!(detached_requests(&world).passed_over, BTreeSet::from(["u1".to_owned(), "u2".to_owned()]));
     assert_eq!(due(&world), []);
-    assert!(world.state.events.iter().any(|event| event.reason == "CsrWaiting"));
+    assert!(world.state.events.iter().any(|event| event.reason == Reason::CsrWaiting));
     see(&mut world, Vec::new());
     assert!(detached_requests(&world).passed_over.is_empty(), "those that are gone are forgotten");
 }
@@ -326,7 +326,7 @@ fn a_second_request_in_the_last_look_of_a_strict_detached_cluster_denies_both() 
     see(&mut world, vec![request("u1", &claim), request("u2", &claim)]);
     assert!(due(&world).iter().all(|(_, approve)| !approve) && due(&world).len() == 2);
     assert!(world.node(&id).locked.is_some() && world.node(&id).requests.iter().all(|seen| !seen.approved));
-    assert!(world.state.events.iter().all(|event| event.reason != "CsrApproved"));
+    assert!(world.state.events.iter().all(|event| event.reason != Reason::CsrApproved));
 }
 
 #[test]

@@ -38,7 +38,7 @@ fn see(world: &mut World, token: &TokenId, differs: Option<TokenDifference>) {
 }
 
 fn events(world: &World, reason: &str) -> usize {
-    world.state.events.iter().filter(|event| event.reason == reason).count()
+    world.state.events.iter().filter(|event| event.reason.word() == reason).count()
 }
 
 fn state(world: &World, token: &TokenId) -> BootstrapTokenState {

@@ -1,7 +1,7 @@
 //! Enrolment: every way in that must stay shut, and the ways that must be open.
 
 use muster_state::{
-    Bytes, NodeToken, NodeTokens, Refusal,
+    Bytes, NodeToken, NodeTokens, Reason, Refusal,
     command::{
         ConfirmIdentity, DenyNode, Enrol, IssueCertificate, LockNode, RecordTokenMisuse, RemoveNode,
         RenewEnrolmentToken, RevokeToken, UpdateCluster,
@@ -287,7 +287,7 @@ fn a_second_machine_of_one_uuid_waits_for_an_operator_whatever_its_token() {
     let enrolled = world.done(twin);
     assert!(!enrolled.admitted && enrolled.message.contains("UUID"), "{}", enrolled.message);
     assert!(world.node(&first).placement().is_some(), "nothing of the first one moves");
-    assert!(world.state.events.iter().any(|event| event.reason == "DuplicateHardware" && event.warning));
+    assert!(world.state.events.iter().any(|event| event.reason == Reason::DuplicateHardware && event.warning));
 }
 
 #[test]
@@ -313,7 +313,11 @@ fn a_known_key_gets_the_same_certificate_while_that_is_good_and_another_one_afte
     let fresh = Certificate { not_after_ms: world.now_ms + DAY_MS, ..other };
     assert_eq!(world.done(IssueCertificate { node: node.clone(), key, certificate: fresh.clone() }), fresh);
     assert!(
-        world.state.events.iter().any(|event| event.reason == "IdentityProved" && event.node.as_ref() == Some(&node))
+        world
+            .state
+            .events
+            .iter()
+            .any(|event| event.reason == Reason::IdentityProved && event.node.as_ref() == Some(&node))
     );
     assert_eq!(world.enrol(1, Some(token)).unwrap().certificate, Some(fresh));
 }
@@ -378,7 +382,7 @@ fn whoever_comes_with_a_used_token_raises_an_alarm_on_the_winner_a_bounded_numbe
     for _ in 0..50 {
         world.done(misuse.clone());
     }
-    let alarms = world.state.events.iter().filter(|event| event.reason == "TokenMisused");
+    let alarms = world.state.events.iter().filter(|event| event.reason == Reason::TokenMisused);
     let alarms: Vec<_> = alarms.inspect(|event| assert_eq!(event.node.as_ref(), Some(&winner))).collect();
     assert_eq!(alarms.len(), limits::MISUSES_TOLD_MAX as usize);
     assert!(world.node(&winner).locked.is_none());

@@ -70,7 +70,7 @@ fn word(refused: Result<(), Refusal>) -> &'static str {
 }
 
 fn has_event(world: &World, reason: &str) -> bool {
-    world.state.events.iter().any(|event| event.reason == reason)
+    world.state.events.iter().any(|event| event.reason.word() == reason)
 }
 
 /// A control plane that claims the address of its number.

@@ -1,7 +1,7 @@
 //! Permits, evidence, reports, tasks and bootstrap tokens.
 
 use muster_state::{
-    ClusterId, NodeId, Phase, Refusal,
+    ClusterId, NodeId, Phase, Reason, Refusal,
     command::{
         CompleteTask, FreePermit, GrantPermit, Instruct, JudgePreflight, LockNode, MintBootstrapToken, OpenTask,
         RemoveNode, ReplaceCertificateKey, Report, RetryNode, RevokeToken, StepOutcome, TaskOutcome,
@@ -383,7 +383,7 @@ fn what_the_cluster_file_is_to_blame_for_is_told_once_for_a_pool_and_stands_in_e
         world.advance_to(worker, StepKind::JoinWorker);
         world.report(worker, failure("InvalidConfiguration", true));
     }
-    let told = world.state.events.iter().filter(|event| event.reason == "StepFailed").count();
+    let told = world.state.events.iter().filter(|event| event.reason == Reason::StepFailed).count();
     assert_eq!(told, 1);
     for worker in &workers {
         assert_eq!(world.node(worker).failure.as_ref().map(|failure| failure.rule), Some(Rule::StopAndAsk));

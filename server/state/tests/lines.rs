@@ -58,7 +58,7 @@ fn is_denied(decision: &CsrDecision) -> bool {
 }
 
 fn events(world: &World, reason: &str) -> usize {
-    world.state.events.iter().filter(|event| event.reason == reason).count()
+    world.state.events.iter().filter(|event| event.reason.word() == reason).count()
 }
 
 #[test]

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use muster_state::{
-    NodeId, Phase, TokenId,
+    NodeId, Phase, Reason, TokenId,
     command::{DecideCsr, LockNode, MoveTokens, ObserveNodes, RecordLink, TokenStep, UpdateCluster},
     csr::{CLIENT_SIGNER, CsrClaim, CsrContent, CsrDecision, SERVING_SIGNER},
     record::{ApiNode, BootstrapTokenState, LinkCondition, Purpose, StepKind},
@@ -65,7 +65,7 @@ pub(crate) fn is_denied(decision: &CsrDecision) -> bool {
 }
 
 pub(crate) fn has_event(world: &World, reason: &str) -> bool {
-    world.state.events.iter().any(|event| event.reason == reason)
+    world.state.events.iter().any(|event| event.reason.word() == reason)
 }
 
 #[test]
@@ -161,7 +161,7 @@ fn a_second_request_with_one_token_is_denied_locks_the_node_and_ends_the_token()
     }
     assert!(world.node(&id).requests.len() <= 4, "a thief fills the record");
     assert!(
-        world.state.events.iter().filter(|event| event.reason == "CsrDenied").count() <= 4,
+        world.state.events.iter().filter(|event| event.reason == Reason::CsrDenied).count() <= 4,
         "a thief fills the events"
     );
 }

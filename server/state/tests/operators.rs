@@ -1,7 +1,7 @@
 //! Who commands the fleet, and who does not any more.
 
 use muster_state::{
-    Command, CommandEnvelope, Refusal, Request,
+    Command, CommandEnvelope, Reason, Refusal, Request,
     command::{AddOperator, RemoveServer, RenewOperator, RevokeOperator, Sweep},
     made::Grant,
     record::OperatorRole::{self, Administer, Approve, Look},
@@ -39,7 +39,7 @@ fn an_operator_commands_with_one_key_until_it_is_revoked_and_it_is_told() {
     );
     world.done(revoke("ann"));
     let told = world.state.events.back().unwrap();
-    assert!(told.warning && told.reason == "OperatorRevoked" && told.message.contains("operator ann"));
+    assert!(told.warning && told.reason == Reason::OperatorRevoked && told.message.contains("operator ann"));
     assert_eq!(role(&world, "ann", 2), None);
     assert!(world.apply(RenewOperator { name: "ann".into(), key: digest(2) }).is_err());
     // The name may come back, the key may not, under whatever name.
@@ -63,7 +63,7 @@ fn the_last_administrator_stays_and_root_on_a_voters_host_makes_a_new_one() {
     assert!(world.apply(of_host(1, 1)).is_err(), "the key that was revoked does not come back by a restart");
     world.done(of_host(1, 5));
     assert_eq!(role(&world, "server-1", 5), Some(Administer));
-    assert_eq!(world.state.events.back().unwrap().reason, "OperatorAdded");
+    assert_eq!(world.state.events.back().unwrap().reason, Reason::OperatorAdded);
 }
 
 #[test]
@@ -95,7 +95,7 @@ fn whoever_is_root_on_a_removed_servers_host_commands_nothing_any_more() {
     world.voter(3);
     world.done(remove(1));
     assert_eq!(role(&world, "server-1", 1), Some(Administer));
-    assert!(world.state.events.iter().any(|event| event.reason == "OperatorKept"));
+    assert!(world.state.events.iter().any(|event| event.reason == Reason::OperatorKept));
 }
 
 fn by(world: &mut World, operator: &str, command: impl Into<Command>) {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use muster_state::{
-    Bytes, Digest, NewFleet, NodeId, Phase, Refusal, RestoreError, Sealed, SecretName, State,
+    Bytes, Digest, NewFleet, NodeId, Phase, Reason, Refusal, RestoreError, Sealed, SecretName, State,
     command::{ApproveNode, ConfirmIdentity, DenyNode, IssueCertificate, LockNode, OpenTask, ReleaseBackup},
     facts::Facts,
     record::{Certificate, SealedSecret, Standing, TaskKind, TaskState, TokenStanding},
@@ -294,7 +294,7 @@ fn open_tasks_and_stored_replies_are_of_the_old_fleet() {
     let restored = restore_as_new(state);
     assert!(restored.tasks.values().all(|task| task.state != TaskState::Open));
     assert_eq!(serde_json::to_value(&restored).unwrap()["replies"], serde_json::json!({}));
-    let last = restored.events.iter().find(|event| event.reason == "FleetRestored").expect("it is told");
+    let last = restored.events.iter().find(|event| event.reason == Reason::FleetRestored).expect("it is told");
     assert!(last.warning && last.message.contains("fleet-2"));
     let mut world = World { now_ms: restored.now_ms, state: restored };
     let task = OpenTask { cluster: "c1".into(), kind: TaskKind::UploadCertificates, custodian: "02node".into() };
@@ -333,6 +333,6 @@ fn a_backup_is_decided_in_the_log_and_told() {
     let release = || ReleaseBackup { key: digest(4), caller: "spiffe://f/operator/a".into(), server: "s".into() };
     world.done(release());
     let event = world.state.events.back().expect("an event");
-    assert!(event.reason == "BackupReleased" && event.warning && event.message.contains("operator/a"));
+    assert!(event.reason == Reason::BackupReleased && event.warning && event.message.contains("operator/a"));
     assert_eq!(State::default().apply_command(1, release()).unwrap_err().word(), "Fleet");
 }

@@ -2,7 +2,7 @@
 //! what people are told.
 
 use muster_state::{
-    Phase,
+    Phase, Reason,
     command::{ConfirmIdentity, Enrol, RecordDetached, RecordHello, RemoveNode, UnlockNode},
     facts::{Facts, Finding},
     record::Attachment,
@@ -74,7 +74,7 @@ fn two_agents_that_take_a_nodes_place_from_each_other_lock_it_and_a_restart_does
         world.done(shown(restart));
     }
     assert!(world.node(&node).locked.is_none(), "a hello that was carried out late is no second agent");
-    assert!(world.state.events.iter().any(|event| event.reason == "AgentsCollide" && event.warning));
+    assert!(world.state.events.iter().any(|event| event.reason == Reason::AgentsCollide && event.warning));
     world.done(shown(3));
     assert!(world.node(&node).locked.as_ref().expect("locked").contains("two agents"));
     world.done(UnlockNode { node: node.clone() });

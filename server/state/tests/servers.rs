@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use muster_state::{
-    Bytes, NodeId, Refusal, State,
+    Bytes, NodeId, Reason, Refusal, State,
     command::{
         ApproveServer, CreateServerToken, HandDataKeys, IssueServerCertificate, PromoteServer, RecordDetached,
         RecordHello, RecordServer, RecordTokenMisuse, RemoveServer, RequestServer, RevokeToken, StartEpoch, Sweep,
@@ -308,7 +308,10 @@ fn a_server_token_can_be_revoked_and_its_misuse_is_told() {
     };
     world.done(misuse.clone());
     let told = world.state.events.back().unwrap();
-    assert!(told.warning && told.reason == "TokenMisused" && told.message.contains("server 2 used it"), "{told:?}");
+    assert!(
+        told.warning && told.reason == Reason::TokenMisused && told.message.contains("server 2 used it"),
+        "{told:?}"
+    );
     let guess = RecordTokenMisuse { key_sha256: digest(1), ..misuse };
     assert_eq!(world.apply(guess), Err(Refusal::ServerTokenUnknown));
     world.done(server_token("s3"));

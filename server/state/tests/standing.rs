@@ -1,7 +1,7 @@
 //! Approvals, names, identities: what an operator saw is what counts, and a copied key is noticed.
 
 use muster_state::{
-    Bytes, NodeId, Phase, Refusal,
+    Bytes, NodeId, Phase, Reason, Refusal,
     command::{
         ApproveNode, ConfirmIdentity, DenyNode, Enrol, Instruct, IssueCertificate, JudgePreflight, LockNode,
         RecordHello, Release, RenewIdentity, Sweep, UnlockNode, UpdateCluster,
@@ -313,7 +313,7 @@ fn secrets_are_released_to_the_current_key_of_an_open_step_only() {
     }
     world.done(release.clone());
     world.done(release.clone());
-    let audited = world.state.events.iter().filter(|event| event.reason == "SecretsReleased").count();
+    let audited = world.state.events.iter().filter(|event| event.reason == Reason::SecretsReleased).count();
     assert_eq!(audited, 1, "a repeat to the same key is the same release");
     world.done(LockNode { node, reason: String::new() });
     assert_eq!(world.apply(release).unwrap_err().word(), "Locked");
@@ -358,7 +358,7 @@ fn a_rebooted_machine_is_noted_and_a_changed_report_is_judged_again() {
     rebooted.boot_id = "boot-2".into();
     rebooted.preflight.swap_on = true;
     world.done(rebooted);
-    assert!(world.state.events.iter().any(|event| event.reason == "NodeRebooted"));
+    assert!(world.state.events.iter().any(|event| event.reason == Reason::NodeRebooted));
     assert!(world.node(&node).preflight_passed, "an attempt under way is not disturbed");
     world.report(&node, friendly::failure("SwapOn", true));
     assert!(!world.node(&node).preflight_passed);

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use muster_state::{
-    NodeId, TokenId,
+    NodeId, Reason, TokenId,
     command::{
         LockNode, MintBootstrapToken, MoveTokens, RemoveNode, Report, RevokeToken, StepOutcome, Sweep, TokenStep,
         UnlockNode, UpdateCluster,
@@ -316,7 +316,7 @@ fn two_requests_of_one_line_are_both_denied_and_it_is_told_once() {
     for uid in ["u2", "u3", "u1", "u2"] {
         assert!(is_denied(&ask(&mut world, uid, &claim)));
     }
-    let stolen: Vec<_> = world.state.events.iter().filter(|event| event.reason == "JoinLineStolen").collect();
+    let stolen: Vec<_> = world.state.events.iter().filter(|event| event.reason == Reason::JoinLineStolen).collect();
     assert!(stolen.len() == 1 && stolen[0].message.contains("nobody has got a certificate"), "{stolen:?}");
     delete(&mut world);
     world.now_ms += TOKEN_FORGOTTEN_MS;

@@ -45,7 +45,7 @@ impl EnrolmentOutcome {
         match self {
             EnrolmentOutcome::Pending(_) => "(pending)",
             EnrolmentOutcome::Issued(_) => "(issued)",
-            EnrolmentOutcome::Refused(refused) => &refused.reason,
+            EnrolmentOutcome::Refused(refused) => refused.reason().as_str_name(),
         }
     }
 }

@@ -10,8 +10,8 @@ use muster_state::command::{
 use muster_state::facts::{Facts, Preflight, Selector};
 use muster_state::record::{Admission, ClusterSpec, Kubernetes, Origin, PermitKind, Pool, Role, SealedSecret};
 use muster_state::{
-    Bytes, ClusterId, Command, CommandEnvelope, Digest, NodeId, NodeName, NodeTokens, Refusal, Reply, Request, Sealed,
-    State, TokenId, version,
+    Bytes, ClusterId, Command, CommandEnvelope, Digest, NodeId, NodeName, NodeTokens, Reason, Refusal, Reply, Request,
+    Sealed, State, TokenId, version,
 };
 
 use super::objects::{Answer, Ask, Object, Value};
@@ -183,7 +183,7 @@ pub fn shows(state: &State, object: Object, ask: Ask) -> bool {
 #[must_use]
 pub fn additions(state: &State, serial: u32) -> usize {
     let key = digest("serial", serial, 0).to_string();
-    state.events.iter().filter(|event| event.reason == "TokenMisused" && event.message.contains(&key)).count()
+    state.events.iter().filter(|event| event.reason == Reason::TokenMisused && event.message.contains(&key)).count()
 }
 
 /// What makes the objects, in order.

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use muster_consensus::{Consensus, ProposeError, ServerId};
-use muster_state::State;
+use muster_state::{Reason, State};
 use serde::{Deserialize, Serialize};
 
 use super::commands;
@@ -69,7 +69,7 @@ fn note(actions: &Actions, fenced: Fenced) -> usize {
 pub fn judge(state: &State, actions: &[Fenced]) -> Vec<String> {
     let mut wrong = Vec::new();
     let mut newest = 0;
-    let made = state.events.iter().filter(|event| event.reason == "TokenCreated");
+    let made = state.events.iter().filter(|event| event.reason == Reason::TokenCreated);
     let marks: Vec<&str> = made.filter_map(|event| commands::fenced_mark(&event.message)).collect();
     for mark in &marks {
         let term = mark.split('-').nth(1).and_then(|term| term.parse().ok()).unwrap_or(0);

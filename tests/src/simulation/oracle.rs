@@ -74,7 +74,7 @@ fn misplaced(state: &State, operation: &Operation) -> Option<String> {
 }
 
 fn events(state: &State, reason: &str, text: &str) -> usize {
-    state.events.iter().filter(|event| event.reason == reason && event.message.contains(text)).count()
+    state.events.iter().filter(|event| event.reason.word() == reason && event.message.contains(text)).count()
 }
 
 /// Every token was made once and used at most once, whatever anybody was told.

@@ -227,7 +227,7 @@ async fn a_certificate_of_a_locked_or_removed_node_opens_nothing_and_its_open_st
     server.done(&["node", "lock", &node.node_id, "--reason", "under suspicion"])?;
     let held = eventually_async("a held instruction", SOON, async || {
         let instruction = attached.instruction().await.map_err(|error| format!("{error:#}"))?;
-        if instruction.hold { Ok(instruction) } else { Err(instruction.phase) }
+        if instruction.hold { Ok(instruction) } else { Err(format!("{:?}", instruction.phase())) }
     });
     let held = held.await?;
     assert!(held.steps.iter().all(|step| step.payload.is_none()), "{held:?}");
@@ -265,7 +265,7 @@ async fn one_node_cannot_report_for_another() -> Result<()> {
     let opened = eventually_async("an open init step", SOON, async || {
         let instruction = cp_stream.instruction().await.map_err(|error| format!("{error:#}"))?;
         let open = instruction.steps.iter().find(|step| step.id == "init" && step.open);
-        open.map(|_| instruction.attempt).ok_or_else(|| format!("{:?}", instruction.phase))
+        open.map(|_| instruction.attempt).ok_or_else(|| format!("{:?}", instruction.phase()))
     });
     let attempt = opened.await?;
     let report = |sequence| Report {

@@ -35,3 +35,4 @@ mod single_use;
 mod stolen;
 mod terminal;
 mod upgrade;
+mod watch;

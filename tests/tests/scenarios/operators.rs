@@ -30,7 +30,7 @@ fn an_operator_does_what_the_role_says_and_nothing_once_revoked_not_even_on_an_o
         let watching = scope.spawn(|| server.muster(&["get", "nodes", "-w", "--config", &ann]));
         eventually("an open stream", MOMENT, || {
             let (_, metrics) = server.http("/metrics").map_err(|error| format!("{error:#}"))?;
-            let is_open = metrics.lines().any(|line| line.contains("started") && line.contains("WatchNodes"));
+            let is_open = metrics.lines().any(|line| line.contains("started") && line.contains("\"Watch\""));
             is_open.then_some(()).ok_or_else(|| "none".to_owned())
         })?;
         let began = Instant::now();

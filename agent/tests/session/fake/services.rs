@@ -89,7 +89,7 @@ impl Service {
         });
         if token.is_some_and(|token| shown != Some(muster_trust::token_key_sha256(&token))) {
             let refused = enrolment::Refused {
-                reason: "TokenUnknown".to_owned(),
+                reason: enrolment::refused::Reason::TokenUnknown.into(),
                 message: "this fleet never made that token".to_owned(),
                 retryable: false,
             };
@@ -296,7 +296,7 @@ fn instruction(world: &World, id: &str, revision: u64) -> join::Instruction {
         attempt: world.attempt,
         node_name: world.nodes[id].hostname.clone(),
         cluster: "prod".to_owned(),
-        phase: "Joining".to_owned(),
+        phase: enrolment::Phase::Joining.into(),
         message: "scripted".to_owned(),
         hold: world.hold,
         complete: !steps.is_empty() && steps.iter().all(|step| step.done),

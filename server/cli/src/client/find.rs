@@ -1,7 +1,8 @@
 //! Ids as people type them: names and unique prefixes become the one thing they mean.
 
 use muster_proto::admin::v1::{
-    Cluster, ListClustersRequest, ListNodesRequest, ListServersRequest, ListTokensRequest, Node, Server, Token,
+    Cluster, Event, ListClustersRequest, ListEventsRequest, ListNodesRequest, ListServersRequest, ListTokensRequest,
+    Node, Server, Token,
 };
 
 use super::Session;
@@ -39,7 +40,7 @@ impl Session {
             ..ListNodesRequest::default()
         };
         let nodes = self.call(async |mut client| client.list_nodes(request.clone()).await).await?;
-        one("node", text, nodes.items, |node| (&node.id, node.name.clone()))
+        one_node(text, nodes.items)
     }
 
     /// The cluster with this name, id or unique prefix of an id; `cluster/` before it is ignored.
@@ -100,6 +101,15 @@ impl Session {
         }
     }
 
+    /// The events that are asked for.
+    ///
+    /// # Errors
+    /// If no server gives them.
+    pub(crate) async fn events(&self, request: &ListEventsRequest) -> Result<Vec<Event>, Failure> {
+        let events = self.call(async |mut client| client.list_events(request.clone()).await).await?;
+        Ok(events.items.into_iter().map(readable).collect())
+    }
+
     /// The token with this id or unique prefix of it; `token/` before it is ignored.
     ///
     /// # Errors
@@ -111,6 +121,16 @@ impl Session {
         let matching = tokens.into_iter().filter(|token| token.id.starts_with(text)).collect();
         one("token", text, matching, |token| (&token.id, String::new()))
     }
+}
+
+/// The event without a reason that only a newer server knows: JSON has no word for that.
+pub(crate) fn readable(event: Event) -> Event {
+    Event { reason: event.reason().into(), ..event }
+}
+
+/// The one that is meant, of the nodes that a server found for `text`.
+pub(crate) fn one_node(text: &str, found: Vec<Node>) -> Result<Node, Failure> {
+    one("node", text, found, |node| (&node.id, node.name.clone()))
 }
 
 fn name_of(cluster: &Cluster) -> String {

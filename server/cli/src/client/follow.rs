@@ -4,14 +4,14 @@ use std::error::Error as _;
 use std::ops::ControlFlow;
 use std::time::Duration;
 
-use tonic::{Code, Streaming};
+use tonic::{Code, Status, Streaming};
 
 use super::Session;
 use crate::exit::{Exit, Failure};
 
 /// How long a broken stream is opened again and again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Patience {
+pub enum Patience {
     /// As long as an election or a restart takes: twenty attempts in a row.
     Short,
     /// As long as the caller likes, who has a clock of its own.
@@ -40,13 +40,7 @@ impl Session {
                     }
                 }
                 Ok(None) => return Ok(ControlFlow::Continue(())),
-                Err(status) => {
-                    // No word of the server's, but a connection that broke: the next one says why,
-                    // if there is a reason.
-                    let is_broken = status.code() == Code::Unknown && status.source().is_some();
-                    let failure = Failure::of_status(&status);
-                    return Err(if is_broken { Failure { exit: Exit::Unreachable, ..failure } } else { failure });
-                }
+                Err(status) => return Err(broken(&status)),
             }
         }
     }
@@ -58,7 +52,6 @@ impl Session {
     /// If the first opening fails, later ones fail too often, the server refuses, or `each` fails.
     pub(crate) async fn follow<T>(
         &self,
-        patience: Patience,
         open: impl AsyncFn() -> Result<Streaming<T>, Failure>,
         mut each: impl FnMut(T) -> Result<ControlFlow<()>, Failure>,
     ) -> Result<(), Failure> {
@@ -70,15 +63,24 @@ impl Session {
                 Err(failure) if failure.exit == Exit::Unreachable => {}
                 Err(failure) => return Err(failure),
             }
-            stream = reopen(patience, &open).await?;
+            stream = reopen(Patience::Short, &open).await?;
         }
     }
 }
 
-async fn reopen<T>(
+/// What it means that a stream ended with this status.
+pub(super) fn broken(status: &Status) -> Failure {
+    // No word of the server's, but a connection that broke: the next one says why, if there is a
+    // reason.
+    let is_broken = status.code() == Code::Unknown && status.source().is_some();
+    let failure = Failure::of_status(status);
+    if is_broken { Failure { exit: Exit::Unreachable, ..failure } } else { failure }
+}
+
+pub(super) async fn reopen<T>(
     patience: Patience,
-    open: &impl AsyncFn() -> Result<Streaming<T>, Failure>,
-) -> Result<Streaming<T>, Failure> {
+    mut open: impl AsyncFnMut() -> Result<T, Failure>,
+) -> Result<T, Failure> {
     let mut attempts = 0;
     loop {
         tokio::time::sleep(REOPEN_PAUSE).await;

@@ -172,6 +172,13 @@ impl Session {
         self.server().trim_end_matches('/').to_owned()
     }
 
+    /// Has the next call begin at the server after this one, if this one is next.
+    pub(super) fn avoid(&self, server: &str) {
+        if self.server() == server {
+            self.current.set((self.current.get() + 1) % self.servers.len().max(1));
+        }
+    }
+
     /// Makes one call, to each server in turn until one can serve it. For a stream this is its
     /// opening. A server that does not answer in its share of the time is left for the next one.
     ///

@@ -11,6 +11,7 @@ use tonic::{Request, Response, Status as Refusal};
 
 use super::Session;
 
+mod watch;
 mod world;
 
 pub(crate) use world::World;
@@ -75,7 +76,7 @@ fn stay_open<T: Send + 'static>(items: Vec<T>) -> RpcResult<Items<T>> {
 
 #[tonic::async_trait]
 impl AdminService for Fake {
-    type WatchNodesStream = Items<Node>;
+    type WatchStream = Items<WatchResponse>;
     type WatchEventsStream = Items<Event>;
     type FollowLogsStream = Items<LogLine>;
     type TakeBackupStream = Items<BackupPart>;
@@ -124,7 +125,9 @@ impl AdminService for Fake {
         let mut response = world.applied.clone();
         let missing = request.tokens.iter().filter(|token| world.nodes.iter().all(|node| node.name != token.node));
         let live = missing.map(|token| {
-            let of_node = |old: &&Token| old.node_name == token.node && old.state == "Live" && !request.replace_tokens;
+            let of_node = |old: &&Token| {
+                old.node_name == token.node && old.state() == token::State::Live && !request.replace_tokens
+            };
             let earlier = world.tokens.iter().find(of_node).map(|old| old.id.clone());
             (token.node.clone(), earlier.unwrap_or_else(|| token.id.clone()))
         });
@@ -153,18 +156,13 @@ impl AdminService for Fake {
 
     async fn list_nodes(&self, request: Request<ListNodesRequest>) -> RpcResult<NodeList> {
         let mut world = self.asked()?;
-        if request.get_ref().phase == "Redy" {
-            return Err(Refusal::invalid_argument("phase: \"Redy\" is no phase (did you mean Ready?)"));
-        }
         world.node_requests.push(request.get_ref().clone());
         Ok(Response::new(NodeList { items: world.nodes(request.get_ref()) }))
     }
 
-    async fn watch_nodes(&self, request: Request<ListNodesRequest>) -> RpcResult<Items<Node>> {
-        let world = self.asked()?;
-        let mut items = world.nodes(request.get_ref());
-        items.extend(world.moves.clone());
-        stay_open(items)
+    async fn watch(&self, request: Request<WatchRequest>) -> RpcResult<Items<WatchResponse>> {
+        self.asked()?.watch_requests.push(request.get_ref().clone());
+        Ok(Response::new(watch::start(self.clone(), request.into_inner())))
     }
 
     async fn approve_node(&self, request: Request<ApproveNodeRequest>) -> RpcResult<Node> {

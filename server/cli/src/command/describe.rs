@@ -87,7 +87,7 @@ async fn screen(
     if !console.for_people() {
         return Ok(String::new());
     }
-    let events = session.call(async |mut client| client.list_events(request.clone()).await).await?.items;
+    let events = session.events(&request).await?;
     show::events_below(&mut fields, &events, console.now());
     let next = if next.is_empty() { String::new() } else { format!("Next: {}\n", plain(next)) };
     Ok(fields.render() + &next)

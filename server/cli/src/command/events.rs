@@ -7,7 +7,7 @@ use muster_proto::admin::v1::{FollowLogsRequest, ListEventsRequest, LogLine};
 use super::get::{self, Feed};
 use crate::{
     args::{EventsArgs, Format, LogsArgs},
-    client::{Patience, Session},
+    client::{Session, readable},
     console::{Console, Document, json_line, plain, stamp, yaml},
     exit::{Exit, Failure},
 };
@@ -32,8 +32,7 @@ pub(super) async fn run(
     if args.watch {
         return watch(request, session, console).await;
     }
-    let events = session.call(async |mut client| client.list_events(request.clone()).await).await?;
-    get::show(&events.items, false, console)?;
+    get::show(&session.events(&request).await?, false, console)?;
     Ok(Exit::Done)
 }
 
@@ -55,9 +54,9 @@ pub(super) async fn watch(
         session.call(async |mut client| client.watch_events(request.clone()).await).await
     };
     session
-        .follow(Patience::Short, open, |event| {
+        .follow(open, |event| {
             last.set(last.get().max(event.sequence));
-            feed.print(&[event], console)?;
+            feed.print(&[readable(event)], console)?;
             Ok(ControlFlow::Continue(()))
         })
         .await?;

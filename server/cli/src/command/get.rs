@@ -2,26 +2,21 @@
 
 mod listing;
 
-use std::ops::ControlFlow;
-use std::time::Duration;
+use std::collections::BTreeMap;
 
 use muster_proto::admin::v1::{
-    Cluster, ListClustersRequest, ListEventsRequest, ListNodesRequest, ListPermitsRequest, ListServersRequest,
-    ListTokensRequest,
+    Cluster, ListClustersRequest, ListEventsRequest, ListNodesRequest, ListPermitsRequest, ListTokensRequest, Server,
+    WatchRequest,
 };
 
 pub(super) use listing::{Feed, show};
 
-use super::{events, server};
+use super::{events, phase, server};
 use crate::args::{GetArgs, Kind, ListServersArgs};
-use crate::client::{Patience, Session};
-use crate::console::Console;
+use crate::client::{Patience, Session, Update, Watch};
+use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::show::{PoolItem, label};
-
-/// How often a list is asked for again with `--watch`, where the server has no stream of its
-/// changes.
-const POLL: Duration = Duration::from_secs(2);
 
 pub(super) async fn run(
     args: &GetArgs,
@@ -41,11 +36,11 @@ pub(super) async fn run(
     }
     let in_cluster = || cluster.unwrap_or_default().to_owned();
     let of_events = || ListEventsRequest { cluster: in_cluster(), ..ListEventsRequest::default() };
+    let asked = (args, session, cluster);
     match (args.kind, args.id.as_deref()) {
-        (Kind::Nodes, _) if args.watch => watch_nodes(args, session, cluster, console).await?,
-        (Kind::Nodes, Some(id)) => list(args, console, async || Ok(vec![session.node(id, cluster).await?])).await?,
+        (Kind::Nodes, Some(id)) => list(asked, console, async || Ok(vec![session.node(id, cluster).await?])).await?,
         (Kind::Nodes, None) => {
-            let request = nodes_of(args, cluster);
+            let request = nodes_of(args, cluster)?;
             let fetch = async || {
                 let listed = session.call(async |mut client| client.list_nodes(request.clone()).await).await?;
                 let mut nodes = listed.items;
@@ -53,59 +48,94 @@ pub(super) async fn run(
                 nodes.sort_by_cached_key(|node| (node.name.is_empty(), node.cluster.clone(), label(node).to_owned()));
                 Ok(nodes)
             };
-            list(args, console, fetch).await?;
+            list(asked, console, fetch).await?;
         }
-        (Kind::Clusters, Some(id)) => list(args, console, async || Ok(vec![session.cluster(id).await?])).await?,
-        (Kind::Clusters, None) => list(args, console, async || clusters(session, in_cluster()).await).await?,
+        (Kind::Clusters, Some(id)) => list(asked, console, async || Ok(vec![session.cluster(id).await?])).await?,
+        (Kind::Clusters, None) => list(asked, console, async || clusters(session, in_cluster()).await).await?,
         (Kind::Pools, id) => {
             let fetch = async || Ok(PoolItem::of_clusters(&clusters(session, in_cluster()).await?));
-            list(args, console, async || only(fetch().await?, id, "pool", |item, id| item.pool().name == id)).await?;
+            list(asked, console, async || only(fetch().await?, id, "pool", |item, id| item.pool().name == id)).await?;
         }
-        (Kind::Tokens, Some(id)) => list(args, console, async || Ok(vec![session.token(id).await?])).await?,
+        (Kind::Tokens, Some(id)) => list(asked, console, async || Ok(vec![session.token(id).await?])).await?,
         (Kind::Tokens, None) => {
             let request = ListTokensRequest { cluster: in_cluster() };
             let fetch = async || session.call(async |mut client| client.list_tokens(request.clone()).await).await;
-            list(args, console, async || Ok(fetch().await?.items)).await?;
+            list(asked, console, async || Ok(fetch().await?.items)).await?;
         }
         (Kind::Permits, id) => {
             let request = ListPermitsRequest { cluster: in_cluster() };
             let fetch = async || session.call(async |mut client| client.list_permits(request.clone()).await).await;
-            list(args, console, async || only(fetch().await?.items, id, "permit", |permit, id| permit.kind == id))
+            list(asked, console, async || only(fetch().await?.items, id, "permit", |permit, id| permit.kind == id))
                 .await?;
         }
-        (Kind::Servers, Some(id)) => list(args, console, async || Ok(vec![session.server_named(id).await?])).await?,
-        (Kind::Servers, None) if args.watch => {
-            let request = ListServersRequest::default();
-            let fetch = async || session.call(async |mut client| client.list_servers(request).await).await;
-            list(args, console, async || Ok(fetch().await?.items)).await?;
-        }
+        (Kind::Servers, Some(id)) => list(asked, console, async || Ok(vec![session.server_named(id).await?])).await?,
+        (Kind::Servers, None) if args.watch => watch::<Server>(asked, None, console).await?,
         (Kind::Servers, None) => server::list(&ListServersArgs::default(), session, console).await?,
         (Kind::Events, _) if args.watch => return events::watch(of_events(), session, console).await,
         (Kind::Events, id) => {
-            let request = of_events();
-            let fetch = async || session.call(async |mut client| client.list_events(request.clone()).await).await;
             let is = |event: &_, id: &str| listing::Item::name(event) == format!("event/{id}");
-            list(args, console, async || only(fetch().await?.items, id, "event", is)).await?;
+            list(asked, console, async || only(session.events(&of_events()).await?, id, "event", is)).await?;
         }
     }
     Ok(Exit::Done)
 }
 
+/// The options, whom to ask, and `--cluster`.
+type Question<'a> = (&'a GetArgs, &'a Session, Option<&'a str>);
+
 /// Shows what `fetch` finds: once, or with `--watch` whatever of it changes.
 async fn list<T: listing::Item>(
-    args: &GetArgs,
+    asked @ (args, ..): Question<'_>,
     console: &mut Console,
     fetch: impl AsyncFn() -> Result<Vec<T>, Failure>,
 ) -> Result<(), Failure> {
-    let mut feed = Feed::default();
+    if args.watch {
+        let names = if args.id.is_some() { Some(fetch().await?.iter().map(T::name).collect()) } else { None };
+        return watch::<T>(asked, names, console).await;
+    }
+    let mut items = fetch().await?;
+    items.retain(|item| has_labels(args, item));
+    show(&items, args.id.is_some(), console)
+}
+
+fn has_labels(args: &GetArgs, item: &impl listing::Item) -> bool {
+    args.selector.as_ref().is_none_or(|query| query.matches(&item.labels()))
+}
+
+/// Prints all things of a kind, or those of these names, then each that changes or goes.
+async fn watch<T: listing::Item>(
+    (args, session, cluster): Question<'_>,
+    names: Option<Vec<String>>,
+    console: &mut Console,
+) -> Result<(), Failure> {
+    let node = names.iter().flatten().find_map(|name| name.strip_prefix("node/")).unwrap_or_default().to_owned();
+    let nodes = ListNodesRequest { node, ..nodes_of(args, cluster)? };
+    let request = WatchRequest { cluster: nodes.cluster.clone(), nodes: Some(nodes), ..WatchRequest::default() };
+    let (mut watch, mut feed, mut changed) = (Watch::new(&[T::WATCHED], request), Feed::default(), Vec::new());
+    // The names of the rows that stand for each thing: a cluster has one for each pool.
+    let mut rows: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    let mut gone: Vec<String> = Vec::new();
     loop {
-        let mut items = fetch().await?;
-        items.retain(|item| args.selector.as_ref().is_none_or(|query| query.matches(&item.labels())));
-        if !args.watch {
-            return show(&items, args.id.is_some(), console);
+        match watch.next(session, Patience::Short).await? {
+            Update::Put(id, item) => {
+                let mut items = T::of(*item);
+                items.retain(|item| {
+                    has_labels(args, item) && names.as_ref().is_none_or(|names| names.contains(&item.name()))
+                });
+                let now: Vec<String> = items.iter().map(T::name).collect();
+                gone.retain(|name| !now.contains(name));
+                gone.extend(rows.insert(id, now.clone()).into_iter().flatten().filter(|name| !now.contains(name)));
+                changed.extend(items);
+            }
+            Update::Removed(_, id) => gone.extend(rows.remove(&id).into_iter().flatten()),
+            Update::Synced => {
+                for name in gone.drain(..) {
+                    feed.forget(&name);
+                    console.say(&format!("{} is no longer in this list", plain(&name)));
+                }
+                feed.changes(&std::mem::take(&mut changed), console)?;
+            }
         }
-        feed.changes(&items, console)?;
-        tokio::time::sleep(POLL).await;
     }
 }
 
@@ -116,16 +146,15 @@ pub(super) async fn clusters(session: &Session, cluster: String) -> Result<Vec<C
 }
 
 /// The nodes that the options pick.
-fn nodes_of(args: &GetArgs, cluster: Option<&str>) -> ListNodesRequest {
+fn nodes_of(args: &GetArgs, cluster: Option<&str>) -> Result<ListNodesRequest, Failure> {
     let text = |option: &Option<String>| option.clone().unwrap_or_default();
-    ListNodesRequest {
+    Ok(ListNodesRequest {
         node: String::new(),
         cluster: cluster.unwrap_or_default().to_owned(),
-        phase: text(&args.phase),
+        phase: args.phase.as_deref().map(phase::parse).transpose()?.unwrap_or_default().into(),
         pool: text(&args.pool),
         role: text(&args.role),
-        with_removed: false,
-    }
+    })
 }
 
 fn only<T>(mut items: Vec<T>, id: Option<&str>, kind: &str, is: impl Fn(&T, &str) -> bool) -> Result<Vec<T>, Failure> {
@@ -135,27 +164,4 @@ fn only<T>(mut items: Vec<T>, id: Option<&str>, kind: &str, is: impl Fn(&T, &str
         return Err(Failure::new(Exit::Conflict, format!("no {kind} {id:?}")).with_next(format!("muster get {kind}s")));
     }
     Ok(items)
-}
-
-async fn watch_nodes(
-    args: &GetArgs,
-    session: &Session,
-    cluster: Option<&str>,
-    console: &mut Console,
-) -> Result<(), Failure> {
-    let node = match &args.id {
-        Some(id) => session.node(id, cluster).await?.id,
-        None => String::new(),
-    };
-    let request = ListNodesRequest { node, ..nodes_of(args, cluster) };
-    let open = async || session.call(async |mut client| client.watch_nodes(request.clone()).await).await;
-    let mut feed = Feed::default();
-    let each = |node| {
-        let is_meant = args.selector.as_ref().is_none_or(|query| query.matches(&listing::Item::labels(&node)));
-        if is_meant {
-            feed.changes(&[node], console)?;
-        }
-        Ok(ControlFlow::Continue(()))
-    };
-    session.follow(Patience::Short, open, each).await
 }

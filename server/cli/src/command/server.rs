@@ -3,6 +3,7 @@
 use muster_proto::admin::v1::{
     ApproveServerRequest, CreateServerTokenRequest, FinishUpgradeRequest, GetStatusRequest, ListServersRequest,
     RemoveServerRequest, Server, ServerRequest, TakeSnapshotRequest, TransferLeaderRequest,
+    server::State as ServerState,
 };
 use muster_secrets::pki::certificates_to_pem;
 use muster_trust::Pin;
@@ -74,7 +75,7 @@ pub(super) async fn list(args: &ListServersArgs, session: &Session, console: &mu
 
 /// What each waits for, or suffers from. For those that ask to join the table has a command.
 fn messages(servers: &[Server]) -> Vec<String> {
-    let told = servers.iter().filter(|server| !server.message.is_empty() && server.state != "Pending");
+    let told = servers.iter().filter(|server| !server.message.is_empty() && server.state() != ServerState::Pending);
     told.map(|server| format!("server {}: {}", server.id, plain(&server.message))).collect()
 }
 
@@ -137,7 +138,9 @@ async fn remove(args: &RemoveServerArgs, session: &Session, console: &mut Consol
     let server = session.a_server(args.id).await?;
     let question = format!(
         "Remove server {} ({}, {}) for good? Its id is never used again.",
-        server.id, server.state, server.address
+        server.id,
+        server.state().as_str_name(),
+        server.address
     );
     console.confirm(&plain(&question), args.yes)?;
     let request = RemoveServerRequest {

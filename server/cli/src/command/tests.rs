@@ -13,6 +13,7 @@ use muster_cluster::Facts;
 use muster_cluster::{ClusterSpec, NamedNode, NodeName, Pool, Role};
 use muster_proto::Timestamp as At;
 use muster_proto::admin::v1::{Cluster, Node, Status};
+use muster_proto::enrolment::v1::Phase;
 
 use super::enrolment::testing::PIN;
 use super::{call, refuse_early};
@@ -116,7 +117,7 @@ fn mk_node(id: &str, name: &str, phase: &str) -> Node {
         id: id.into(),
         name: name.into(),
         role: "worker".into(),
-        phase: phase.into(),
+        phase: Phase::from_str_name(phase).unwrap().into(),
         created: at(60),
         attempt: 1,
         connected: true,

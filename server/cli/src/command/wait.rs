@@ -2,13 +2,13 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::ops::ControlFlow;
 use std::time::Duration;
 
-use muster_proto::admin::v1::{Cluster, ListNodesRequest, Node};
+use muster_proto::admin::v1::{Cluster, Kind, ListNodesRequest, Node, WatchRequest, put::Item};
+use muster_proto::enrolment::v1::Phase;
 
 use crate::args::{Condition, Globals, Subject, WaitArgs};
-use crate::client::{Patience, Session};
+use crate::client::{Patience, Session, Update, Watch, one_node};
 use crate::console::{Console, plain, span};
 use crate::exit::{Exit, Failure};
 use crate::show;
@@ -16,8 +16,6 @@ use crate::show;
 /// How long is waited if `--timeout` does not say: a fleet that boots from the network takes
 /// minutes.
 const WAIT: Duration = Duration::from_secs(30 * 60);
-/// How often is asked, for what no stream tells.
-const POLL: Duration = Duration::from_secs(1);
 
 pub(super) async fn run(
     args: &WaitArgs,
@@ -30,6 +28,7 @@ pub(super) async fn run(
     let waiting = async {
         match (&args.subject, &args.condition) {
             (Subject::Node(id), Condition::Phase(phase)) => {
+                let (id, phase) = (id.strip_prefix("node/").unwrap_or(id), super::phase::parse(phase)?);
                 Box::pin(node(id, phase, globals.cluster.as_deref(), session, &seen, console)).await
             }
             (Subject::Cluster(name), Condition::Ready { control_planes, workers }) => {
@@ -62,59 +61,50 @@ fn wrong(message: &str) -> Failure {
 /// Waits for a phase of a node, which need not exist yet: named nodes enrol when they boot.
 async fn node(
     id: &str,
-    phase: &str,
+    phase: Phase,
     cluster: Option<&str>,
     session: &Session,
     seen: &RefCell<String>,
     console: &mut Console,
 ) -> Result<(), Failure> {
-    // The server knows the phases there are, and says which one is meant: nobody waits for one that
-    // never comes.
-    let request = ListNodesRequest { node: id.to_owned(), phase: phase.to_owned(), ..ListNodesRequest::default() };
-    match session.call(async |mut client| client.list_nodes(request.clone()).await).await {
-        Err(failure) if failure.exit == Exit::Invalid && failure.message.starts_with("phase: ") => return Err(failure),
-        Ok(_) | Err(_) => {}
-    }
-    let found = appeared(id, cluster, session, seen, console).await?;
-    let request = ListNodesRequest { node: found.id.clone(), ..ListNodesRequest::default() };
-    let open = async || session.call(async |mut client| client.watch_nodes(request.clone()).await).await;
-    let mut last = None;
-    let watching = session.follow(Patience::Endless, open, |node| {
-        if node.id != found.id {
-            return Ok(ControlFlow::Continue(()));
-        }
-        *seen.borrow_mut() = progress_of(&node);
-        if show::is_phase(&node, phase) {
-            last = Some(node);
-            return Ok(ControlFlow::Break(()));
-        }
-        console.say(&progress_of(&node));
-        Ok(ControlFlow::Continue(()))
-    });
-    watching.await?;
-    let node = last.unwrap_or(found);
-    let name = plain(&show::node_name(&node));
-    console.answer("Node", &node, &name, &format!("{name} is {}", plain(&show::shown_phase(&node))))
-}
-
-async fn appeared(
-    id: &str,
-    cluster: Option<&str>,
-    session: &Session,
-    seen: &RefCell<String>,
-    console: &mut Console,
-) -> Result<Node, Failure> {
-    let mut said = false;
+    let (node, cluster) = (id.to_owned(), cluster.unwrap_or_default().to_owned());
+    let nodes = Some(ListNodesRequest { node, cluster, ..ListNodesRequest::default() });
+    let begin = || Watch::new(&[Kind::Node], WatchRequest { nodes: nodes.clone(), ..WatchRequest::default() });
+    let (mut watch, mut found) = (begin(), BTreeMap::new());
+    // The id of the node, once it is there: others that come later are not meant.
+    let mut meant: Option<String> = None;
     loop {
-        match session.node(id, cluster).await {
-            Err(failure) if failure.exit == Exit::Conflict && failure.message.starts_with("no node") => {
-                if !std::mem::replace(&mut said, true) {
-                    seen.borrow_mut().clone_from(&failure.message);
-                    console.say(&format!("{}: waiting for it to enrol", failure.message));
+        match watch.next(session, Patience::Endless).await? {
+            Update::Put(key, item) => {
+                if let Item::Node(node) = *item
+                    && meant.as_ref().is_none_or(|meant| *meant == key)
+                {
+                    found.insert(key, node);
                 }
-                tokio::time::sleep(POLL).await;
             }
-            found => return found,
+            // Another machine may enrol under its name.
+            Update::Removed(_, key) if found.contains_key(&key) => {
+                (watch, found, meant) = (begin(), BTreeMap::new(), None)
+            }
+            Update::Removed(..) => {}
+            Update::Synced if found.is_empty() => {
+                let absent = format!("no node {id:?}");
+                if seen.replace(absent.clone()) != absent {
+                    console.say(&format!("{absent}: waiting for it to enrol"));
+                }
+            }
+            Update::Synced => {
+                let node = one_node(id, found.values().cloned().collect())?;
+                if node.phase() == phase {
+                    let name = plain(&show::node_name(&node));
+                    return console.answer("Node", &node, &name, &format!("{name} is {}", show::shown_phase(&node)));
+                }
+                if seen.replace(progress_of(&node)) != progress_of(&node) {
+                    console.say(&progress_of(&node));
+                }
+                found.retain(|key, _| *key == node.id);
+                meant = Some(node.id);
+            }
         }
     }
 }
@@ -144,8 +134,8 @@ impl NodeCounts {
     }
 }
 
-/// Waits until so many nodes are Ready. The server's own count decides; the stream of nodes only
-/// shows what moves.
+/// Waits until so many nodes are Ready. The server's own count decides; the nodes only show
+/// what moves.
 async fn cluster(
     name: &str,
     wanted: NodeCounts,
@@ -153,60 +143,40 @@ async fn cluster(
     seen: &RefCell<String>,
     console: &mut Console,
 ) -> Result<(), Failure> {
-    let found = session.cluster(name).await?;
-    let name = show::cluster_name(&found);
-    let request = ListNodesRequest { cluster: name.clone(), ..ListNodesRequest::default() };
-    let open = async || session.call(async |mut client| client.watch_nodes(request.clone()).await).await;
+    let mut cluster = session.cluster(name).await?;
+    let name = plain(&format!("cluster/{}", show::cluster_name(&cluster)));
+    let request = WatchRequest { cluster: cluster.id.clone(), ..WatchRequest::default() };
+    let mut watch = Watch::new(&[Kind::Node, Kind::Cluster], request);
     let bar = console.progress_bar();
-    let moved = RefCell::new(LastPhases::default());
-    let words = RefCell::new(console);
-    let watching = session.follow(Patience::Endless, open, |node| {
-        if moved.borrow_mut().is_news(&node) {
-            bar.suspend(|| words.borrow_mut().say(&progress_of(&node)));
-        }
-        Ok(ControlFlow::Continue(()))
-    });
-    let counting = async {
+    // What was said of each node, so that only changes of phase are news.
+    let (mut phases, mut rehearsed) = (BTreeMap::new(), "");
+    let watching = async {
         loop {
-            match session.cluster(&name).await {
-                Ok(cluster) => {
-                    let progress = wanted.progress(&cluster);
-                    bar.set_message(progress.clone());
-                    *seen.borrow_mut() = progress;
-                    if wanted.is_met_by(&cluster) {
-                        return Ok(cluster);
+            match watch.next(session, Patience::Endless).await? {
+                Update::Put(id, item) => match *item {
+                    Item::Node(node) => {
+                        rehearsed = if node.rehearsed { " (rehearsed)" } else { rehearsed };
+                        if phases.insert(id, node.phase) != Some(node.phase) {
+                            bar.suspend(|| console.say(&progress_of(&node)));
+                        }
                     }
+                    Item::Cluster(now) => cluster = now,
+                    _ => {}
+                },
+                Update::Removed(Kind::Cluster, _) => {
+                    return Err(Failure::new(Exit::Conflict, format!("{name} was deleted")));
                 }
-                // It was there a moment ago: an election, or a restart.
-                Err(failure) if failure.exit == Exit::Unreachable => bar.set_message("no server can be used"),
-                Err(failure) => return Err(failure),
+                Update::Removed(..) => {}
+                Update::Synced if wanted.is_met_by(&cluster) => return Ok(()),
+                Update::Synced => {
+                    bar.set_message(wanted.progress(&cluster));
+                    seen.replace(wanted.progress(&cluster));
+                }
             }
-            tokio::time::sleep(POLL).await;
         }
     };
-    let ended = tokio::select! {
-        ended = counting => ended,
-        broken = watching => broken.map(|()| found),
-    };
+    let ended = watching.await;
     bar.finish_and_clear();
-    let rehearsed = if moved.borrow().rehearsed { " (rehearsed)" } else { "" };
-    let cluster = ended?;
-    let console = words.into_inner();
-    let name = plain(&format!("cluster/{name}"));
+    ended?;
     console.answer("Cluster", &cluster, &name, &format!("{name} is Ready{rehearsed}: {}", wanted.progress(&cluster)))
-}
-
-/// What was said of each node, so that only changes of phase are news.
-#[derive(Debug, Default)]
-struct LastPhases {
-    phases: BTreeMap<String, String>,
-    rehearsed: bool,
-}
-
-impl LastPhases {
-    fn is_news(&mut self, node: &Node) -> bool {
-        self.rehearsed |= node.rehearsed;
-        let before = self.phases.insert(node.id.clone(), node.phase.clone());
-        before.as_deref() != Some(node.phase.as_str())
-    }
 }

@@ -1,15 +1,15 @@
-//! What the pages show: a copy of the fleet's records, kept up to date by one stream of nodes and
-//! one of events, however many pages are open.
+//! What the pages show: a copy of the fleet's records, kept up to date by one watch and one stream
+//! of events, however many pages are open.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
 use jiff::Timestamp;
 use muster_proto::admin::v1::{
-    Cluster, Event, GetStatusRequest, ListClustersRequest, ListEventsRequest, ListNodesRequest, ListPermitsRequest,
-    ListTokensRequest, Node, OperatorRole, Permit, Status, Token,
+    Cluster, Event, GetStatusRequest, Kind, ListEventsRequest, Node, OperatorRole, Permit, Status, Token, WatchRequest,
+    put::Item, server::State as ServerState, token::State as TokenState,
 };
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -17,20 +17,17 @@ use tokio::time::{sleep, timeout};
 use super::Fleet;
 use super::actions::in_one_line;
 use super::gate::Role;
-use crate::client::ResponseMetadata;
+use crate::client::{Update, Watch};
 use crate::exit::{Exit, Failure};
-use crate::show;
 
-/// Between two looks at what has no stream: clusters, tokens, permits, servers.
-const LOOK: Duration = Duration::from_secs(2);
+/// What is watched. The servers are in the status.
+const KINDS: [Kind; 5] = [Kind::Node, Kind::Cluster, Kind::Token, Kind::Permit, Kind::Status];
 /// Between two tries to reach the fleet.
 const AGAIN: Duration = Duration::from_secs(1);
 /// Events that are kept, the latest.
 const EVENTS_KEPT: usize = 500;
 /// How far back the first of them are.
 const EVENTS_SINCE: Duration = Duration::from_secs(24 * 3600);
-/// A stream of nodes begins with all of them. When none came for so long, that was all.
-const BEGINNING_ENDS: Duration = Duration::from_millis(1_500);
 /// A page waits no longer for the first records.
 const FIRST_WITHIN: Duration = Duration::from_secs(3);
 
@@ -41,26 +38,21 @@ pub struct Board {
     changed: watch::Sender<u64>,
 }
 
-/// Copies of the fleet's records.
+/// Copies of the fleet's records, by the ids that the watch gives them.
 #[derive(Default)]
 pub(super) struct Records {
-    /// By id.
     pub(super) nodes: BTreeMap<String, Node>,
-    pub(super) clusters: Vec<Cluster>,
-    /// Names of all clusters that were here.
-    had: BTreeSet<String>,
-    pub(super) permits: Vec<Permit>,
-    pub(super) tokens: Vec<Token>,
+    pub(super) clusters: BTreeMap<String, Cluster>,
+    pub(super) permits: BTreeMap<String, Permit>,
+    pub(super) tokens: BTreeMap<String, Token>,
     /// The latest, oldest first.
     pub(super) events: VecDeque<Event>,
     pub(super) status: Status,
-    /// Nodes were told of, or it is known that there is none.
-    has_nodes: bool,
     /// Of when all this is, if nothing new comes, and the last error.
     pub(super) silent: Option<(Timestamp, String)>,
     /// The servers answer, and refuse this operator.
     is_refused: bool,
-    /// When a server has answered last.
+    /// When a server has said last that this is all.
     answered: Option<Timestamp>,
 }
 
@@ -85,7 +77,7 @@ impl Board {
         let mut changed = self.watch();
         let is_there = || {
             let records = self.look();
-            records.silent.is_some() || (records.has_nodes && !records.status.version.is_empty())
+            records.silent.is_some() || records.answered.is_some()
         };
         let wait = async { while !is_there() && changed.changed().await.is_ok() {} };
         // What is missing then comes to the open page.
@@ -110,10 +102,10 @@ pub(super) fn now() -> Timestamp {
 
 /// Keeps the records up to date until it is dropped.
 pub async fn follow(fleet: Rc<Fleet>, board: Board) {
-    let nodes = again(&board, async || follow_nodes(&fleet, &board).await);
+    let mut watch = Watch::new(&KINDS, WatchRequest::default());
+    let records = again(&board, async || follow_records(&fleet, &board, &mut watch).await);
     let events = again(&board, async || follow_events(&fleet, &board).await);
-    let rest = again(&board, async || look(&fleet, &board).await);
-    tokio::join!(nodes, events, rest);
+    tokio::join!(records, events);
 }
 
 /// A stream that breaks is opened anew, and the pages say that nobody answers until one does.
@@ -126,31 +118,25 @@ async fn again(board: &Board, mut follow: impl AsyncFnMut() -> Result<(), Failur
     }
 }
 
-async fn follow_nodes(fleet: &Fleet, board: &Board) -> Result<(), Failure> {
+async fn follow_records(fleet: &Fleet, board: &Board, watch: &mut Watch) -> Result<(), Failure> {
     let session = fleet.open()?;
-    let request = ListNodesRequest { with_removed: true, ..ListNodesRequest::default() };
-    let mut stream = session.call(async |mut client| client.watch_nodes(request.clone()).await).await?;
-    // Nobody tells what was removed while no stream was open.
-    let mut seen = BTreeSet::new();
+    // The server that was left, perhaps because it hangs, is asked last.
+    watch.avoid_last_server(&session);
+    let mut learned = None;
     loop {
-        match timeout(BEGINNING_ENDS, stream.message()).await {
-            Ok(Ok(Some(node))) => {
-                seen.insert(node.id.clone());
-                board.change(|records| records.put(node));
+        let update = watch.try_next(&session).await?;
+        let is_synced = update == Update::Synced;
+        board.change(|records| records.update(update));
+        let group = is_synced.then(|| board.look().group());
+        if is_synced && group != learned {
+            // Where the voters are stands beside an answer, and that of the watch may be old.
+            let asking = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await);
+            if Box::pin(asking).await.is_ok() {
+                fleet.learn(&session);
+                learned = group;
             }
-            Ok(Ok(None)) => return Ok(()),
-            Ok(Err(status)) => return Err(Failure::of_status(&status)),
-            Err(_) => break,
         }
     }
-    board.change(|records| {
-        records.nodes.retain(|id, _| seen.contains(id));
-        records.has_nodes = true;
-    });
-    while let Some(node) = stream.message().await.map_err(|status| Failure::of_status(&status))? {
-        board.change(|records| records.put(node));
-    }
-    Ok(())
 }
 
 async fn follow_events(fleet: &Fleet, board: &Board) -> Result<(), Failure> {
@@ -174,14 +160,25 @@ impl Records {
 
     /// The tokens that can still be used.
     pub(super) fn live_tokens(&self) -> Vec<&Token> {
-        let is_over = |token: &&Token| ["Spent", "Expired", "Revoked", "Deleted"].contains(&token.state.as_str());
-        self.tokens.iter().filter(|token| !is_over(token)).collect()
+        let is_over = |token: &&Token| {
+            matches!(token.state(), TokenState::Spent | TokenState::Expired | TokenState::Revoked | TokenState::Deleted)
+        };
+        let mut live: Vec<&Token> = self.tokens.values().filter(|token| !is_over(token)).collect();
+        // Bootstrap tokens, which have no uses, come last: there is one for each node that joins.
+        live.sort_by_key(|token| token.uses == 0);
+        live
+    }
+
+    /// Differs when a context may have something to learn of the servers.
+    fn group(&self) -> (bool, Vec<(String, Vec<String>)>) {
+        let servers = self.status.servers.iter().map(|server| (server.role.clone(), server.operator_urls.clone()));
+        (self.status.stale, servers.collect())
     }
 
     /// How many servers answer, and which one leads.
     pub(super) fn servers(&self) -> String {
         let Status { servers, leader_id, .. } = &self.status;
-        let answering = servers.iter().filter(|server| server.state != "Unreachable").count();
+        let answering = servers.iter().filter(|server| server.state() != ServerState::Unreachable).count();
         format!("{answering} of {} servers, server {leader_id} leads", servers.len())
     }
 
@@ -214,21 +211,23 @@ impl Records {
         }
     }
 
-    pub(super) fn put(&mut self, node: Node) {
-        self.has_nodes = true;
-        if node.removed {
-            self.nodes.remove(&node.id);
-        } else {
-            self.nodes.insert(node.id.clone(), node);
+    pub(super) fn update(&mut self, update: Update) {
+        match update {
+            Update::Put(id, item) => match *item {
+                Item::Node(node) => drop(self.nodes.insert(id, node)),
+                Item::Cluster(cluster) => drop(self.clusters.insert(id, cluster)),
+                Item::Token(token) => drop(self.tokens.insert(id, token)),
+                Item::Permit(permit) => drop(self.permits.insert(id, permit)),
+                Item::Status(status) => self.status = status,
+                Item::Server(_) | Item::Operator(_) => {}
+            },
+            Update::Removed(Kind::Node, id) => drop(self.nodes.remove(&id)),
+            Update::Removed(Kind::Cluster, id) => drop(self.clusters.remove(&id)),
+            Update::Removed(Kind::Token, id) => drop(self.tokens.remove(&id)),
+            Update::Removed(Kind::Permit, id) => drop(self.permits.remove(&id)),
+            Update::Removed(..) => {}
+            Update::Synced => (self.silent, self.answered) = (None, Some(now())),
         }
-    }
-
-    /// Nodes go with their cluster, and no stream says so of each.
-    pub(super) fn put_clusters(&mut self, clusters: Vec<Cluster>) {
-        let names: BTreeSet<String> = clusters.iter().map(show::cluster_name).collect();
-        self.nodes.retain(|_, node| names.contains(&node.cluster) || !self.had.contains(&node.cluster));
-        self.had.extend(names);
-        self.clusters = clusters;
     }
 
     pub(super) fn take(&mut self, event: Event) {
@@ -236,27 +235,5 @@ impl Records {
         if self.events.len() > EVENTS_KEPT {
             self.events.pop_front();
         }
-    }
-}
-
-async fn look(fleet: &Fleet, board: &Board) -> Result<(), Failure> {
-    let session = fleet.open()?;
-    let mut told = ResponseMetadata::default();
-    loop {
-        let status = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
-        let clusters = ListClustersRequest::default();
-        let clusters = session.call(async |mut client| client.list_clusters(clusters.clone()).await).await?.items;
-        let permits = session.call(async |mut client| client.list_permits(ListPermitsRequest::default()).await).await?;
-        let tokens = session.call(async |mut client| client.list_tokens(ListTokensRequest::default()).await).await?;
-        board.change(|records| {
-            records.put_clusters(clusters);
-            (records.permits, records.tokens) = (permits.items, tokens.items);
-            (records.status, records.silent, records.answered) = (status, None, Some(now()));
-        });
-        if told != session.told() {
-            fleet.learn(&session);
-            told = session.told();
-        }
-        sleep(LOOK).await;
     }
 }

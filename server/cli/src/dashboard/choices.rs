@@ -2,6 +2,7 @@
 
 use muster_cluster::ClusterSpec;
 use muster_proto::admin::v1::Node;
+use muster_proto::enrolment::v1::Phase;
 
 use super::board::Records;
 use super::gate::Role;
@@ -28,12 +29,12 @@ pub(super) fn role_to_admit(role_of_node: &str) -> Role {
 
 /// Whether to offer that operator to let this machine in.
 pub(super) fn may_approve(node: &Node, role: Role) -> bool {
-    node.phase == "PendingApproval" && role >= role_to_admit(&node.role)
+    node.phase() == Phase::PendingApproval && role >= role_to_admit(&node.role)
 }
 
 fn all_pools(records: &Records, role: Role) -> Vec<Choice> {
     let mut pools = Vec::new();
-    for spec in records.clusters.iter().map(show::spec) {
+    for spec in records.clusters.values().map(show::spec) {
         pools.extend(spec.pools.iter().filter(|pool| role >= role_to_admit(pool.role.word())).map(|pool| {
             let place = format!("{}/{}", spec.name, pool.name);
             (format!("{place} ({})", pool.role.word()), place)
@@ -49,7 +50,7 @@ pub(super) fn pools(records: &Records) -> Vec<Choice> {
 
 /// Every cluster.
 pub(super) fn clusters(records: &Records) -> Vec<Choice> {
-    let names = records.clusters.iter().map(show::cluster_name);
+    let names = records.clusters.values().map(show::cluster_name);
     to_choose(names.map(|name| (name.clone(), name)).collect())
 }
 
@@ -78,14 +79,14 @@ pub(super) fn twins(node: &Node) -> Vec<Choice> {
 
 /// What can be decided about a machine as it is, besides letting it in and removing it.
 pub(super) fn operations(node: &Node, role: Role) -> Vec<NodeAction> {
-    let mut operations = match node.phase.as_str() {
-        "PendingApproval" => vec![NodeAction::Deny],
-        "Failed" => vec![NodeAction::Retry],
+    let mut operations = match node.phase() {
+        Phase::PendingApproval => vec![NodeAction::Deny],
+        Phase::Failed => vec![NodeAction::Retry],
         _ => Vec::new(),
     };
     if node.locked {
         operations.push(NodeAction::Unlock);
-    } else if node.phase != "PendingApproval" {
+    } else if node.phase() != Phase::PendingApproval {
         operations.push(NodeAction::Lock);
     }
     operations.retain(|operation| {
@@ -96,7 +97,7 @@ pub(super) fn operations(node: &Node, role: Role) -> Vec<NodeAction> {
 
 /// Machines that wait and that the fleet knows, for that operator.
 pub(super) fn known(records: &Records, role: Role) -> Vec<Known<'_>> {
-    let specs: Vec<ClusterSpec> = records.clusters.iter().map(show::spec).collect();
+    let specs: Vec<ClusterSpec> = records.clusters.values().map(show::spec).collect();
     let mut all = command::known(records.nodes.values(), &specs, &Fingerprints::new());
     for known in all.iter_mut().filter(|known| !may_approve(known.machine, role)) {
         known.left_out.get_or_insert_with(|| "your role may not let it in".to_owned());

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use muster_cluster::Role;
 use muster_proto::admin::v1::{Cluster, Node, Permit, Token};
+use muster_proto::enrolment::v1::Phase;
 use serde::{Deserialize, Serialize};
 
 use super::board::{Records, now};
@@ -47,11 +48,11 @@ pub(super) enum Kind {
 }
 
 impl Kind {
-    pub(super) fn of(phase: &str) -> Self {
+    pub(super) fn of(phase: Phase) -> Self {
         match phase {
-            "PendingApproval" => Self::Ask,
-            "Failed" | "Locked" | "Denied" => Self::Bad,
-            "Ready" => Self::Good,
+            Phase::PendingApproval => Self::Ask,
+            Phase::Failed | Phase::Locked | Phase::Denied => Self::Bad,
+            Phase::Ready => Self::Good,
             _ => Self::Moving,
         }
     }
@@ -107,7 +108,7 @@ pub(super) fn printable(rows: impl IntoIterator<Item = (&'static str, String)>) 
 
 /// Why a machine is in its phase, in the server's words, and whether its agent is away.
 pub(super) fn waits_for(node: &Node) -> String {
-    let away = if !node.connected && node.phase == "Ready" { " – its agent is not attached" } else { "" };
+    let away = if !node.connected && node.phase() == Phase::Ready { " – its agent is not attached" } else { "" };
     plain(&node.message) + away
 }
 
@@ -134,7 +135,8 @@ pub(super) fn token_place(token: &Token) -> String {
 /// How many machines of a role a cluster is to have: as many as its file says, or as were let in.
 pub(super) fn all_of(records: &Records, cluster: &Cluster, role: Role, wanted: u32) -> u32 {
     let name = show::cluster_name(cluster);
-    let is_one = |node: &&Node| node.cluster == name && node.role == role.word() && node.phase != "PendingApproval";
+    let is_one =
+        |node: &&Node| node.cluster == name && node.role == role.word() && node.phase() != Phase::PendingApproval;
     wanted.max(records.nodes.values().filter(is_one).count().try_into().unwrap_or(u32::MAX))
 }
 
@@ -146,7 +148,7 @@ pub(super) fn outlook(records: &Records, cluster: &Cluster) -> String {
     let (mut moving, mut asking, mut ready) = (0_u64, 0_u64, Vec::new());
     let now = now_ms();
     for node in own {
-        match Kind::of(&node.phase) {
+        match Kind::of(node.phase()) {
             Kind::Moving => moving += 1,
             Kind::Ask | Kind::Bad => asking += 1,
             Kind::Good => ready.extend(node.timeline.last().map(|last| last.entered_unix_ms)),
@@ -172,7 +174,7 @@ pub(super) fn outlook(records: &Records, cluster: &Cluster) -> String {
 
 /// Whether it waits for a person.
 fn needs_person(node: &Node, now: i64) -> bool {
-    match Kind::of(&node.phase) {
+    match Kind::of(node.phase()) {
         Kind::Ask | Kind::Bad => true,
         Kind::Moving => now - since(node) > STUCK_S,
         Kind::Good => false,
@@ -186,7 +188,7 @@ pub(super) fn needs(records: &Records) -> Vec<&Node> {
 }
 
 fn sorted(mut asking: Vec<&Node>) -> Vec<&Node> {
-    asking.sort_by_key(|node| (Kind::of(&node.phase), since(node)));
+    asking.sort_by_key(|node| (Kind::of(node.phase()), since(node)));
     asking
 }
 
@@ -210,10 +212,10 @@ pub(super) struct Search {
 impl Search {
     /// Finds the machines that are one row with that one, and no others.
     pub(super) fn equal_to(node: &Node) -> Self {
-        let Node { cluster, pool, phase, .. } = node;
+        let Node { cluster, pool, .. } = node;
         Self {
             text: String::new(),
-            phase: phase.clone(),
+            phase: node.phase().as_str_name().to_owned(),
             cluster: cluster.clone(),
             pool: Some(pool.clone()),
             waits_for: Some(waits_for(node)),
@@ -229,7 +231,7 @@ impl Search {
     fn found<'a>(&self, records: &'a Records) -> impl Iterator<Item = &'a Node> {
         let words: Vec<String> = self.text.split_whitespace().map(str::to_lowercase).collect();
         records.nodes.values().filter(move |node| {
-            (self.phase.is_empty() || node.phase == self.phase)
+            (self.phase.is_empty() || node.phase().as_str_name() == self.phase)
                 && (self.cluster.is_empty() || node.cluster == self.cluster)
                 && self.pool.as_ref().is_none_or(|pool| node.pool == *pool)
                 && self.waits_for.as_ref().is_none_or(|words| waits_for(node) == *words)
@@ -260,20 +262,20 @@ pub(super) fn table<'a>(records: &'a Records, search: &Search, apart: bool) -> V
     let now = now().as_second();
     let (asking, others): (Vec<_>, Vec<_>) = search.found(records).partition(|node| needs_person(node, now));
     let apart = apart || !search.text.is_empty() || search.pool.is_some();
-    let mut equal: BTreeMap<(&str, &str, &str, String), Vec<&Node>> = BTreeMap::new();
+    let mut equal: BTreeMap<(&str, &str, Phase, String), Vec<&Node>> = BTreeMap::new();
     let mut rows: Vec<Row<'_>> = Vec::new();
     for node in others {
         if apart {
             rows.push(vec![node]);
         } else {
-            equal.entry((&node.cluster, &node.pool, &node.phase, waits_for(node))).or_default().push(node);
+            equal.entry((&node.cluster, &node.pool, node.phase(), waits_for(node))).or_default().push(node);
         }
     }
     for nodes in equal.into_values() {
         if nodes.len() >= EQUAL_MIN { rows.push(nodes) } else { rows.extend(nodes.into_iter().map(|node| vec![node])) }
     }
-    rows.sort_by_cached_key(|row| row.first().map(|node| (Kind::of(&node.phase), node.name.clone(), node.id.clone())));
-    let part = |row: &Row<'_>| match row.first().map(|node| Kind::of(&node.phase)) {
+    rows.sort_by_cached_key(|row| row.first().map(|node| (Kind::of(node.phase()), node.name.clone(), node.id.clone())));
+    let part = |row: &Row<'_>| match row.first().map(|node| Kind::of(node.phase())) {
         Some(Kind::Good) => "Ready",
         _ => "On their way",
     };

@@ -8,13 +8,15 @@ use axum::body::{Body, to_bytes};
 use http::{Extensions, HeaderMap, Request, header};
 use muster_cluster::Facts;
 use muster_cluster::{ClusterSpec, Pool};
-use muster_proto::admin::v1::{Cluster, Node, PhaseTime, Token};
+use muster_proto::admin::v1::{Cluster, Kind, Node, PhaseTime, Token, put::Item, token};
+use muster_proto::enrolment::v1::Phase;
 use tokio::sync::mpsc::Receiver;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
 use super::sign_in::SignIn;
 use super::{ActionRequest, Board, Gate, NotIn, Operator, Role, Site, Viewer, queue, router};
+use crate::client::Update;
 
 const HOST: &str = "127.0.0.1:8000";
 /// The longest that a page may take here, where nothing is optimised.
@@ -125,11 +127,11 @@ pub(super) fn mk_node(number: usize, phase: &str) -> Node {
         id,
         cluster: "prod".into(),
         pool: "w".into(),
-        phase: phase.into(),
+        phase: Phase::from_str_name(phase).unwrap().into(),
         connected: true,
         assurance: "Token".into(),
         facts: Some(facts.into()),
-        timeline: vec![PhaseTime { phase: "Joining".into(), entered_unix_ms: 1, left_unix_ms: 5_000 }],
+        timeline: vec![PhaseTime { phase: Phase::Joining.into(), entered_unix_ms: 1, left_unix_ms: 5_000 }],
         ..Node::default()
     }
 }
@@ -141,7 +143,7 @@ pub(super) fn add(board: &Board, nodes: impl IntoIterator<Item = Node>) {
 pub(super) fn add_with(board: &Board, pools: Vec<Pool>, nodes: impl IntoIterator<Item = Node>) {
     let spec = ClusterSpec { name: "prod".into(), pools, ..ClusterSpec::default() };
     board.change(|records| {
-        records.clusters = vec![Cluster { spec: Some((&spec).into()), ..Cluster::default() }];
+        records.clusters.insert("c".into(), Cluster { spec: Some((&spec).into()), ..Cluster::default() });
         records.nodes.extend(nodes.into_iter().map(|node| (node.id.clone(), node)));
     });
 }
@@ -178,8 +180,6 @@ async fn what_machines_say_of_themselves_is_text_on_every_page() {
     (node.name, node.message) = (String::new(), MARKUP.into());
     let facts = node.facts.as_mut().unwrap();
     (facts.hostname, facts.serial, facts.macs) = (MARKUP.into(), MARKUP.into(), vec![MARKUP.into()]);
-    let phases = ["</title><script>alert(1)</script>", "Joining"];
-    node.timeline = phases.map(|phase| PhaseTime { phase: phase.into(), entered_unix_ms: 1, left_unix_ms: 2 }).to_vec();
     add(&pages.board, [node]);
     for path in ["/", "/time", "/time.svg", "/approve", "/access", "/?q=%3Cimg%20src=x%3E"] {
         let (status, _, text) = pages.get(path).await;
@@ -297,7 +297,8 @@ async fn an_operator_is_offered_what_the_role_allows_and_nothing_else() {
         let (pages, _) = mk_seen_by(role);
         add(&pages.board, [mk_node(1, "PendingApproval"), mk_node(2, "Failed")]);
         pages.board.change(|records| {
-            records.tokens = vec![Token { kind: "enrolment".into(), state: "Live".into(), ..Token::default() }];
+            let token = Token { kind: "enrolment".into(), state: token::State::Live.into(), ..Token::default() };
+            records.tokens.insert("t".into(), token);
         });
         let mut words = Vec::new();
         for path in ["/", "/machine/000001", "/machine/000002", "/approve", "/access", "/time"] {
@@ -340,18 +341,14 @@ async fn a_machines_page_opens_while_no_server_sends_its_log() {
 #[tokio::test]
 async fn what_was_removed_is_not_shown_until_its_removal_is_taken_back() {
     let board = Board::default();
-    board.change(|records| {
-        records.put(mk_node(1, "Ready"));
-        records.put(Node { removed: true, ..mk_node(1, "") });
-    });
+    let put = || Update::Put("000001".into(), Box::new(Item::Node(mk_node(1, "Ready"))));
+    board.change(|records| records.update(put()));
+    board.change(|records| records.update(Update::Removed(Kind::Token, "000001".into())));
+    assert_eq!(board.look().nodes.len(), 1, "a thing of another kind has gone");
+    board.change(|records| records.update(Update::Removed(Kind::Node, "000001".into())));
     assert!(board.look().nodes.is_empty());
-    board.change(|records| records.put(mk_node(1, "Ready")));
-    add(&board, []);
-    let clusters = board.look().clusters.clone();
-    board.change(|records| records.put_clusters(clusters));
-    assert_eq!(board.look().nodes.len(), 1, "its cluster is there");
-    board.change(|records| records.put_clusters(Vec::new()));
-    assert!(board.look().nodes.is_empty(), "and went with it");
+    board.change(|records| records.update(put()));
+    assert_eq!(board.look().nodes.len(), 1);
 }
 
 #[tokio::test]

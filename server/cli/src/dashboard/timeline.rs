@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use muster_proto::admin::v1::{Node, PhaseTime};
+use muster_proto::enrolment::v1::Phase;
 
 use super::board::Records;
 use super::machines::{called, now_ms};
@@ -30,7 +31,7 @@ pub(super) struct Timeline {
 
 /// A phase, from when to when: Unix milliseconds.
 pub(super) struct Bar {
-    pub(super) phase: String,
+    pub(super) phase: Phase,
     pub(super) from: u64,
     pub(super) to: u64,
 }
@@ -91,9 +92,9 @@ impl Picture {
     }
 
     /// All phases that it has, in the order of the rows.
-    pub(super) fn phases(&self) -> Vec<&str> {
-        let mut seen: Vec<&str> = Vec::new();
-        for phase in self.rows.iter().flat_map(|row| &row.bars).map(|bar| bar.phase.as_str()) {
+    pub(super) fn phases(&self) -> Vec<Phase> {
+        let mut seen: Vec<Phase> = Vec::new();
+        for phase in self.rows.iter().flat_map(|row| &row.bars).map(|bar| bar.phase) {
             if !seen.contains(&phase) {
                 seen.push(phase);
             }
@@ -105,9 +106,9 @@ impl Picture {
 /// All phases but the last one, Ready, which does not end.
 fn bars(timeline: &[PhaseTime]) -> Vec<Bar> {
     let now = now_ms();
-    let phases = timeline.iter().filter(|time| time.phase != "Ready");
+    let phases = timeline.iter().filter(|time| time.phase() != Phase::Ready);
     let bar = |time: &PhaseTime| Bar {
-        phase: time.phase.clone(),
+        phase: time.phase(),
         from: time.entered_unix_ms,
         to: if time.left_unix_ms == 0 { now } else { time.left_unix_ms }.max(time.entered_unix_ms),
     };

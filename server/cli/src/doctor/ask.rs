@@ -188,8 +188,8 @@ async fn lists(fleet: &mut Fleet, session: &Session) {
         Ok(list) => fleet.nodes = list.items,
         Err(failure) => missing("machines", failure),
     }
-    match session.call(async |mut client| client.list_events(ListEventsRequest::default()).await).await {
-        Ok(list) => fleet.events = list.items,
+    match session.events(&ListEventsRequest::default()).await {
+        Ok(events) => fleet.events = events,
         Err(failure) => missing("events", failure),
     }
     fleet.unseen = unseen;

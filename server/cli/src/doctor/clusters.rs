@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use muster_proto::admin::v1::{CertificateExpiry, Cluster, Status};
+use muster_proto::admin::v1::{CertificateExpiry, Cluster, Status, cluster::Link};
 
 use super::fleet::{Endpoint, Fleet};
 use super::{Finding, Severity};
@@ -97,15 +97,19 @@ fn endpoint(endpoint: &Endpoint) -> Option<Finding> {
 
 fn link(cluster: &Cluster) -> Option<Finding> {
     let name = cluster_name(cluster);
-    if cluster.link.is_empty() || cluster.link == "Connected" {
+    if matches!(cluster.link(), Link::Unspecified | Link::Connected) {
         return None;
     }
-    let what = format!("the leader can't work with the API of {name}: {} ({})", cluster.link_message, cluster.link);
-    let fix = match cluster.link.as_str() {
-        "Unreachable" => {
+    let what = format!(
+        "the leader can't work with the API of {name}: {} ({})",
+        cluster.link_message,
+        cluster.link().as_str_name()
+    );
+    let fix = match cluster.link() {
+        Link::Unreachable => {
             format!("open the API's port to all servers; muster cluster describe {name} shows the endpoint")
         }
-        "Unauthorized" | "Forbidden" => {
+        Link::Unauthorized | Link::Forbidden => {
             format!(
                 "muster cluster rbac {name} --link prints the rights that it needs; muster cluster credentials {name} --kubeconfig FILE exchanges who it is"
             )

@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use jiff::Timestamp;
-use muster_proto::admin::v1::{Cluster, Event, Node, Server, Status};
+use muster_proto::admin::v1::{Cluster, Event, Node, Server, Status, event::Reason, server::State as ServerState};
+use muster_proto::enrolment::v1::Phase;
 
 use super::ask::{ServerProbe, is_same};
 use super::{Diagnosis, Finding, Severity, Unseen, some_of};
 use crate::client::reach::{Connection, Reachability};
 use crate::console::span;
 use crate::exit::{Exit, Failure};
-use crate::show::{Voters, is_phase, label};
+use crate::show::{Voters, label};
 
 const DAY_S: i64 = 86_400;
 /// The command line renews an operator's certificate four months before its end.
@@ -120,11 +121,11 @@ impl Fleet {
     fn server(&self, server: &Server) -> Option<Finding> {
         let (id, asked) = (server.id, self.asked_of(server));
         let name = format!("server {id} ({})", server.address);
-        if server.state == "Pending" {
+        if server.state() == ServerState::Pending {
             let why = "it waits for an operator who compares its fingerprint";
             return Some(Finding::warning("servers", format!("{name} asks to join"), why, server.next.clone()));
         }
-        if server.state == "Approved" {
+        if server.state() == ServerState::Approved {
             let why = "until it has started it takes nothing off the others";
             let what = format!("{name} was let in: {}", server.message);
             return Some(Finding::warning("servers", what, why, "on its host: systemctl start muster"));
@@ -144,8 +145,8 @@ impl Fleet {
         }
         let connection = asked.map(|asked| &asked.reached.connection);
         // A follower that answers in place of the leader can't say who else is there.
-        let is_lost =
-            server.state == "Unreachable" || (server.state == "Unknown" && connection != Some(&Connection::Accepted));
+        let is_lost = server.state() == ServerState::Unreachable
+            || (server.state() == ServerState::Unknown && connection != Some(&Connection::Accepted));
         if is_lost {
             let (what, fix) = lost(server, connection);
             return Some(Finding::problem("servers", format!("{name} {what}"), matters, fix));
@@ -156,7 +157,7 @@ impl Fleet {
             let fix = "open its port for operators (9445) to this machine, or mend its address: [server] advertise";
             return Some(Finding::warning("servers", what, why, fix));
         }
-        (!server.message.is_empty() && server.state != "Promoting").then(|| {
+        (!server.message.is_empty() && server.state() != ServerState::Promoting).then(|| {
             let fix = if server.next.is_empty() { format!("muster describe server {id}") } else { server.next.clone() };
             Finding::warning(
                 "servers",
@@ -227,7 +228,7 @@ impl Fleet {
     fn machines(&self) -> Vec<Finding> {
         let names = |nodes: &[&Node]| some_of(&nodes.iter().map(|node| label(node).to_owned()).collect::<Vec<_>>());
         let mut findings = Vec::new();
-        let failed: Vec<&Node> = self.nodes.iter().filter(|node| is_phase(node, "Failed")).collect();
+        let failed: Vec<&Node> = self.nodes.iter().filter(|node| node.phase() == Phase::Failed).collect();
         if let Some(first) = failed.first() {
             let what = format!("failed to join: {}", names(&failed));
             let why = format!("{}: {}", label(first), first.message);
@@ -235,7 +236,7 @@ impl Fleet {
             let fix = if first.next.is_empty() { describe } else { first.next.clone() };
             findings.push(Finding::warning("machines", what, why, fix));
         }
-        let pending: Vec<&Node> = self.nodes.iter().filter(|node| is_phase(node, "PendingApproval")).collect();
+        let pending: Vec<&Node> = self.nodes.iter().filter(|node| node.phase() == Phase::PendingApproval).collect();
         if let Some(first) = pending.first() {
             let what = format!("waiting for your approval: {}", names(&pending));
             let fix = if first.next.is_empty() { "muster get nodes".to_owned() } else { first.next.clone() };
@@ -248,7 +249,7 @@ impl Fleet {
                 fix,
             ));
         }
-        let is_unfit = |node: &&Node| is_phase(node, "Preflight") && self.in_phase_s(node) > UNFIT_S;
+        let is_unfit = |node: &&Node| node.phase() == Phase::Preflight && self.in_phase_s(node) > UNFIT_S;
         let unfit: Vec<&Node> = self.nodes.iter().filter(is_unfit).collect();
         if let Some(first) = unfit.first() {
             let what = format!("not fit to join: {}", names(&unfit));
@@ -257,7 +258,7 @@ impl Fleet {
             findings.push(Finding::warning("machines", what, why, fix));
         }
         let silent_s = |node: &Node| node.last_seen.as_ref().map_or(0, |seen| self.now.as_second() - seen.seconds);
-        let is_away = |node: &&Node| is_phase(node, "Ready") && !node.connected && silent_s(node) > AWAY_S;
+        let is_away = |node: &&Node| node.phase() == Phase::Ready && !node.connected && silent_s(node) > AWAY_S;
         let away: Vec<&Node> = self.nodes.iter().filter(is_away).collect();
         if !away.is_empty() {
             let what = format!("no agent answers for: {}", names(&away));
@@ -271,7 +272,7 @@ impl Fleet {
     /// Only where there is something to lose.
     fn backup(&self, diagnosis: &mut Diagnosis) {
         let age = |event: &Event| event.at.as_ref().map_or(0, |at| self.now.as_second() - at.seconds);
-        let is_recent = |event: &Event| event.reason == "BackupReleased" && age(event) < BACKUP_S;
+        let is_recent = |event: &Event| event.reason() == Reason::BackupReleased && age(event) < BACKUP_S;
         if self.clusters.is_empty() || self.events.iter().any(is_recent) {
             return diagnosis.saw("backups", None);
         }

@@ -3,6 +3,8 @@
 use jiff::Timestamp;
 use muster_proto::Timestamp as At;
 use muster_proto::admin::v1::*;
+use muster_proto::admin::v1::{cluster::Link, event::Reason, server::State as ServerState};
+use muster_proto::enrolment::v1::Phase;
 
 use super::Severity::{Problem, Warning};
 use super::ask::ServerProbe;
@@ -23,7 +25,7 @@ fn mk_server(id: u64, state: &str) -> Server {
     Server {
         id,
         address: format!("192.0.2.{id}:9446"),
-        state: state.into(),
+        state: ServerState::from_str_name(state).unwrap().into(),
         role: "voter".into(),
         version: env!("CARGO_PKG_VERSION").into(),
         operator_urls: vec![format!("https://192.0.2.{id}:9445")],
@@ -91,7 +93,7 @@ fn a_list_that_did_not_come_was_not_looked_at() {
 fn a_server_that_is_away_is_named_with_what_brings_it_back() {
     let lost = |connection: Connection| {
         move |fleet: &mut Fleet| {
-            servers(fleet)[1].state = "Unreachable".into();
+            servers(fleet)[1].set_state(ServerState::Unreachable);
             ask_in_vain(fleet, 1, connection);
         }
     };
@@ -117,7 +119,7 @@ fn a_server_that_is_away_is_named_with_what_brings_it_back() {
         "2 of 3 voters answer: if one more is lost",
         "bring the lost ones back",
     );
-    let cut_off = |fleet: &mut Fleet| servers(fleet)[1].state = "Unreachable".into();
+    let cut_off = |fleet: &mut Fleet| servers(fleet)[1].set_state(ServerState::Unreachable);
     check(cut_off, "servers", Problem, &format!("{name} answers here, and not the leader"), "port 9446");
     let behind_a_firewall = |fleet: &mut Fleet| ask_in_vain(fleet, 1, Connection::NoAnswer);
     check(
@@ -247,7 +249,7 @@ fn links_members_of_etcd_and_machines_that_need_somebody_are_named() {
             fleet.clusters = vec![cluster];
         }
     };
-    let link = cluster(|cluster| (cluster.link, cluster.link_message) = ("Unreachable".into(), "timed out".into()));
+    let link = cluster(|cluster| (cluster.link, cluster.link_message) = (Link::Unreachable.into(), "timed out".into()));
     check(link, "clusters", Problem, "the leader can't work with the API of c1: timed out", "open the API's port");
     let etcd = cluster(|cluster| {
         let member = EtcdMember { id: "8e9e".into(), name: "cp-1".into(), ..EtcdMember::default() };
@@ -258,7 +260,12 @@ fn links_members_of_etcd_and_machines_that_need_somebody_are_named() {
     });
     check(unseen, "clusters", Warning, "c1: etcd's members can't be seen since", "2379");
     check(etcd, "clusters", Problem, "etcd of c1: member cp-1 does not answer", "muster etcd remove c1 8e9e");
-    let node = |phase: &str| Node { name: "w1".into(), phase: phase.into(), last_seen: in_days(-2), ..Node::default() };
+    let node = |phase: &str| Node {
+        name: "w1".into(),
+        phase: Phase::from_str_name(phase).unwrap().into(),
+        last_seen: in_days(-2),
+        ..Node::default()
+    };
     let (failed, away) = (node("Failed"), node("Ready"));
     let pending = Node { next: "muster node approve n1".into(), ..node("PendingApproval") };
     let unfit = Node { message: "Swap: swap is on".into(), ..node("Preflight") };
@@ -288,17 +295,21 @@ fn a_fleet_with_clusters_is_reminded_of_a_backup() {
             fleet.events = events;
         }
     };
-    let event =
-        |reason: &str, days| Event { sequence: 9, reason: reason.into(), at: in_days(days), ..Event::default() };
+    let event = |reason: &str, days| Event {
+        sequence: 9,
+        reason: Reason::from_str_name(reason).unwrap().into(),
+        at: in_days(days),
+        ..Event::default()
+    };
     check(
-        with(vec![event("Founded", -40)]),
+        with(vec![event("FleetFounded", -40)]),
         "backups",
         Warning,
         "no backup was made in the last 30 days",
         "muster backup",
     );
-    assert_eq!(found(with(vec![event("Founded", -40), event("BackupReleased", -3)])), []);
-    assert_eq!(found(with(vec![event("Founded", -3)])), [], "what was before is not known");
+    assert_eq!(found(with(vec![event("FleetFounded", -40), event("BackupReleased", -3)])), []);
+    assert_eq!(found(with(vec![event("FleetFounded", -3)])), [], "what was before is not known");
 }
 
 #[test]

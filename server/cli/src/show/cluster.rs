@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use muster_cluster::ClusterSpec;
-use muster_proto::admin::v1::Cluster;
+use muster_proto::admin::v1::{Cluster, cluster::Link};
 
 use super::{Columns, Fields, etcd_problem, etcd_table, pool};
 use crate::console::{Table, age, stamp};
@@ -53,13 +53,13 @@ pub(crate) fn cluster_name(cluster: &Cluster) -> String {
 
 /// `Unreachable since …: why`; nothing for a detached cluster.
 fn link(cluster: &Cluster) -> String {
-    match cluster.link.as_str() {
-        "" if cluster.mode == "Linked" => "not tried yet".into(),
-        "" => String::new(),
-        word => {
+    match cluster.link() {
+        Link::Unspecified if cluster.mode == "Linked" => "not tried yet".into(),
+        Link::Unspecified => String::new(),
+        link => {
             let why =
                 if cluster.link_message.is_empty() { String::new() } else { format!(": {}", cluster.link_message) };
-            format!("{word} since {}{why}", stamp(cluster.link_since.as_ref()))
+            format!("{} since {}{why}", link.as_str_name(), stamp(cluster.link_since.as_ref()))
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Events.
 
 use jiff::Timestamp;
-use muster_proto::admin::v1::Event;
+use muster_proto::admin::v1::{Event, event::Type};
 
 use super::{Columns, Fields};
 use crate::console::{Paint, Table, age};
@@ -17,15 +17,15 @@ pub(crate) fn event_table(events: &[Event], wide: bool, now: Timestamp) -> Table
     for event in events {
         let cells = [
             age(event.at.as_ref(), now),
-            event.r#type.clone(),
-            event.reason.clone(),
+            event.r#type().as_str_name().to_owned(),
+            event.reason().as_str_name().to_owned(),
             if event.node_name.is_empty() { event.node_id.clone() } else { event.node_name.clone() },
             event.message.clone(),
             event.sequence.to_string(),
             event.cluster.clone(),
             event.node_id.clone(),
         ];
-        let paint = (event.r#type == "Warning").then_some(Paint::Bad);
+        let paint = (event.r#type() == Type::Warning).then_some(Paint::Bad);
         table.row(COLUMNS.cut(wide, cells)).paint("TYPE", paint);
     }
     table

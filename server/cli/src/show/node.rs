@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 use muster_cluster::Facts;
 use muster_proto::admin::v1::{Node, StepStatus};
+use muster_proto::enrolment::v1::Phase;
 
 use super::{Columns, Fields};
 use crate::console::{Paint, Table, age, age_since, span, stamp};
@@ -55,37 +56,31 @@ pub(crate) fn node_name(node: &Node) -> String {
 
 /// The phase, with the mark of a rehearsal where it could be taken for a real result.
 pub(crate) fn shown_phase(node: &Node) -> String {
-    let result = matches!(node.phase.as_str(), "Ready" | "Joined" | "WaitingForNodeReady");
+    let result = matches!(node.phase(), Phase::Ready | Phase::WaitingForNodeReady);
     let mark = if node.rehearsed && result { " (rehearsed)" } else { "" };
-    format!("{}{mark}", node.phase)
+    format!("{}{mark}", node.phase().as_str_name())
 }
 
 /// Also says where no agent is attached, since what it reported last may be no longer so. Before it
 /// was ever attached, and while it is locked, the phase says so itself.
 fn phase_in_table(node: &Node) -> String {
-    let has_agent =
-        ["Discovered", "PendingApproval", "Denied", "Approved", "Locked"].iter().all(|phase| !is_phase(node, phase));
+    let has_agent = !matches!(
+        node.phase(),
+        Phase::Discovered | Phase::PendingApproval | Phase::Denied | Phase::Approved | Phase::Locked
+    );
     let mark = match &node.facts {
         _ if has_agent && !node.connected => " (agent away)",
-        Some(facts) if is_phase(node, "PendingApproval") && !facts.refused_token.is_empty() => " (token refused)",
+        Some(facts) if node.phase() == Phase::PendingApproval && !facts.refused_token.is_empty() => " (token refused)",
         _ => "",
     };
     format!("{}{mark}", shown_phase(node))
 }
 
-/// Whether `node` is in `phase`; `Failed` also means `Failed(reason)`.
-pub(crate) fn is_phase(node: &Node, phase: &str) -> bool {
-    let bare = node.phase.split_once('(').map_or(node.phase.as_str(), |(bare, _)| bare);
-    node.phase.eq_ignore_ascii_case(phase) || bare.eq_ignore_ascii_case(phase)
-}
-
 fn paint(node: &Node) -> Paint {
-    if is_phase(node, "Ready") {
-        Paint::Good
-    } else if ["Failed", "Lost", "Locked"].iter().any(|phase| is_phase(node, phase)) {
-        Paint::Bad
-    } else {
-        Paint::Pending
+    match node.phase() {
+        Phase::Ready => Paint::Good,
+        Phase::Failed | Phase::Locked => Paint::Bad,
+        _ => Paint::Pending,
     }
 }
 
@@ -208,7 +203,7 @@ fn timeline(fields: &mut Fields, node: &Node, now: Timestamp) {
             left => span(left.saturating_sub(phase.entered_unix_ms) / 1000),
         };
         let entered = muster_proto::Timestamp { seconds: entered_s, nanos: 0 };
-        table.row([phase.phase.clone(), stamp(Some(&entered)), took]);
+        table.row([phase.phase().as_str_name().to_owned(), stamp(Some(&entered)), took]);
     }
     fields.section("Timeline").block(&table.render(false));
 }

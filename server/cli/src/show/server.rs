@@ -1,7 +1,7 @@
 //! Muster's own servers.
 
 use jiff::Timestamp;
-use muster_proto::admin::v1::Server;
+use muster_proto::admin::v1::{Server, server::State as ServerState};
 
 use super::{Columns, Fields};
 use crate::console::{Paint, Table, age, span, stamp};
@@ -32,7 +32,7 @@ fn cells(server: &Server, now: Timestamp) -> [String; 13] {
     [
         server.id.to_string(),
         server.address.clone(),
-        server.state.clone(),
+        server.state().as_str_name().to_owned(),
         server.role.clone(),
         place(server, server.term),
         place(server, server.index),
@@ -56,10 +56,14 @@ fn place(server: &Server, number: Option<u64>) -> String {
 }
 
 fn paint(server: &Server) -> Option<Paint> {
-    match server.state.as_str() {
-        "Leader" | "Follower" | "Learner" => Some(Paint::Good),
-        "Pending" | "Approved" | "Promoting" | "Candidate" | "Removing" => Some(Paint::Pending),
-        "Unreachable" => Some(Paint::Bad),
+    match server.state() {
+        ServerState::Leader | ServerState::Follower | ServerState::Learner => Some(Paint::Good),
+        ServerState::Pending
+        | ServerState::Approved
+        | ServerState::Promoting
+        | ServerState::Candidate
+        | ServerState::Removing => Some(Paint::Pending),
+        ServerState::Unreachable => Some(Paint::Bad),
         _ => None,
     }
 }
@@ -71,7 +75,7 @@ pub(crate) fn server_fields(server: &Server) -> Fields {
     fields
         .add("Id", server.id.to_string())
         .add("Address", server.address.clone())
-        .add("State", server.state.clone())
+        .add("State", server.state().as_str_name().to_owned())
         .add("Message", server.message.clone())
         .add("Role", server.role.clone())
         .add("Wanted", server.wanted.clone())

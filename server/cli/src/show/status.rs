@@ -59,7 +59,7 @@ pub(crate) fn status_fields(status: &Status, now: Timestamp) -> Fields {
     if !status.nodes.is_empty() {
         let mut table = Table::new(["ROLE", "PHASE", "NODES"]);
         for phase in &status.nodes {
-            table.row([phase.role.clone(), phase.phase.clone(), phase.count.to_string()]);
+            table.row([phase.role.clone(), phase.phase().as_str_name().to_owned(), phase.count.to_string()]);
         }
         fields.section("Nodes").block(&table.render(false));
     }

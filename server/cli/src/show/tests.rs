@@ -3,7 +3,8 @@
 use jiff::Timestamp;
 use muster_cluster::{Admission, ClusterSpec, Discovery, Kubernetes, Pool, Role};
 use muster_proto::Timestamp as At;
-use muster_proto::admin::v1::{CertificateExpiry, Cluster, Event, Permit, PhaseCount, Status, Token};
+use muster_proto::admin::v1::{CertificateExpiry, Cluster, Event, Permit, PhaseCount, Status, Token, event, token};
+use muster_proto::enrolment::v1::Phase;
 
 use super::*;
 use crate::console::testing::noon;
@@ -101,14 +102,14 @@ fn tokens_show_time_left_and_never_a_secret() {
         expires: at(-7200),
         uses_left: 1,
         uses: 1,
-        state: "Live".into(),
+        state: token::State::Live.into(),
         kind: "enrolment".into(),
         ..Token::default()
     };
     let spent = Token {
         id: "ffff0000".into(),
         expires: at(1),
-        state: "Expired".into(),
+        state: token::State::Expired.into(),
         kind: "bootstrap".into(),
         ..Token::default()
     };
@@ -118,7 +119,7 @@ fn tokens_show_time_left_and_never_a_secret() {
          abcd1234   enrolment   Live      <none>       prod      w        n1       1/1      120m\n\
          ffff0000   bootstrap   Expired   <none>       <none>    <none>   <none>   <none>   expired\n"
     );
-    let missing = Token { in_cluster: "missing".into(), state: "Present".into(), ..Token::default() };
+    let missing = Token { in_cluster: "missing".into(), state: token::State::Present.into(), ..Token::default() };
     assert!(token_table(&[missing], false, now()).render(true).contains("\u{1b}[31mmissing\u{1b}[0m"));
 }
 
@@ -147,8 +148,8 @@ fn events_name_the_node_or_else_its_id() {
     let event = |name: &str| Event {
         sequence: 7,
         at: at(90),
-        r#type: "Normal".into(),
-        reason: "PermitGranted".into(),
+        r#type: event::Type::Normal.into(),
+        reason: event::Reason::PermitGranted.into(),
         message: "cp2 may join etcd".into(),
         node_id: "7f3c".into(),
         node_name: name.into(),
@@ -173,7 +174,7 @@ fn mk_status() -> Status {
         applied_index: 40,
         root_pin: "sha256:aa".into(),
         server_time: at(-30),
-        nodes: vec![PhaseCount { role: "worker".into(), phase: "Ready".into(), count: 8 }],
+        nodes: vec![PhaseCount { role: "worker".into(), phase: Phase::Ready.into(), count: 8 }],
         connected_agents: 8,
         tokens_live: 2,
         certificates: vec![CertificateExpiry { name: "root".into(), not_after: at(-86_400 * 30) }],

@@ -1,7 +1,7 @@
 //! Tokens: their public part, never the secret.
 
 use jiff::Timestamp;
-use muster_proto::admin::v1::Token;
+use muster_proto::admin::v1::{Token, token::State as TokenState};
 
 use super::Columns;
 use crate::console::{Paint, Table, age, span};
@@ -22,7 +22,7 @@ pub(crate) fn token_table(tokens: &[Token], wide: bool, now: Timestamp) -> Table
         let cells = [
             token.id.clone(),
             token.kind.clone(),
-            token.state.clone(),
+            token.state().as_str_name().to_owned(),
             token.in_cluster.clone(),
             token.cluster.clone(),
             token.pool.clone(),
@@ -53,9 +53,9 @@ fn ttl(token: &Token, now: Timestamp) -> String {
 }
 
 fn paint(token: &Token) -> Option<Paint> {
-    match token.state.as_str() {
-        "Live" | "Present" => Some(Paint::Good),
-        "Expired" | "Revoked" => Some(Paint::Bad),
+    match token.state() {
+        TokenState::Live | TokenState::Present => Some(Paint::Good),
+        TokenState::Expired | TokenState::Revoked => Some(Paint::Bad),
         _ => None,
     }
 }

@@ -1,6 +1,6 @@
 //! How many servers a fleet can lose, in words.
 
-use muster_proto::admin::v1::Server;
+use muster_proto::admin::v1::{Server, server::State as ServerState};
 
 /// How the voters of a fleet stand.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,8 +14,8 @@ impl Voters {
     /// Those that vote now.
     pub(crate) fn of(servers: &[Server]) -> Self {
         let voters = || servers.iter().filter(|server| server.role == "voter");
-        let is_known = voters().all(|server| server.state != "Unknown");
-        let answering = is_known.then(|| voters().filter(|server| server.state != "Unreachable").count());
+        let is_known = voters().all(|server| server.state() != ServerState::Unknown);
+        let answering = is_known.then(|| voters().filter(|server| server.state() != ServerState::Unreachable).count());
         Self { count: voters().count(), answering }
     }
 
@@ -82,7 +82,7 @@ mod tests {
         let server = |id| Server {
             id: id as u64,
             role: "voter".into(),
-            state: if id < lost { "Unreachable" } else { "Follower" }.into(),
+            state: if id < lost { ServerState::Unreachable } else { ServerState::Follower }.into(),
             ..Server::default()
         };
         let learner = Server { role: "learner".into(), ..Server::default() };
@@ -112,8 +112,9 @@ mod tests {
         assert_eq!(summary(3, 2), "3, of which 1 answer: 2 are needed");
         assert_eq!(summary(3, 0), "3, of which 1 more can be lost");
         assert_eq!(summary(5, 1), "5, of which 1 more can be lost");
-        let voter = |state: &str| Server { role: "voter".into(), state: state.into(), ..Server::default() };
-        let without_leader = Voters::of(&[voter("Candidate"), voter("Unknown"), voter("Unknown")]);
+        let voter = |state: ServerState| Server { role: "voter".into(), state: state.into(), ..Server::default() };
+        let without_leader =
+            Voters::of(&[voter(ServerState::Candidate), voter(ServerState::Unknown), voter(ServerState::Unknown)]);
         assert_eq!(without_leader.summary(), "3: no leader was reached that knows how many of them answer");
         assert_eq!(without_leader.warning(), None);
     }

@@ -10,6 +10,7 @@ use std::process::Command;
 use futures_util::future::join_all;
 use muster_common::program;
 use muster_proto::admin::v1::*;
+use muster_proto::enrolment::v1::Phase;
 use serde::Serialize;
 
 use super::names::Names;
@@ -22,7 +23,7 @@ use crate::console::{Document, json_pretty, plain, stamp};
 use crate::doctor::host::{HostAnswers, HostLook};
 use crate::doctor::{Diagnosis, Fleet, Measurements};
 use crate::exit::Failure;
-use crate::show::{Fields, claims, is_phase, label};
+use crate::show::{Fields, claims, label};
 
 /// Last lines of a log in the journal, and bytes of one in a file.
 const LOG_LINES: &str = "--lines=10000";
@@ -258,7 +259,7 @@ async fn more_lists(
         client.list_operators(ListOperatorsRequest::default()).await
     })
     .await?;
-    let failed: Vec<&Node> = fleet.nodes.iter().filter(|node| is_phase(node, "Failed")).collect();
+    let failed: Vec<&Node> = fleet.nodes.iter().filter(|node| node.phase() == Phase::Failed).collect();
     for node in failed.iter().take(FAILED_MAX) {
         // Names of machines may be the same in two clusters.
         let what = format!("what kubeadm said on {}", label(node));

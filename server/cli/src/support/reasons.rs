@@ -1,20 +1,23 @@
 //! Where the servers' sentences have what somebody wrote after `--reason`.
 //! `tests/tests/scenarios/free_text.rs` holds this against a server.
 
-use muster_proto::admin::v1::{Event, Node};
+use muster_proto::admin::v1::{Event, Node, event::Reason};
+use muster_proto::enrolment::v1::Phase;
 
 pub(super) fn of_event(event: &Event) -> Option<&str> {
-    match event.reason.as_str() {
-        "NodeDenied" | "NodeLocked" => written(&event.message),
-        "NodeRemoved" | "ServerRemoved" | "ClusterDeleted" => written(event.message.split_once(": ")?.1),
+    match event.reason() {
+        Reason::NodeDenied | Reason::NodeLocked => written(&event.message),
+        Reason::NodeRemoved | Reason::ServerRemoved | Reason::ClusterDeleted => {
+            written(event.message.split_once(": ")?.1)
+        }
         _ => written(event.message.split_once(" by an operator: ")?.1),
     }
 }
 
 /// A node keeps its reason for longer than events are kept.
 pub(super) fn of_node(node: &Node) -> Option<&str> {
-    match node.phase.as_str() {
-        "Locked" | "Denied" => written(node.message.rsplit_once("; ")?.0),
+    match node.phase() {
+        Phase::Locked | Phase::Denied => written(node.message.rsplit_once("; ")?.0),
         _ => written(node.message.split_once("it was removed as ")?.1.split_once(" (")?.1.rsplit_once("); ")?.0),
     }
 }

@@ -3,12 +3,13 @@
 use muster_proto::admin::v1::{
     ListNodesRequest, Node, NodeList, NodeRequest, RemoveWaitingRequest, RemoveWaitingResponse,
 };
+use muster_proto::enrolment::v1::Phase;
 use muster_state::{
-    ClusterId, NodeId, Phase, Refusal, State,
+    ClusterId, NodeId, Refusal, State,
     command::{DenyNode, LockNode, RemoveNode, RemoveWaiting, RetryNode, UnlockNode},
     record::{Node as Record, Role},
 };
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
 use super::{
     RpcResult,
@@ -79,7 +80,8 @@ pub(super) fn shown(server: &Server, id: &NodeId, before: Option<Node>, workers_
 }
 
 pub(super) fn list(server: &Server, request: Request<ListNodesRequest>) -> RpcResult<NodeList> {
-    let filter = Filter::parse(server, request)?;
+    let (workers_only, asked) = (workers_only(server, &request), reading(request)?);
+    let filter = server.ledger.read(|state| Filter::of(state, asked, workers_only)).map_err(of_operation)?;
     let ids = filter.ids(server);
     Ok(Response::new(NodeList { items: ids.iter().filter_map(|id| filter.view(server, id)).collect() }))
 }
@@ -89,7 +91,7 @@ pub(super) fn list(server: &Server, request: Request<ListNodesRequest>) -> RpcRe
 pub(super) struct Filter {
     called: Option<Called>,
     cluster: Option<ClusterId>,
-    phase: Option<Phase>,
+    phase: Phase,
     pool: String,
     role: Option<Role>,
     /// The reader is no administrator.
@@ -99,20 +101,15 @@ pub(super) struct Filter {
 impl Filter {
     /// Parses a filter. The beginning of several ids is refused; the name or id of no node is not,
     /// as it may come.
-    pub(super) fn parse(server: &Server, request: Request<ListNodesRequest>) -> Result<Self, Status> {
-        let (workers_only, asked) = (workers_only(server, &request), reading(request)?);
-        Ok(Self { workers_only, ..server.ledger.read(|state| Self::of(state, asked)).map_err(of_operation)? })
-    }
-
-    fn of(state: &State, asked: ListNodesRequest) -> Result<Self, OperationError> {
-        let ListNodesRequest { node, cluster, phase, pool, role, with_removed: _ } = asked;
+    pub(super) fn of(state: &State, asked: ListNodesRequest, workers_only: bool) -> Result<Self, OperationError> {
+        let ListNodesRequest { node, cluster, phase, pool, role } = asked;
         let cluster_id = || resolve::cluster(state, "cluster", &cluster).map(|cluster| cluster.id.clone());
         Ok(Self {
             called: Called::parse(state, "node", &node)?,
             cluster: (!cluster.is_empty()).then(cluster_id).transpose()?,
-            phase: (!phase.is_empty()).then(|| wire::node::parse_phase("phase", &phase)).transpose()?,
+            phase: Phase::try_from(phase).map_err(|err| OperationError::invalid("phase", err))?,
             pool,
-            workers_only: false,
+            workers_only,
             role: (!role.is_empty())
                 .then(|| role.parse().map_err(|err| OperationError::invalid("role", err)))
                 .transpose()?,
@@ -142,7 +139,8 @@ impl Filter {
         let (pool, role) = wire::node::place_of(state, node);
         let is_placed = (self.pool.is_empty() || self.pool == pool) && (self.role.is_none() || self.role == role);
         let in_cluster = self.cluster.as_ref().is_none_or(|cluster| wire::node::cluster_of(node) == Some(cluster));
-        is_called && is_placed && in_cluster && self.phase.is_none_or(|phase| node.phase == phase)
+        let in_phase = self.phase == Phase::Unspecified || self.phase == wire::node::phase(node.phase);
+        is_called && is_placed && in_cluster && in_phase
     }
 }
 

@@ -93,7 +93,7 @@ fn certificate(certified: Certified) -> Response<OperatorCertificate> {
     Response::new(OperatorCertificate { chain_der, not_after: timestamp(certified.not_after_ms) })
 }
 
-fn shown(name: &str, known: &Operator) -> WireOperator {
+pub(super) fn shown(name: &str, known: &Operator) -> WireOperator {
     WireOperator {
         name: name.to_owned(),
         role: wire_role(known.role).into(),

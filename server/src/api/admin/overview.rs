@@ -9,7 +9,7 @@ use muster_proto::admin::v1::{
 use muster_secrets::pki::{certificates_to_pem, not_after_ms};
 use muster_state::{
     Phase, State,
-    record::{Node, Role, TokenStanding},
+    record::{Node, OperatorRole, Role, TokenStanding},
 };
 use rustls_pki_types::CertificateDer;
 use tonic::{Request, Response, Status};
@@ -20,10 +20,12 @@ use crate::{
         caller,
         status::of_read,
         wire::{
+            node,
             server::{self as wire, Which},
             time::timestamp,
         },
     },
+    ledger::Status as Group,
     operations::{Server, group},
     releases::{Release, ReleaseFile},
 };
@@ -39,16 +41,26 @@ pub(super) async fn get(server: &Server, request: &Request<GetStatusRequest>) ->
     {
         return Err(of_read(error));
     }
+    render(server, (&seen, confirmed.is_err()), &request.get_ref().cluster, role(server, request)).map(Response::new)
+}
+
+/// The screen for an operator of that role, with the group of servers as it was `seen`, and whether
+/// no majority has confirmed it.
+pub(super) fn render(
+    server: &Server,
+    (seen, stale): (&Group, bool),
+    cluster: &str,
+    role: OperatorRole,
+) -> Result<Overview, Status> {
     let (raft, now_ms) = (server.ledger.status(), server.ledger.now_ms());
     let pin = server.anchors.get().pin().map_err(|err| Status::internal(err.to_string()))?;
-    let (of_state, servers) = server
-        .ledger
-        .read(|state| (of_state(state, now_ms, &request.get_ref().cluster), wire::items(state, &seen, Which::Present)));
-    Ok(Response::new(Overview {
+    let (of_state, servers) =
+        server.ledger.read(|state| (of_state(state, now_ms, cluster), wire::items(state, seen, Which::Present)));
+    Ok(Overview {
         fleet: server.fleet.to_string(),
         server_id: raft.id,
         leader_id: raft.leader.unwrap_or_default(),
-        stale: confirmed.is_err(),
+        stale,
         raft_term: raft.term,
         applied_index: raft.applied_index.unwrap_or_default(),
         root_pin: pin.to_string(),
@@ -57,10 +69,10 @@ pub(super) async fn get(server: &Server, request: &Request<GetStatusRequest>) ->
         boot_urls: server.boot_urls(),
         boot: server.releases.find("current").map(boot_release),
         servers,
-        role: wire_role(role(server, request)).into(),
+        role: wire_role(role).into(),
         server_time: timestamp(server.ledger.clock_ms()),
         ..of_state
-    }))
+    })
 }
 
 fn boot_release(release: &Release) -> BootRelease {
@@ -98,7 +110,7 @@ fn nodes_by_phase(state: &State, cluster: &str) -> Vec<PhaseCount> {
     }
     let line = |((role, phase), many): ((Option<Role>, Phase), usize)| PhaseCount {
         role: role.map(|role| role.to_string()).unwrap_or_default(),
-        phase: phase.to_string(),
+        phase: node::phase(phase).into(),
         count: count(many),
     };
     counts.into_iter().map(line).collect()

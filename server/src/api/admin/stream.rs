@@ -1,15 +1,20 @@
 //! Streams to operators: bounded, and over when the reader is gone or the server stops.
 
-use std::pin::Pin;
+use std::{pin::Pin, time::Duration};
 
-use tokio::sync::mpsc;
+use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::{Stream, wrappers::ReceiverStream};
 use tokio_util::sync::CancellationToken;
-use tonic::{Response, Status};
+use tonic::{Code, Response, Status};
+
+use crate::api::status::with_reason;
 
 /// Messages that wait for one reader's connection: a page of a terminal. What is sent is looked up
 /// when there is room, so a slow reader makes nothing grow.
 const TO_READER: usize = 64;
+
+/// How long a watch waits for a reader that takes nothing.
+const READER_WITHIN: Duration = Duration::from_secs(30);
 
 /// A stream as tonic takes it.
 pub(super) type Streamed<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
@@ -23,10 +28,22 @@ pub(super) struct Reader<T> {
 #[derive(Debug)]
 pub(super) struct Gone;
 
-impl<T> Reader<T> {
+impl<T: Send + 'static> Reader<T> {
     /// Sends one item once there is room.
     pub(super) async fn send(&self, item: T) -> Result<(), Gone> {
         self.out.send(Ok(item)).await.map_err(|_| Gone)
+    }
+
+    /// The same, but a reader that makes no room in time is cut off. The reason is the last thing
+    /// that it reads.
+    pub(super) async fn send_or_cut_off(&self, item: T) -> Result<(), Gone> {
+        timeout(READER_WITHIN, self.send(item)).await.unwrap_or_else(|_| {
+            let why = format!("this reader took nothing for {READER_WITHIN:?}; watch again from your last revision");
+            // Not awaited here: what the feed holds is freed now, and not when the reader reads.
+            let reader = Self { out: self.out.clone() };
+            tokio::spawn(async move { reader.fail(with_reason(Code::ResourceExhausted, why, "TooSlow")).await });
+            Err(Gone)
+        })
     }
 
     /// Ends the stream with a reason.
@@ -86,6 +103,22 @@ mod tests {
         let Some(Err(status)) = stream.next().await else { panic!("it went on") };
         assert_eq!(status.code(), tonic::Code::Unavailable);
         assert!(stream.next().await.is_none());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_reader_that_takes_nothing_is_cut_off_and_then_reads_why() {
+        let (alive, ended) = tokio::sync::oneshot::channel::<()>();
+        let stream = start(&CancellationToken::new(), |reader| async move {
+            let _alive = alive;
+            loop {
+                reader.send_or_cut_off(1_u8).await?;
+            }
+        });
+        assert!(ended.await.is_err());
+        let mut all: Vec<_> = stream.into_inner().collect().await;
+        let last = all.pop().unwrap().unwrap_err();
+        assert_eq!((all.len(), last.code()), (TO_READER, Code::ResourceExhausted));
+        assert_eq!(last.metadata().get(crate::api::status::REASON).unwrap(), "TooSlow");
     }
 
     #[tokio::test]

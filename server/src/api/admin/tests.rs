@@ -7,4 +7,5 @@ mod etcd;
 mod harness;
 mod secrets;
 mod servers;
+mod watch;
 mod watching;

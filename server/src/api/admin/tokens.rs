@@ -5,7 +5,7 @@ use muster_proto::admin::v1::{
     RevokeTokenRequest, Token, TokenList,
 };
 use muster_state::{
-    ClusterId, NodeName, TokenId,
+    ClusterId, NodeName, State, TokenId,
     command::{RenewEnrolmentToken, RevokeToken},
     record::Role,
 };
@@ -42,16 +42,19 @@ pub(super) async fn create(server: &Server, request: Request<CreateTokenRequest>
 pub(super) fn list(server: &Server, request: Request<ListTokensRequest>) -> RpcResult<TokenList> {
     let ListTokensRequest { cluster } = reading(request)?;
     let cluster = (!cluster.is_empty()).then(|| cluster_id(server, &cluster)).transpose().map_err(of_operation)?;
-    let of_cluster = |id: &ClusterId| cluster.as_ref().is_none_or(|cluster| cluster == id);
-    let ids: Vec<TokenId> = server.ledger.read(|state| {
-        let enrolment = state.enrolment_tokens.values().filter(|token| of_cluster(&token.cluster));
-        let bootstrap = state.bootstrap_tokens.values().filter(|token| of_cluster(&token.cluster));
-        let tokens = enrolment.map(|token| &token.id).chain(bootstrap.map(|token| &token.id));
-        // Those of servers belong to no cluster.
-        let servers = state.server_tokens.keys().filter(|_| cluster.is_none());
-        tokens.chain(servers).cloned().collect()
-    });
-    Ok(Response::new(TokenList { items: ids.iter().map(|id| view(server, id)).collect() }))
+    let ids = server.ledger.read(|state| ids(state, cluster.as_ref()));
+    Ok(Response::new(TokenList { items: ids.iter().filter_map(|id| find(server, id)).collect() }))
+}
+
+/// The tokens of a cluster, or all.
+pub(super) fn ids(state: &State, cluster: Option<&ClusterId>) -> Vec<TokenId> {
+    let of_cluster = |id: &ClusterId| cluster.is_none_or(|cluster| cluster == id);
+    let enrolment = state.enrolment_tokens.values().filter(|token| of_cluster(&token.cluster));
+    let bootstrap = state.bootstrap_tokens.values().filter(|token| of_cluster(&token.cluster));
+    let tokens = enrolment.map(|token| &token.id).chain(bootstrap.map(|token| &token.id));
+    // Those of servers belong to no cluster.
+    let servers = state.server_tokens.keys().filter(|_| cluster.is_none());
+    tokens.chain(servers).cloned().collect()
 }
 
 pub(super) async fn revoke(server: &Server, request: Request<RevokeTokenRequest>) -> RpcResult<Token> {
@@ -129,17 +132,20 @@ fn cluster_id(server: &Server, text: &str) -> Result<ClusterId, OperationError> 
     server.ledger.read(|state| resolve::cluster(state, "cluster", text).map(|cluster| cluster.id.clone()))
 }
 
-/// The token as it is now; its id alone if it is gone. One short read each: there may be a hundred
-/// thousand.
+/// The token as it is now; its id alone if it is gone.
 fn view(server: &Server, id: &TokenId) -> Token {
+    find(server, id).unwrap_or_else(|| Token { id: id.to_string(), ..Token::default() })
+}
+
+/// The token as it is now. One short read each: there may be a hundred thousand.
+pub(super) fn find(server: &Server, id: &TokenId) -> Option<Token> {
     let now_ms = server.ledger.now_ms();
-    let found = server.ledger.read(|state| {
+    server.ledger.read(|state| {
         let enrolment = state.enrolment_tokens.get(id).map(|found| token::enrolment(state, found, now_ms));
         let bootstrap = || Some(token::bootstrap(state, state.bootstrap_tokens.get(id)?, now_ms));
         let server = || Some(token::server(state.server_tokens.get(id)?, now_ms));
         enrolment.or_else(bootstrap).or_else(server)
-    });
-    found.unwrap_or_else(|| Token { id: id.to_string(), ..Token::default() })
+    })
 }
 
 #[cfg(test)]

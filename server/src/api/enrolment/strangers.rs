@@ -12,7 +12,7 @@ use std::{
 };
 
 use aws_lc_rs::digest::{SHA256, digest};
-use muster_proto::enrolment::v1::Proof;
+use muster_proto::enrolment::v1::{Proof, refused::Reason};
 use muster_secrets::pki::CertificateRequest;
 use muster_state::{Digest, NodeId, TokenId, limits::network, record::TokenStanding};
 
@@ -85,7 +85,7 @@ impl Strangers {
 }
 
 fn later(message: &str) -> End {
-    End::Refused(refused("Unavailable", message.to_owned(), true))
+    End::Refused(refused(Reason::Unavailable, message.to_owned(), true))
 }
 
 fn names_live_token(server: &Server, proof: &Proof) -> bool {

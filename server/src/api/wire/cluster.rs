@@ -1,10 +1,12 @@
 //! Clusters as operators write and see them.
 
-use muster_proto::admin::v1::{CertificateExpiry, Cluster as Wire, ClusterCredentials, ClusterSpec as WireSpec};
+use muster_proto::admin::v1::{
+    CertificateExpiry, Cluster as Wire, ClusterCredentials, ClusterSpec as WireSpec, cluster::Link,
+};
 use muster_secrets::pki::file::CA_CRT;
 use muster_state::{
     ClusterId, Phase, State,
-    record::{Cluster, ClusterSpec, Credentials, Node, Origin, Role},
+    record::{Cluster, ClusterSpec, Credentials, LinkCondition, Node, Origin, Role},
 };
 
 use super::time::timestamp;
@@ -58,7 +60,7 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
         workers_ready: ready(state, cluster, Role::Worker),
         workers_wanted: wanted(&cluster.spec, Role::Worker),
         warnings: warnings.chain(cluster_version::lag(state, cluster)).collect(),
-        link: cluster.link.as_ref().map(|link| format!("{:?}", link.condition)).unwrap_or_default(),
+        link: cluster.link.as_ref().map_or(Link::Unspecified, |link| condition(link.condition)).into(),
         link_message: cluster.link.as_ref().map(|link| link.message.clone()).unwrap_or_default(),
         cluster_info: match cluster.link.as_ref().and_then(|link| link.cluster_info_public) {
             Some(true) => "public".into(),
@@ -84,6 +86,19 @@ fn custodian<'a>(state: &'a State, cluster: &'a ClusterId) -> Option<&'a Node> {
 fn credentials(given: &Credentials) -> ClusterCredentials {
     let not_after = given.not_after_ms.and_then(timestamp);
     ClusterCredentials { server: given.server.clone(), user: given.user.clone(), not_after }
+}
+
+fn condition(condition: LinkCondition) -> Link {
+    match condition {
+        LinkCondition::Connected => Link::Connected,
+        LinkCondition::Unreachable => Link::Unreachable,
+        LinkCondition::Untrusted => Link::Untrusted,
+        LinkCondition::Unauthorized => Link::Unauthorized,
+        LinkCondition::Forbidden => Link::Forbidden,
+        LinkCondition::Throttled => Link::Throttled,
+        LinkCondition::Failing => Link::Failing,
+        LinkCondition::NoKey => Link::NoKey,
+    }
 }
 
 fn origin(origin: Origin) -> &'static str {

@@ -1,6 +1,9 @@
 //! What happened.
 
-use muster_proto::admin::v1::Event as Wire;
+use muster_proto::admin::v1::{
+    Event as Wire,
+    event::{Reason, Type},
+};
 use muster_state::{State, record::Event};
 
 use super::time::timestamp;
@@ -14,12 +17,26 @@ pub fn render(state: &State, event: &Event) -> Wire {
     Wire {
         sequence: event.sequence,
         at: timestamp(event.at_ms),
-        r#type: if event.warning { "Warning" } else { "Normal" }.into(),
-        reason: event.reason.clone(),
+        r#type: if event.warning { Type::Warning } else { Type::Normal }.into(),
+        reason: Reason::from_str_name(event.reason.word()).unwrap_or_default().into(),
         message: event.message.clone(),
         cluster: cluster_name.or_else(|| cluster.map(ToString::to_string)).unwrap_or_default(),
         node_id: node.map(ToString::to_string).unwrap_or_default(),
         server_id: event.server.unwrap_or_default(),
         node_name: placed.map(|place| place.name.to_string()).unwrap_or_default(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strum::VariantArray as _;
+
+    use super::*;
+
+    #[test]
+    fn each_reason_has_its_name_on_the_wire() {
+        for reason in muster_state::Reason::VARIANTS {
+            assert!(Reason::from_str_name(reason.word()).is_some(), "{reason:?} is missing in admin.proto");
+        }
     }
 }

@@ -14,7 +14,7 @@ pub fn render(now: &Instruction, revision: u64) -> Wire {
         attempt: now.attempt,
         node_name: now.node_name.clone(),
         cluster: now.cluster.clone(),
-        phase: now.phase.clone(),
+        phase: super::node::phase(now.phase).into(),
         message: now.message.clone(),
         hold: now.hold,
         steps: now.steps.iter().map(step).collect(),

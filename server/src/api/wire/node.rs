@@ -3,13 +3,12 @@
 
 mod waiting;
 
-use muster_kubeadm::suggestion::suggestion;
 use muster_proto::admin::v1::{JudgedRequest, LastFailure as WireFailure, Node as Wire, PhaseTime, StepStatus};
+use muster_proto::enrolment::v1::Phase as WirePhase;
 use muster_state::{
     ClusterId, Digest, Phase, State,
     record::{self, ClusterSpec, LastFailure, Node, Role, Standing, Step, StepState},
 };
-use strum::VariantArray as _;
 
 use super::time::timestamp;
 use crate::operations::OperationError;
@@ -30,7 +29,7 @@ pub fn render(state: &State, node: &Node) -> Wire {
         cluster: place.spec.map(|spec| spec.name.clone()).unwrap_or_default(),
         pool: place.pool.to_owned(),
         role: place.role.map(|role| role.to_string()).unwrap_or_default(),
-        phase: node.phase.to_string(),
+        phase: phase(node.phase).into(),
         message: message(state, node),
         phase_since: timestamp(node.timeline.last().map_or(node.created_ms, |entry| entry.at_ms)),
         assurance: node.placement().map(|placement| format!("{:?}", placement.assurance)).unwrap_or_default(),
@@ -63,7 +62,20 @@ pub fn render(state: &State, node: &Node) -> Wire {
     if node.phase == Phase::PendingApproval { waiting::render(state, node, shown) } else { shown }
 }
 
-/// The same without a command that only an administrator may give.
+/// The phase of the same name; a test sees to it that each has one.
+pub fn phase(phase: Phase) -> WirePhase {
+    WirePhase::from_str_name(phase.into()).unwrap_or_default()
+}
+
+/// Whether what is shown of it also rests on other records, and so may change while its own record
+/// does not.
+pub fn depends_on_others(node: &Node) -> bool {
+    matches!(node.phase, Phase::PendingApproval | Phase::WaitingForCustodian)
+        || node.is_control_plane()
+        || node.requests.iter().any(|request| request.hold.is_waiting())
+}
+
+/// A node as it is shown, without a command that only an administrator may give.
 pub fn for_non_administrator(mut shown: Wire, node: &Node) -> Wire {
     let is_decision = matches!(node.phase, Phase::PendingApproval | Phase::Locked);
     if is_decision && shown.role == Role::ControlPlane.word() {
@@ -191,7 +203,7 @@ fn failure(failure: &LastFailure) -> WireFailure {
 fn timeline(node: &Node) -> Vec<PhaseTime> {
     let left = node.timeline.iter().skip(1).map(|next| next.at_ms).chain([0]);
     let phases = node.timeline.iter().zip(left).map(|(entry, left_unix_ms)| PhaseTime {
-        phase: entry.phase.to_string(),
+        phase: phase(entry.phase).into(),
         entered_unix_ms: entry.at_ms,
         left_unix_ms,
     });
@@ -235,17 +247,6 @@ pub fn parse_fingerprint(field: &str, text: &str) -> Result<Digest, OperationErr
             Err(OperationError::invalid(field, problem))
         }
     }
-}
-
-/// The phase a word means, in any case of its letters.
-pub fn parse_phase(field: &str, text: &str) -> Result<Phase, OperationError> {
-    let found = Phase::VARIANTS.iter().copied().find(|phase| phase.to_string().eq_ignore_ascii_case(text));
-    found.ok_or_else(|| {
-        let known: Vec<String> = Phase::VARIANTS.iter().map(ToString::to_string).collect();
-        let meant = suggestion(text, known.iter().map(String::as_str));
-        let meant = meant.map(|meant| format!(" (did you mean {meant}?)")).unwrap_or_default();
-        OperationError::invalid(field, format!("{text:?} is no phase{meant}; it is one of {}", known.join(", ")))
-    })
 }
 
 #[cfg(test)]

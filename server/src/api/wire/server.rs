@@ -1,7 +1,7 @@
 //! Muster's own servers as operators see them: what the state says they are to be, and what the
 //! group of them says they are.
 
-use muster_proto::admin::v1::{Server as Wire, ServerList};
+use muster_proto::admin::v1::{Server as Wire, ServerList, server::State as ServerState};
 use muster_state::{
     State,
     record::{ServerRecord, ServerStanding},
@@ -133,22 +133,18 @@ fn with_record(of_group: Wire, record: &ServerRecord) -> Wire {
 }
 
 /// The closed word for where it is, and a sentence where that is not where it should be.
-fn standing(
-    status: &Status,
-    id: u64,
-    record: Option<&ServerRecord>,
-    member: Option<&Member>,
-) -> (&'static str, String) {
+fn standing(status: &Status, id: u64, record: Option<&ServerRecord>, member: Option<&Member>) -> (ServerState, String) {
     let wanted = record.map(|record| record.standing);
     match (wanted, member) {
         (Some(ServerStanding::Removed { .. }), Some(_)) => {
-            ("Removing", "the leader takes it out of the group as soon as that is safe".into())
+            (ServerState::Removing, "the leader takes it out of the group as soon as that is safe".into())
         }
-        (Some(ServerStanding::Removed { .. }), None) => {
-            ("Removed", "its id is never used again; a new `muster server join` gives its machine another one".into())
-        }
+        (Some(ServerStanding::Removed { .. }), None) => (
+            ServerState::Removed,
+            "its id is never used again; a new `muster server join` gives its machine another one".into(),
+        ),
         (Some(ServerStanding::Pending), _) => {
-            ("Pending", "compare its key fingerprint with its own console, then approve it".into())
+            (ServerState::Pending, "compare its key fingerprint with its own console, then approve it".into())
         }
         (Some(ServerStanding::Learner | ServerStanding::Voter), None) => approved(record),
         (Some(_), Some(member))
@@ -156,38 +152,40 @@ fn standing(
         {
             approved(record)
         }
-        (None, None) => ("Unknown", String::new()),
+        (None, None) => (ServerState::Unknown, String::new()),
         (_, Some(member)) => in_group(status, id, wanted, member),
     }
 }
 
-fn approved(record: Option<&ServerRecord>) -> (&'static str, String) {
+fn approved(record: Option<&ServerRecord>) -> (ServerState, String) {
     let message = match record {
         Some(record) if record.generation == 0 => "it has not started yet: `muster serve` on its machine",
         _ => "the leader takes it into the group",
     };
-    ("Approved", message.into())
+    (ServerState::Approved, message.into())
 }
 
-fn in_group(status: &Status, id: u64, wanted: Option<ServerStanding>, member: &Member) -> (&'static str, String) {
+fn in_group(status: &Status, id: u64, wanted: Option<ServerStanding>, member: &Member) -> (ServerState, String) {
     let leads = status.role == Role::Leader;
     if status.leader == Some(id) {
         let alone = leads && !status.has_majority(SILENT_MS);
         let why = if alone { "no majority of the voters answers it: it can't change anything" } else { "" };
-        return ("Leader", why.into());
+        return (ServerState::Leader, why.into());
     }
     // Only the leader has somebody who should answer it.
     if leads && member.silence_ms.is_none_or(|ms| ms > SILENT_MS) {
-        return ("Unreachable", silence(member));
+        return (ServerState::Unreachable, silence(member));
     }
     if !leads && id != status.id {
-        return ("Unknown", "only the leader knows whether it answers, and it was not reached".into());
+        return (ServerState::Unknown, "only the leader knows whether it answers, and it was not reached".into());
     }
     match (member.voter, wanted) {
-        (true, _) if id == status.id && status.role == Role::Candidate => ("Candidate", "it asks for votes".into()),
-        (true, _) => ("Follower", String::new()),
-        (false, Some(ServerStanding::Voter)) => ("Promoting", promoting(member)),
-        (false, _) => ("Learner", String::new()),
+        (true, _) if id == status.id && status.role == Role::Candidate => {
+            (ServerState::Candidate, "it asks for votes".into())
+        }
+        (true, _) => (ServerState::Follower, String::new()),
+        (false, Some(ServerStanding::Voter)) => (ServerState::Promoting, promoting(member)),
+        (false, _) => (ServerState::Learner, String::new()),
     }
 }
 

@@ -1,13 +1,15 @@
 //! Tokens of both kinds: the public part, never the secret part and never the hash.
 
 use muster_cluster::{Selector, check::Faults};
-use muster_proto::admin::v1::{ApplyClusterRequest, CreateServerTokenRequest, CreateTokenRequest, Token as Wire};
+use muster_proto::admin::v1::{
+    ApplyClusterRequest, CreateServerTokenRequest, CreateTokenRequest, Token as Wire, token::State as TokenState,
+};
 use muster_state::{
     ClusterId, Digest, NodeName, NodeToken, NodeTokens, State, TokenId,
     command::{CreateEnrolmentToken, CreateServerToken},
     record::{
         BootstrapToken, BootstrapTokenState, Cluster, EnrolmentToken, LinkCondition, Node, Purpose, Role, ServerToken,
-        TokenDifference,
+        TokenDifference, TokenStanding,
     },
 };
 
@@ -120,7 +122,13 @@ pub fn enrolment(state: &State, token: &EnrolmentToken, now_ms: u64) -> Wire {
         expires: timestamp(token.expires_ms),
         uses_left: token.uses.saturating_sub(used),
         uses: token.uses,
-        state: format!("{:?}", token.standing(now_ms)),
+        state: match token.standing(now_ms) {
+            TokenStanding::Live => TokenState::Live,
+            TokenStanding::Spent => TokenState::Spent,
+            TokenStanding::Expired => TokenState::Expired,
+            TokenStanding::Revoked => TokenState::Revoked,
+        }
+        .into(),
         kind: "enrolment".into(),
         node_id: String::new(),
         selector: token.selector.terms(),
@@ -131,9 +139,9 @@ pub fn enrolment(state: &State, token: &EnrolmentToken, now_ms: u64) -> Wire {
 /// A server token as it is shown.
 pub fn server(token: &ServerToken, now_ms: u64) -> Wire {
     let state = match token.used_by {
-        Some(_) => "Spent",
-        None if token.is_live(now_ms) => "Live",
-        None => "Expired",
+        Some(_) => TokenState::Spent,
+        None if token.is_live(now_ms) => TokenState::Live,
+        None => TokenState::Expired,
     };
     Wire {
         id: token.id.to_string(),
@@ -203,14 +211,14 @@ fn role_of(token: &BootstrapToken, node: Option<&Node>) -> Option<Role> {
 }
 
 /// A token that has not begun to live has no end yet.
-fn bootstrap_state(token: &BootstrapToken, now_ms: u64) -> &'static str {
+fn bootstrap_state(token: &BootstrapToken, now_ms: u64) -> TokenState {
     let expired = token.expires_ms != 0 && now_ms >= token.expires_ms;
     match token.state {
-        BootstrapTokenState::Present if expired => "Expired",
-        BootstrapTokenState::Minted => "Minted",
-        BootstrapTokenState::Present => "Present",
-        BootstrapTokenState::Ending => "Ending",
-        BootstrapTokenState::Deleted => "Deleted",
+        BootstrapTokenState::Present if expired => TokenState::Expired,
+        BootstrapTokenState::Minted => TokenState::Minted,
+        BootstrapTokenState::Present => TokenState::Present,
+        BootstrapTokenState::Ending => TokenState::Ending,
+        BootstrapTokenState::Deleted => TokenState::Deleted,
     }
 }
 

@@ -6,7 +6,7 @@ use muster_proto::enrolment::v1::enrolment_service_server::EnrolmentServiceServe
 use muster_secrets::pki::LeafTerms;
 use muster_secrets::seal::{OwnKeys, SealKey};
 use muster_state::{
-    Bytes, Digest,
+    Bytes, Digest, Reason,
     command::{ApproveServer, CreateServerToken, RemoveServer},
 };
 use muster_trust::{
@@ -150,8 +150,10 @@ async fn a_token_lets_one_server_ask_and_a_second_one_is_an_alarm() {
     assert_eq!(reason(Host::new().join(&served, None).await), "ServerTokenUnknown");
     Host::new().join(&served, Some(&token)).await.unwrap();
     assert_eq!(reason(Host::new().join(&served, Some(&token)).await), "ServerTokenSpent");
-    let alarms =
-        served.server.ledger.read(|state| state.events.iter().filter(|event| event.reason == "TokenMisused").count());
+    let alarms = served
+        .server
+        .ledger
+        .read(|state| state.events.iter().filter(|event| event.reason == Reason::TokenMisused).count());
     assert_eq!(alarms, 1);
     served.stop().await;
 }

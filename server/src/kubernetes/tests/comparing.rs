@@ -25,7 +25,7 @@ async fn reconnect(double: &Double, world: &World) {
 
 fn told(world: &World, part: &str) -> usize {
     let is_told = |reason: &str, text: &str| reason == "TokenDiffers" && text.contains(part);
-    world.state(|state| state.events.iter().filter(|event| is_told(&event.reason, &event.message)).count())
+    world.state(|state| state.events.iter().filter(|event| is_told(event.reason.word(), &event.message)).count())
 }
 
 fn name(id: &TokenId) -> String {

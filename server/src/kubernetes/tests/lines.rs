@@ -55,7 +55,7 @@ pub(super) async fn until_verdict(double: &Double, name: &str, wanted: &str) {
 
 async fn until_told(world: &World, reason: &str) {
     until(reason, async || {
-        let told = world.state(|state| state.events.iter().any(|event| event.reason == reason));
+        let told = world.state(|state| state.events.iter().any(|event| event.reason.word() == reason));
         if told { Ok(()) } else { Err(()) }
     })
     .await;

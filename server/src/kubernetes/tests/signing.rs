@@ -24,7 +24,7 @@ async fn until_differs(world: &World, id: &TokenId, wanted: Option<TokenDifferen
 }
 
 fn told(world: &World, reason: &str) -> usize {
-    world.state(|state| state.events.iter().filter(|event| event.reason == reason).count())
+    world.state(|state| state.events.iter().filter(|event| event.reason.word() == reason).count())
 }
 
 #[tokio::test]

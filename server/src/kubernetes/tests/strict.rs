@@ -2,7 +2,7 @@
 //! token.
 
 use muster_state::{
-    NodeId, Phase, TokenId,
+    NodeId, Phase, Reason, TokenId,
     command::UpdateCluster,
     limits::TOKEN_FORGOTTEN_MS,
     record::{BootstrapTokenState, CsrApproval, Hold, JudgedRequest, LinkCondition},
@@ -161,7 +161,8 @@ async fn two_controllers_at_once_approve_one_request_once() {
     let second = tokio::spawn(stop.clone().run_until_cancelled_owned(kubernetes::run(world.server.clone())));
     double.put(REQUESTS, own("csr-1", &token));
     until_verdict(&double, "csr-1", "Approved").await;
-    let approvals = world.state(|state| state.events.iter().filter(|event| event.reason == "CsrApproved").count());
+    let approvals =
+        world.state(|state| state.events.iter().filter(|event| event.reason == Reason::CsrApproved).count());
     assert!(approvals == 1 && world.node(&id).requests.len() == 1 && world.node(&id).locked.is_none());
     stop.cancel();
     second.await.unwrap();
@@ -184,7 +185,8 @@ async fn a_line_for_a_name_is_held_as_well_and_its_second_use_denies_both() {
         until_verdict(&double, name, "Denied").await;
     }
     until_verdict(&double, "only", "Approved").await;
-    let told = |reason: &str| world.state(|state| state.events.iter().filter(|event| event.reason == reason).count());
+    let told =
+        |reason: &str| world.state(|state| state.events.iter().filter(|event| event.reason.word() == reason).count());
     assert_eq!((told("JoinLineStolen"), told("CsrHeld")), (1, 2));
     world.stop().await;
 }

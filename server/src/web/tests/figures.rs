@@ -143,7 +143,7 @@ fn each_event_is_counted_once() {
         sequence,
         at_ms: 0,
         warning,
-        reason: "PermitGranted".to_owned(),
+        reason: muster_state::Reason::PermitGranted,
         message: String::new(),
         cluster: None,
         node: None,

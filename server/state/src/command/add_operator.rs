@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Digest, Refusal, State, limits,
+    Digest, Reason, Refusal, State, limits,
     record::{OF_HOSTS, Operator, OperatorRole, operator_of_host},
     state::{Change, Context},
 };
@@ -54,7 +54,7 @@ impl AddOperator {
         // Another key sheds nothing: a host's operator gets one at each boot.
         let made = state.operators.remove(&name).map(|before| before.made).unwrap_or_default();
         state.operators.insert(name, Operator { key, role, added_ms: context.now_ms, revoked_ms: None, made });
-        state.event(false, "OperatorAdded", text, None, None);
+        state.event(false, Reason::OperatorAdded, text, None, None);
         state.changes.push(Change::Fleet);
         Ok(())
     }

@@ -4,7 +4,7 @@ mod come_back;
 
 use super::remove_node::remove;
 use crate::{
-    ClusterId, Digest, NodeId, NodeName, Refusal, State,
+    ClusterId, Digest, NodeId, NodeName, Reason, Refusal, State,
     record::{Assurance, Cluster, EtcdView, Node, Placement, Role, Standing, Step, StepState, Suggestion},
     state::Context,
 };
@@ -79,7 +79,7 @@ impl ApproveNode {
     fn finish(&self, state: &mut State, id: &NodeId) -> Result<(), Refusal> {
         let facts = state.node(id)?.facts.clone();
         state.readmit(&self.key, &facts);
-        state.node_event(false, "NodeApproved", format!("approved with key {}", self.key), id);
+        state.node_event(false, Reason::NodeApproved, format!("approved with key {}", self.key), id);
         state.touch(id);
         Ok(())
     }

@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Digest, Refusal, State,
+    Digest, Reason, Refusal, State,
     record::ServerStanding,
     state::{Change, Context},
 };
@@ -30,7 +30,7 @@ impl ApproveServer {
         }
         state.set_standing(self.server, ServerStanding::Learner, context);
         let text = format!("server {} was approved with key {}; it is a learner", self.server, self.fingerprint);
-        state.server_event(false, "ServerApproved", text, self.server);
+        state.server_event(false, Reason::ServerApproved, text, self.server);
         state.changes.push(Change::Server(self.server));
         Ok(())
     }

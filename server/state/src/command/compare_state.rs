@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Digest, Refusal, State, limits,
+    Digest, Reason, Refusal, State, limits,
     record::{Comparison, ServerStanding},
     state::{Change, Context},
 };
@@ -55,13 +55,13 @@ fn tell(state: &mut State, index: u64, before: &Comparison, after: &Comparison) 
         let text = format!(
             "the voters' states differ at log entry {index} and no majority has the same one; all of them stop"
         );
-        state.event(true, "StatesDiffer", text, None, None);
+        state.event(true, Reason::StatesDiffer, text, None, None);
     }
     let wrong = |comparison: &Comparison, server: &u64| {
         comparison.seen.get(server).is_some_and(|seen| comparison.condemns(seen))
     };
     for server in after.seen.keys().filter(|server| wrong(after, server) && !wrong(before, server)) {
         let text = format!("server {server} had another state than the majority at log entry {index}, and stops");
-        state.server_event(true, "StatesDiffer", text, *server);
+        state.server_event(true, Reason::StatesDiffer, text, *server);
     }
 }

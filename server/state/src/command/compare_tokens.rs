@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::record_link::check_linked;
 use crate::{
-    ClusterId, NodeId, Refusal, State, TokenId, limits,
+    ClusterId, NodeId, Reason, Refusal, State, TokenId, limits,
     record::{BootstrapToken, BootstrapTokenState, TokenDifference},
     state::{Change, Context},
 };
@@ -38,8 +38,8 @@ impl CompareTokens {
             token.differs = differs.filter(|differs| *differs != TokenDifference::LeftOver);
             let owner = token.purpose.node().cloned();
             let (reason, text) = match differs {
-                Some(differs) => ("TokenDiffers", differs.sentence()),
-                None => ("TokenAgrees", "it is in the cluster as it should be"),
+                Some(differs) => (Reason::TokenDiffers, differs.sentence()),
+                None => (Reason::TokenAgrees, "it is in the cluster as it should be"),
             };
             let text = format!("bootstrap token {id}: {text}");
             state.event(differs.is_some(), reason, text, Some(self.cluster.clone()), owner.clone());

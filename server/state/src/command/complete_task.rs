@@ -3,7 +3,7 @@ use serde::{Deserialize, Serialize};
 
 use super::observe_etcd::judge_members;
 use crate::{
-    ClusterId, NodeId, Refusal, State, TokenId,
+    ClusterId, NodeId, Reason, Refusal, State, TokenId,
     failure::backoff_ms,
     limits,
     record::{BootstrapToken, BootstrapTokenState, EtcdMember, RequestsSeen, TaskKind, TaskState},
@@ -106,7 +106,7 @@ fn failed(state: &mut State, number: u64, custodian: &NodeId, message: &str, con
     if let Some(node) = state.nodes.get_mut(custodian) {
         node.missed_tasks = node.missed_tasks.saturating_add(1);
     }
-    state.node_event(true, "TaskFailed", claim::quote(&format!("task {number} failed"), message), custodian);
+    state.node_event(true, Reason::TaskFailed, claim::quote(&format!("task {number} failed"), message), custodian);
 }
 
 /// What follows from a task that is done.
@@ -123,7 +123,7 @@ fn carry_out(state: &mut State, cluster: &ClusterId, kind: TaskKind, members: &[
             delete_tokens(state, &tokens, context.now_ms);
             let ids: Vec<&str> = tokens.iter().map(TokenId::as_str).collect();
             let text = format!("bootstrap tokens {} are deleted", ids.join(", "));
-            state.event(false, "TokensDeleted", text, Some(cluster.clone()), None);
+            state.event(false, Reason::TokensDeleted, text, Some(cluster.clone()), None);
         }
         TaskKind::UploadCertificates => {
             if let Some(record) = state.clusters.get_mut(cluster) {

@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use super::lock_node::lock_as_copied;
 use crate::{
-    Digest, NodeId, Refusal, State,
+    Digest, NodeId, Reason, Refusal, State,
     record::Identity,
     state::{Change, Context},
 };
@@ -58,7 +58,7 @@ pub(super) fn confirm(state: &mut State, id: &NodeId, key: &Digest) -> Result<()
         return Err(Refusal::SeenDiffers { what: "the identity key".into() });
     }
     let generation = state.change_node(id, |node| succeed(&mut node.identity))?;
-    state.node_event(false, "IdentityRenewed", format!("identity renewed to generation {generation}"), id);
+    state.node_event(false, Reason::IdentityRenewed, format!("identity renewed to generation {generation}"), id);
     state.changes.push(Change::Node(id.clone()));
     Ok(())
 }

@@ -8,7 +8,7 @@ use super::{
     update_cluster::{check_roles, check_spec},
 };
 use crate::{
-    ClusterId, NodeTokens, Refusal, State, TokenId, limits,
+    ClusterId, NodeTokens, Reason, Refusal, State, TokenId, limits,
     record::{
         BootstrapToken, BootstrapTokenState, CaCertificate, Cluster, ClusterSpec, Credentials, Origin, Purpose, Role,
         SealedSecret,
@@ -110,7 +110,7 @@ impl CreateCluster {
             workers_only: limits::clip(&self.workers_only),
         };
         state.clusters.insert(id.clone(), cluster);
-        state.event(false, "ClusterCreated", message, Some(id.clone()), None);
+        state.event(false, Reason::ClusterCreated, message, Some(id.clone()), None);
         state.changes.push(Change::Cluster(id.clone()));
         state.take_node_tokens(&id, self.tokens, context);
         correct_queue(state);

@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClusterId, Digest, NodeName, Refusal, State, TokenId,
+    ClusterId, Digest, NodeName, Reason, Refusal, State, TokenId,
     facts::Selector,
     limits,
     record::EnrolmentToken,
@@ -73,7 +73,7 @@ impl CreateEnrolmentToken {
         let whom = self.node_name.as_ref().map_or_else(|| format!("pool {pool}"), |name| format!("node {name}"));
         state.event(
             false,
-            "TokenCreated",
+            Reason::TokenCreated,
             format!("enrolment token {} for {whom}", self.id),
             Some(self.cluster.clone()),
             None,

@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Digest, Refusal, State, TokenId, limits,
+    Digest, Reason, Refusal, State, TokenId, limits,
     record::ServerToken,
     state::{Change, Context},
 };
@@ -40,7 +40,7 @@ impl CreateServerToken {
             used_by: None,
             misuses: 0,
         };
-        state.event(false, "ServerTokenCreated", format!("token {} for one server", self.id), None, None);
+        state.event(false, Reason::ServerTokenCreated, format!("token {} for one server", self.id), None, None);
         state.server_tokens.insert(self.id, token);
         state.changes.push(Change::Other);
         Ok(())

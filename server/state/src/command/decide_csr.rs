@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use super::lock_node::lock_as_copied;
 use crate::{
-    ClusterId, Digest, NodeId, Refusal, State, TokenId,
+    ClusterId, Digest, NodeId, Reason, Refusal, State, TokenId,
     csr::{CsrClaim, CsrDecision, Judgement},
     limits,
     record::{BootstrapToken, Hold, JudgedRequest, RequestsTold},
@@ -44,7 +44,7 @@ impl DecideCsr {
                     "certificate request {} waits: {why}; `kubectl certificate approve {}`",
                     self.name, self.name
                 );
-                tell(state, &cluster, context, (true, "CsrWaiting", text), judgement.node);
+                tell(state, &cluster, context, (true, Reason::CsrWaiting, text), judgement.node);
                 return Ok(judgement.decision);
             }
             CsrDecision::Ignore => return Ok(judgement.decision),
@@ -123,7 +123,7 @@ impl DecideCsr {
                  token is taken back; {outcome}",
                 self.name
             );
-            state.event(true, "JoinLineStolen", text, cluster, None);
+            state.event(true, Reason::JoinLineStolen, text, cluster, None);
         }
         if noted != Noted::Nothing || !judgement.hold.is_waiting() {
             state.changes.push(Change::Other);
@@ -146,7 +146,7 @@ fn tell(
     state: &mut State,
     id: &ClusterId,
     context: Context,
-    (warning, reason, text): (bool, &str, String),
+    (warning, reason, text): (bool, Reason, String),
     node: Option<NodeId>,
 ) {
     let Some(cluster) = state.clusters.get_mut(id) else { return };
@@ -161,7 +161,7 @@ fn tell(
     } else if count == limits::REQUESTS_TOLD_MAX + 1 {
         let text =
             format!("more than {} certificate requests in a minute; not all are told", limits::REQUESTS_TOLD_MAX);
-        state.event(true, "CsrFlood", text, Some(id.clone()), None);
+        state.event(true, Reason::CsrFlood, text, Some(id.clone()), None);
     }
 }
 
@@ -172,11 +172,11 @@ fn is_held_by_another(token: &BootstrapToken, uid: &str) -> bool {
 }
 
 /// Whether it is a warning, and the word for it.
-fn word(decision: &CsrDecision) -> (bool, &'static str) {
+fn word(decision: &CsrDecision) -> (bool, Reason) {
     match decision {
-        CsrDecision::Deny(_) => (true, "CsrDenied"),
-        CsrDecision::Hold(_) => (false, "CsrHeld"),
-        CsrDecision::Approve | CsrDecision::Wait(_) | CsrDecision::Ignore => (false, "CsrApproved"),
+        CsrDecision::Deny(_) => (true, Reason::CsrDenied),
+        CsrDecision::Hold(_) => (false, Reason::CsrHeld),
+        CsrDecision::Approve | CsrDecision::Wait(_) | CsrDecision::Ignore => (false, Reason::CsrApproved),
     }
 }
 

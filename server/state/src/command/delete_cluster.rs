@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use super::enrol::correct_queue;
 use crate::{
-    ClusterId, NodeId, Refusal, State,
+    ClusterId, NodeId, Reason, Refusal, State,
     record::Node,
     state::{Change, Context},
 };
@@ -40,10 +40,10 @@ impl DeleteCluster {
         let reason = if reason.is_empty() { "by an operator" } else { &reason };
         let text =
             format!("cluster {name} was deleted, with {} nodes and the keys of its authorities: {reason}", nodes.len());
-        state.event(true, "ClusterDeleted", text, Some(id.clone()), None);
+        state.event(true, Reason::ClusterDeleted, text, Some(id.clone()), None);
         state.clusters.remove(&id);
         state.tasks.retain(|_, task| task.cluster != id);
-        state.bootstrap_tokens.retain(|_, token| token.cluster != id);
+        super::sweep::forget_tokens(&mut state.bootstrap_tokens, &mut state.changes, |token| token.cluster == id);
         // Not forgotten at once: who comes with one is told what became of it.
         let tokens = state.enrolment_tokens.values_mut().filter(|token| token.cluster == id);
         tokens.for_each(|token| token.revoked_ms = token.revoked_ms.or(Some(context.now_ms)));

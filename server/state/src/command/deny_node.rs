@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{NodeId, Refusal, State, limits, record::Standing, state::Context};
+use crate::{NodeId, Reason, Refusal, State, limits, record::Standing, state::Context};
 
 /// Keeps a pending machine out: its key gets no answer from now on, and with another key no token
 /// of a pool lets it in.
@@ -25,7 +25,7 @@ impl DenyNode {
         if let Some(node) = state.nodes.get(&self.node).cloned() {
             state.remember_removed(&node, &reason);
         }
-        state.node_event(true, "NodeDenied", reason, &self.node);
+        state.node_event(true, Reason::NodeDenied, reason, &self.node);
         state.touch(&self.node);
         Ok(())
     }

@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{record_link::check_linked, remove_etcd_member::decide};
-use crate::{ClusterId, Refusal, State, etcd::left_behind, record::PermitKind, state::Context};
+use crate::{ClusterId, Reason, Refusal, State, etcd::left_behind, record::PermitKind, state::Context};
 
 /// Muster's own decision to take out what a failed join left in etcd: a learner that never started,
 /// at the address of the permit's holder, whose machine was reset or whose node was removed.
@@ -30,7 +30,7 @@ impl DropEtcdLearner {
         };
         let text = format!("{} is what a failed join has left behind; it is taken out", left.describe());
         if decide(state, &self.cluster, &self.member, false, context) {
-            state.event(false, "EtcdLearnerDropped", text, Some(self.cluster.clone()), None);
+            state.event(false, Reason::EtcdLearnerDropped, text, Some(self.cluster.clone()), None);
             state.refresh_cluster(&self.cluster);
         }
         Ok(())

@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Refusal, State,
+    Reason, Refusal, State,
     state::{Change, Context},
 };
 
@@ -31,7 +31,7 @@ impl EndEpoch {
         let holders = state.fleet.as_mut().and_then(|fleet| fleet.epochs.remove(&epoch)).unwrap_or_default();
         // They forget it, too.
         state.changes.extend(holders.into_keys().map(Change::Server));
-        state.event(false, "EpochEnded", format!("nothing is sealed with data key {epoch} any more"), None, None);
+        state.event(false, Reason::EpochEnded, format!("nothing is sealed with data key {epoch} any more"), None, None);
         state.changes.push(Change::Fleet);
         Ok(())
     }

@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterId, Refusal, State, limits, state::Context};
+use crate::{ClusterId, Reason, Refusal, State, limits, state::Context};
 
 /// A member that was to be taken out of etcd could not be: etcd refuses, or can't be asked. It has
 /// to be decided anew. That one was taken out is seen, and needs no word.
@@ -22,7 +22,7 @@ impl EndEtcdRemoval {
         let Some(view) = view.filter(|view| view.removal(&self.member).is_some()) else { return Ok(()) };
         view.removals.retain(|removal| removal.member != self.member);
         let text = format!("etcd member {} is not taken out: {}", self.member, limits::clip(&self.problem));
-        state.event(true, "EtcdMemberKept", text, Some(self.cluster.clone()), None);
+        state.event(true, Reason::EtcdMemberKept, text, Some(self.cluster.clone()), None);
         state.refresh_cluster(&self.cluster);
         Ok(())
     }

@@ -12,7 +12,7 @@ pub(super) use waiting::{is_due as is_return_due, let_back};
 
 use super::{confirm_identity::confirm, lock_node::lock_as_copied, remove_node::remove};
 use crate::{
-    Bytes, Digest, NodeId, Phase, Refusal, State, TokenId,
+    Bytes, Digest, NodeId, Phase, Reason, Refusal, State, TokenId,
     facts::Facts,
     limits,
     record::{Certificate, Identity, Instances, Node, Standing},
@@ -245,7 +245,7 @@ fn redeem(state: &mut State, token: Option<&TokenId>, node: &NodeId) {
     let Some(record) = token.and_then(|token| state.enrolment_tokens.get_mut(token)) else { return };
     record.used_by.push(node.clone());
     let (cluster, text) = (record.cluster.clone(), format!("enrolment token {} was used", record.id));
-    state.event(false, "TokenUsed", text, Some(cluster), Some(node.clone()));
+    state.event(false, Reason::TokenUsed, text, Some(cluster), Some(node.clone()));
 }
 
 /// Says once that hardware of the same marks is here already.
@@ -256,7 +256,7 @@ fn warn_of_conflict(state: &mut State, id: &NodeId, before: Option<&Standing>) {
     };
     let now = state.nodes.get(id).and_then(|node| conflict(&node.standing));
     if let Some(reason) = now.filter(|_| before.and_then(conflict).is_none()) {
-        state.queue_event(true, "DuplicateHardware", reason, id);
+        state.queue_event(true, Reason::DuplicateHardware, reason, id);
     }
 }
 
@@ -265,6 +265,6 @@ fn warn_of_copy(state: &mut State, id: &NodeId) {
     let was = state.nodes.get(id).map(|node| NodeId::from(node.facts.was_node.as_str()));
     if let Some(node) = was.and_then(|was| state.nodes.get(&was)).filter(|node| node.is_proven()) {
         let text = format!("its disk is that of {}, or a copy of it; it enrols as a machine of its own", node.label());
-        state.queue_event(true, "DiskOfAnother", text, id);
+        state.queue_event(true, Reason::DiskOfAnother, text, id);
     }
 }

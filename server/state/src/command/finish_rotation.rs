@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    NodeId, Refusal, State,
+    NodeId, Reason, Refusal, State,
     record::Certificate,
     state::{Change, Context},
 };
@@ -28,7 +28,7 @@ impl FinishRotation {
             "what the fleet's authorities before these have issued ends; {} machines had not followed",
             behind.len()
         );
-        state.event(true, "RotationFinished", text, None, None);
+        state.event(true, Reason::RotationFinished, text, None, None);
         state.changes.push(Change::Fleet);
         Ok(())
     }

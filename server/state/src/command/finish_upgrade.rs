@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Refusal, State,
+    Reason, Refusal, State,
     state::{Change, Context},
     version::{Upgrade, Version},
 };
@@ -21,7 +21,7 @@ impl FinishUpgrade {
                 state.version = version;
                 let text =
                     format!("the state has version {version} now, and no server can go back to an earlier program");
-                state.event(false, "UpgradeFinished", text, None, None);
+                state.event(false, Reason::UpgradeFinished, text, None, None);
                 state.changes.push(Change::Fleet);
             }
         }

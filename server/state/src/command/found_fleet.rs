@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Bytes, FleetId, Refusal, State,
+    Bytes, FleetId, Reason, Refusal, State,
     record::{Fleet, SealedSecret},
     state::{Change, Context},
     version::Version,
@@ -33,7 +33,7 @@ impl FoundFleet {
             return Err(Refusal::Fleet("the fleet is founded already".into()));
         }
         let Self { id, version, root, intermediates, keys, wrapped } = self;
-        state.event(false, "FleetFounded", format!("fleet {id} was founded"), None, None);
+        state.event(false, Reason::FleetFounded, format!("fleet {id} was founded"), None, None);
         let epochs = BTreeMap::from([(1, wrapped)]);
         state.version = version;
         state.fleet =

@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use super::grant_permit::drop_etcd_lists;
 use crate::{
-    ClusterId, NodeId, Refusal, State, limits,
+    ClusterId, NodeId, Reason, Refusal, State, limits,
     record::{PermitKind, StepKind, StepState},
     state::Context,
 };
@@ -45,7 +45,7 @@ impl FreePermit {
         let reason = if self.reason.is_empty() { "no reason given" } else { &self.reason };
         let text =
             format!("permit {} was taken from {} by an operator: {}", self.kind, self.holder, limits::clip(reason));
-        state.event(true, "PermitFreed", text, Some(self.cluster.clone()), Some(self.holder.clone()));
+        state.event(true, Reason::PermitFreed, text, Some(self.cluster.clone()), Some(self.holder.clone()));
         state.touch(&self.holder);
         state.refresh_cluster(&self.cluster);
         Ok(())

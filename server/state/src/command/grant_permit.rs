@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use super::open_task::drop_tasks;
 use crate::{
-    ClusterId, NodeId, Refusal, State, etcd, limits,
+    ClusterId, NodeId, Reason, Refusal, State, etcd, limits,
     planted::{Bug, is_planted},
     record::{Node, Permit, PermitKind, Role, StepState, TaskKind},
     state::Context,
@@ -51,7 +51,7 @@ impl GrantPermit {
             cluster.permits.insert(self.kind, permit);
         }
         drop_etcd_lists(state, &self.node);
-        state.node_event(false, "PermitGranted", format!("permit {}", self.kind), &self.node);
+        state.node_event(false, Reason::PermitGranted, format!("permit {}", self.kind), &self.node);
         state.touch(&self.node);
         state.refresh_cluster(&self.cluster);
         Ok(())

@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Bytes, Refusal, State, limits,
+    Bytes, Reason, Refusal, State, limits,
     record::ServerStanding,
     state::{Change, Context},
 };
@@ -52,7 +52,7 @@ impl HandDataKeys {
         if let Some(server) = state.servers.get_mut(&id) {
             server.knew_epoch = epoch;
         }
-        state.server_event(false, "DataKeysHanded", format!("server {id} was given {given} data keys"), id);
+        state.server_event(false, Reason::DataKeysHanded, format!("server {id} was given {given} data keys"), id);
         state.changes.push(Change::Server(id));
         Ok(())
     }

@@ -3,7 +3,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    NodeId, Refusal, State, TokenId,
+    NodeId, Reason, Refusal, State, TokenId,
     record::{Node, PermitKind, Placement, Purpose, Role, Step, StepKind},
     state::Context,
 };
@@ -40,7 +40,7 @@ impl Instruct {
         let begins = node.placement().filter(|place| place.role == Role::ControlPlane && attempt == 1);
         let begins_in = begins.map(|place| place.cluster.clone());
         idle.iter().for_each(|token| state.end_bootstrap_token(token));
-        state.node_event(false, "Instructed", format!("attempt {attempt} starts"), &self.node);
+        state.node_event(false, Reason::Instructed, format!("attempt {attempt} starts"), &self.node);
         state.touch(&self.node);
         // Nodes that wait may have been told that no control plane is left.
         begins_in.iter().for_each(|cluster| state.refresh_cluster(cluster));

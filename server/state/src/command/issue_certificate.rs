@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Digest, NodeId, Refusal, State,
+    Digest, NodeId, Reason, Refusal, State,
     record::Certificate,
     state::{Change, Context},
 };
@@ -45,7 +45,7 @@ impl IssueCertificate {
         let stored = slot.get_or_insert(self.certificate).clone();
         if has_run_out {
             let text = "its certificate had run out; it has proved its key anew and got another";
-            state.node_event(false, "IdentityProved", text.into(), &self.node);
+            state.node_event(false, Reason::IdentityProved, text.into(), &self.node);
         }
         state.changes.push(Change::Node(self.node));
         Ok(stored)

@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{NodeId, Refusal, State, facts::Finding, limits, state::Context};
+use crate::{NodeId, Reason, Refusal, State, facts::Finding, limits, state::Context};
 
 /// The check under which the server's own verdict is shown.
 pub(crate) const JUDGED: &str = "Server";
@@ -38,10 +38,10 @@ impl JudgePreflight {
             return Ok(());
         }
         if passed {
-            state.node_event(false, "PreflightPassed", "the machine is fit to join".into(), &self.node);
+            state.node_event(false, Reason::PreflightPassed, "the machine is fit to join".into(), &self.node);
         } else {
             let why = if problem.is_empty() { "see its findings".into() } else { problem };
-            state.node_event(true, "PreflightFailed", why, &self.node);
+            state.node_event(true, Reason::PreflightFailed, why, &self.node);
         }
         state.touch(&self.node);
         Ok(())

@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use super::open_task::drop_tasks;
 use crate::{
-    ClusterId, NodeId, Refusal, State, limits,
+    ClusterId, NodeId, Reason, Refusal, State, limits,
     record::{Node, Role},
     state::Context,
 };
@@ -31,7 +31,7 @@ pub(super) fn lock(state: &mut State, id: &NodeId, reason: &str) {
     node.locked = Some(limits::clip(reason));
     let cluster = led_cluster(node);
     recall_approvals(state, id);
-    state.node_event(true, "NodeLocked", reason.to_owned(), id);
+    state.node_event(true, Reason::NodeLocked, reason.to_owned(), id);
     // What it had to do is planned anew for another custodian.
     drop_tasks(state, |task| task.custodian == *id);
     state.touch(id);

@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::record_link::check_linked;
-use crate::{ClusterId, Refusal, State, state::Context};
+use crate::{ClusterId, Reason, Refusal, State, state::Context};
 
 /// `kubeadm-certs` of a linked cluster on its way in and out: committed after the leader has done
 /// it.
@@ -41,7 +41,7 @@ impl MoveCertificates {
                 "kubeadm-certs is gone"
             }
         };
-        state.event(false, "CertificatesMoved", text.into(), Some(self.cluster.clone()), None);
+        state.event(false, Reason::CertificatesMoved, text.into(), Some(self.cluster.clone()), None);
         state.refresh_cluster(&self.cluster);
         Ok(())
     }

@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use super::record_link::check_linked;
 use crate::{
-    ClusterId, NodeId, Refusal, State,
+    ClusterId, NodeId, Reason, Refusal, State,
     etcd::check_removal,
     limits,
     record::{EtcdMember, EtcdProblem, EtcdRemoval, EtcdView, PermitKind, WatchedMember},
@@ -85,7 +85,7 @@ fn nothing(state: &mut State, id: &ClusterId, message: &str, context: Context) -
         let view = cluster.etcd.get_or_insert_default();
         view.problem = Some(EtcdProblem { message, since_ms: context.now_ms });
     }
-    state.event(true, "EtcdUnseen", text, Some(id.clone()), None);
+    state.event(true, Reason::EtcdUnseen, text, Some(id.clone()), None);
     state.refresh_cluster(id);
     Ok(())
 }
@@ -126,7 +126,7 @@ fn note(state: &mut State, id: &ClusterId, members: &[WatchedMember], context: C
     let ended: Vec<_> = ended.into_iter().filter_map(|removal| end_of(view, &removal)).collect();
     view.removals = kept;
     if returned {
-        state.event(false, "EtcdSeen", "etcd's members are seen again".into(), Some(id.clone()), None);
+        state.event(false, Reason::EtcdSeen, "etcd's members are seen again".into(), Some(id.clone()), None);
     }
     for (warning, reason, text) in ended {
         state.event(warning, reason, text, Some(id.clone()), None);
@@ -134,17 +134,17 @@ fn note(state: &mut State, id: &ClusterId, members: &[WatchedMember], context: C
 }
 
 /// What ends a decision to take a member out: it is done, or must not be done any more.
-fn end_of(view: &EtcdView, removal: &EtcdRemoval) -> Option<(bool, &'static str, String)> {
+fn end_of(view: &EtcdView, removal: &EtcdRemoval) -> Option<(bool, Reason, String)> {
     let id = &removal.member;
     let Some(watched) = view.member(id) else {
-        return Some((false, "EtcdMemberRemoved", format!("etcd member {id} is taken out")));
+        return Some((false, Reason::EtcdMemberRemoved, format!("etcd member {id} is taken out")));
     };
     let problem = match check_removal(&view.members, id) {
         _ if !removal.by_operator && !watched.is_unstarted_learner() => format!("it is a {} now", watched.describe()),
         Err(problem) => problem,
         Ok(()) => return None,
     };
-    Some((true, "EtcdMemberKept", format!("etcd member {id} is not taken out: {problem}")))
+    Some((true, Reason::EtcdMemberKept, format!("etcd member {id} is not taken out: {problem}")))
 }
 
 /// No learner is left: whatever became of the holder, the next one may join.
@@ -160,16 +160,16 @@ pub(super) fn judge_members(state: &mut State, cluster: &ClusterId, about: &Node
         return;
     }
     let (reason, text) = if members.is_empty() {
-        ("EvidenceMissing", "permit etcd-join is kept: the list of etcd's members came back empty".to_owned())
+        (Reason::EvidenceMissing, "permit etcd-join is kept: the list of etcd's members came back empty".to_owned())
     } else if learners.is_empty() {
         permit.holder = None;
         permit.evidence_wanted = false;
-        ("PermitReleased", "etcd shows no learner".to_owned())
+        (Reason::PermitReleased, "etcd shows no learner".to_owned())
     } else if is_awaited {
         permit.holder = None;
         permit.evidence_wanted = false;
         (
-            "PermitReleased",
+            Reason::PermitReleased,
             "the machine of etcd's only learner, which has never run, is back and goes on with it".to_owned(),
         )
     } else {
@@ -180,7 +180,7 @@ pub(super) fn judge_members(state: &mut State, cluster: &ClusterId, about: &Node
         let text = format!(
             "permit etcd-join is kept: etcd still has learner {ids}; remove it with {remedy} if its machine is gone"
         );
-        ("EvidenceMissing", text)
+        (Reason::EvidenceMissing, text)
     };
     // It is looked at every ten seconds, for days if nobody does anything.
     let is_told = state
@@ -190,6 +190,6 @@ pub(super) fn judge_members(state: &mut State, cluster: &ClusterId, about: &Node
         .find(|event| event.node.as_ref() == Some(about))
         .is_some_and(|last| last.message == text);
     if !is_told {
-        state.event(reason == "EvidenceMissing", reason, text, Some(cluster.clone()), Some(about.clone()));
+        state.event(reason == Reason::EvidenceMissing, reason, text, Some(cluster.clone()), Some(about.clone()));
     }
 }

@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClusterId, NodeId, Refusal, State, TokenId, limits,
+    ClusterId, NodeId, Reason, Refusal, State, TokenId, limits,
     record::{BootstrapTokenState, CsrApproval, CustodianTask, Role, TaskKind, TaskState},
     state::Context,
 };
@@ -154,7 +154,7 @@ fn leave_undone(state: &mut State, number: u64) {
         node.missed_tasks += 1;
     }
     let text = format!("task {number} was left undone and goes to another custodian");
-    state.node_event(true, "TaskTakenOver", text, &task.custodian);
+    state.node_event(true, Reason::TaskTakenOver, text, &task.custodian);
     state.touch(&task.custodian);
 }
 

@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Refusal, State, limits,
+    Reason, Refusal, State, limits,
     record::ServerStanding,
     state::{Change, Context},
 };
@@ -29,7 +29,7 @@ impl PromoteServer {
         }
         state.set_standing(id, ServerStanding::Voter, context);
         let text = format!("server {id} is to vote; it gets the data keys and its vote once it has kept up");
-        state.server_event(false, "ServerPromoted", text, id);
+        state.server_event(false, Reason::ServerPromoted, text, id);
         state.changes.push(Change::Server(id));
         Ok(())
     }

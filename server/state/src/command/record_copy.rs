@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Refusal, State, limits,
+    Reason, Refusal, State, limits,
     state::{Change, Context},
 };
 
@@ -22,7 +22,7 @@ impl RecordCopy {
         state.server(server)?;
         let address = limits::clip_to(&address, limits::CLAIM_MAX);
         let text = format!("a second process at {address} has a copy of the data of server {server}; it was refused");
-        state.server_event(true, "ServerCopied", text, server);
+        state.server_event(true, Reason::ServerCopied, text, server);
         state.changes.push(Change::Other);
         Ok(())
     }

@@ -4,7 +4,7 @@ mod rivals;
 
 use super::confirm_identity::confirm;
 use crate::{
-    Digest, NodeId, Refusal, State,
+    Digest, NodeId, Reason, Refusal, State,
     facts::{Facts, Preflight},
     limits,
     record::Attachment,
@@ -95,7 +95,7 @@ impl RecordHello {
             node.preflight = Some(preflight);
         }
         if rebooted {
-            state.node_event(false, "NodeRebooted", "the machine has rebooted".into(), &self.node);
+            state.node_event(false, Reason::NodeRebooted, "the machine has rebooted".into(), &self.node);
         }
         state.note_answer(&self.node);
         state.touch(&self.node);

@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClusterId, Refusal, State, limits,
+    ClusterId, Reason, Refusal, State, limits,
     record::{LinkCondition, LinkStatus},
     state::{Change, Context},
 };
@@ -41,14 +41,14 @@ impl RecordLink {
         let (condition, since_ms) = (self.condition, context.now_ms);
         cluster.link = Some(LinkStatus { condition, message, since_ms, cluster_info_public: public });
         let (warning, reason) = match self.condition {
-            LinkCondition::Connected => (false, "LinkUp"),
+            LinkCondition::Connected => (false, Reason::LinkUp),
             LinkCondition::Unreachable
             | LinkCondition::Untrusted
             | LinkCondition::Unauthorized
             | LinkCondition::Forbidden
             | LinkCondition::Throttled
             | LinkCondition::Failing
-            | LinkCondition::NoKey => (true, "LinkDown"),
+            | LinkCondition::NoKey => (true, Reason::LinkDown),
         };
         state.event(warning, reason, text, Some(self.cluster.clone()), None);
         // Nodes that wait say what the link says.

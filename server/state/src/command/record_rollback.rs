@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{lock_node::led_cluster, open_task::drop_tasks};
 use crate::{
-    Digest, NodeId, Refusal, State, limits,
+    Digest, NodeId, Reason, Refusal, State, limits,
     record::Node,
     restored::unproven,
     state::{Change, Context},
@@ -43,7 +43,7 @@ impl RecordRollback {
         }
         if state.rollback_warning(context.now_ms).is_none() {
             state.rollback = None;
-            state.event(true, "DataWentBack", WARNING.to_owned(), None, None);
+            state.event(true, Reason::DataWentBack, WARNING.to_owned(), None, None);
         }
         let rollback = state.rollback.get_or_insert_default();
         rollback.proved_ms = context.now_ms;

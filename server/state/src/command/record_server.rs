@@ -5,7 +5,7 @@ use super::{
     request_server::{check_places, check_program, check_sealing_key},
 };
 use crate::{
-    Bytes, Digest, Refusal, State, limits,
+    Bytes, Digest, Reason, Refusal, State, limits,
     record::{ServerRecord, ServerStanding, ServerUrls},
     state::{Change, Context},
     version::Version,
@@ -68,7 +68,7 @@ impl RecordServer {
                 return Err(Refusal::not_found("server", self.server));
             };
             let text = format!("server {} at {} has started, version {}", server.id, server.address, server.version);
-            state.server_event(false, "ServerStarted", text, self.server);
+            state.server_event(false, Reason::ServerStarted, text, self.server);
         }
         state.changes.push(Change::Server(self.server));
         Ok(())

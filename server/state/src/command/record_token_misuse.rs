@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Digest, Refusal, State, TokenId, limits,
+    Digest, Reason, Refusal, State, TokenId, limits,
     record::TokenStanding,
     state::{Change, Context},
 };
@@ -42,7 +42,7 @@ impl RecordTokenMisuse {
             let from = limits::clip_to(&self.from, limits::CLAIM_MAX);
             let text =
                 format!("key {} came from {from} with token {}, which can't be used any more", self.key, self.token);
-            state.event(true, "TokenMisused", text, Some(cluster), winner);
+            state.event(true, Reason::TokenMisused, text, Some(cluster), winner);
         }
         state.changes.push(Change::Other);
         Ok(())
@@ -63,7 +63,7 @@ impl RecordTokenMisuse {
                 "key {} came from {from} with server token {}, which can't be used any more{winner}",
                 self.key, self.token
             );
-            state.event(true, "TokenMisused", text, None, None);
+            state.event(true, Reason::TokenMisused, text, None, None);
         }
         state.changes.push(Change::Other);
         Ok(())

@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Digest, NodeId, Refusal, State,
+    Digest, NodeId, Reason, Refusal, State,
     record::{CustodianTask, StepState, TaskState},
     state::Context,
 };
@@ -63,7 +63,7 @@ impl Release {
                 "secrets of step {} (attempt {}) go to key {} by {}",
                 self.step, self.attempt, self.key, self.caller
             );
-            state.node_event(false, "SecretsReleased", message, &self.node);
+            state.node_event(false, Reason::SecretsReleased, message, &self.node);
         }
         Ok(())
     }

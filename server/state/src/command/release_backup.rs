@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{Digest, Refusal, State, state::Context};
+use crate::{Digest, Reason, Refusal, State, state::Context};
 
 /// Lets everything that the fleet has, keys included, go to an operator, sealed to the key of one
 /// backup. Only after this has committed does a voter put a backup together; it is the audit record
@@ -23,7 +23,7 @@ impl ReleaseBackup {
         }
         let text =
             format!("a backup of everything, sealed to key {}, goes to {} by {}", self.key, self.caller, self.server);
-        state.event(true, "BackupReleased", text, None, None);
+        state.event(true, Reason::BackupReleased, text, None, None);
         Ok(())
     }
 }

@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Refusal, State, TokenId,
+    Reason, Refusal, State, TokenId,
     record::{BootstrapTokenState, Role},
     state::Context,
 };
@@ -31,7 +31,7 @@ impl ReleaseJoinCommand {
         let cluster = token.cluster.clone();
         let name = token.purpose.line_name().map(|name| format!(" for node {name}")).unwrap_or_default();
         let text = format!("a join line ({}){name} with token {} goes to {}", self.role, self.token, self.caller);
-        state.event(false, "SecretsReleased", text, Some(cluster), None);
+        state.event(false, Reason::SecretsReleased, text, Some(cluster), None);
         Ok(())
     }
 }

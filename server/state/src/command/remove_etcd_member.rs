@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::record_link::check_linked;
-use crate::{ClusterId, Refusal, State, etcd::check_removal, limits, record::EtcdRemoval, state::Context};
+use crate::{ClusterId, Reason, Refusal, State, etcd::check_removal, limits, record::EtcdRemoval, state::Context};
 
 /// An operator's word that a member is to be taken out of etcd, a voter too. Refused where etcd
 /// would not go on without it.
@@ -39,7 +39,7 @@ impl RemoveEtcdMember {
         let reason = if self.reason.is_empty() { "no reason given" } else { &self.reason };
         let text = format!("{} is taken out by an operator: {}", watched.describe(), limits::clip(reason));
         if decide(state, &self.cluster, &self.member, true, context) {
-            state.event(true, "EtcdMemberRemoval", text, Some(self.cluster.clone()), None);
+            state.event(true, Reason::EtcdMemberRemoval, text, Some(self.cluster.clone()), None);
             state.refresh_cluster(&self.cluster);
         }
         Ok(())

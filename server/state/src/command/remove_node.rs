@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{grant_permit::drop_etcd_lists, lock_node::recall_approvals, open_task::drop_tasks};
 use crate::{
-    NodeId, Refusal, State,
+    NodeId, Reason, Refusal, State,
     node_phase::is_no_member,
     record::PermitKind,
     state::{Change, Context},
@@ -43,7 +43,7 @@ impl RemoveNode {
 
 pub(super) fn remove(state: &mut State, id: &NodeId, reason: &str) {
     let label = state.nodes.get(id).map(crate::record::Node::label).unwrap_or_default();
-    state.node_event(true, "NodeRemoved", format!("{label}: {reason}"), id);
+    state.node_event(true, Reason::NodeRemoved, format!("{label}: {reason}"), id);
     recall_approvals(state, id);
     let Some(node) = state.take_node(id) else { return };
     state.remember_removed(&node, reason);

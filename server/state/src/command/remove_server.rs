@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use super::record_detached::forget_streams;
 use crate::{
-    Bytes, Refusal, State, limits,
+    Bytes, Reason, Refusal, State, limits,
     record::{ServerStanding, operator_of_host},
     state::{Change, Context},
 };
@@ -36,7 +36,7 @@ impl RemoveServer {
             ServerStanding::Removed { .. } => "is removed by force",
             ServerStanding::Learner | ServerStanding::Voter => "is removed",
         };
-        state.server_event(true, "ServerRemoved", format!("server {id} {what}: {reason}"), id);
+        state.server_event(true, Reason::ServerRemoved, format!("server {id} {what}: {reason}"), id);
         state.set_standing(id, ServerStanding::Removed { forced }, context);
         if let Some(server) = state.servers.get_mut(&id) {
             // What is left is a gravestone: number, key, and what it knew.
@@ -58,7 +58,7 @@ fn revoke_its_operator(state: &mut State, id: u64, context: Context) {
     let name = operator_of_host(id);
     if state.is_last_administrator(&name) {
         let text = format!("operator {name} stays, as the last administrator: add another one, then revoke this one");
-        state.server_event(true, "OperatorKept", text, id);
+        state.server_event(true, Reason::OperatorKept, text, id);
     } else {
         state.revoke_operator(&name, context);
     }

@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    NodeId, Refusal, State, limits,
+    NodeId, Reason, Refusal, State, limits,
     state::{Change, Context},
 };
 
@@ -29,7 +29,13 @@ impl RemoveWaiting {
             }
         }
         if removed > 0 {
-            state.event(false, "WaitingRemoved", format!("{removed} machines were taken out of the queue"), None, None);
+            state.event(
+                false,
+                Reason::WaitingRemoved,
+                format!("{removed} machines were taken out of the queue"),
+                None,
+                None,
+            );
         }
         Ok(removed)
     }

@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClusterId, Refusal, State,
+    ClusterId, Reason, Refusal, State,
     record::{CaCertificate, StepState},
     state::Context,
 };
@@ -31,7 +31,7 @@ impl RenewAuthorities {
         }
         cluster.certificates = certificates;
         let message = format!("the authorities of cluster {} have new certificates for their keys", cluster.spec.name);
-        state.event(false, "AuthoritiesRenewed", message, Some(id.clone()), None);
+        state.event(false, Reason::AuthoritiesRenewed, message, Some(id.clone()), None);
         state.touch_cluster(&id);
         Ok(())
     }

@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Digest, Refusal, State,
+    Digest, Reason, Refusal, State,
     state::{Change, Context},
 };
 
@@ -22,7 +22,7 @@ impl RenewOperator {
             let problem = "is not the one that this operator commands with; for another key: `muster operator add`";
             return Err(Refusal::invalid("key", problem));
         }
-        state.event(false, "OperatorRenewed", format!("operator {name} goes on with key {key}"), None, None);
+        state.event(false, Reason::OperatorRenewed, format!("operator {name} goes on with key {key}"), None, None);
         state.changes.push(Change::Fleet);
         Ok(())
     }

@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use super::open_task::drop_tasks;
 use crate::{
-    ClusterId, Refusal, State,
+    ClusterId, Reason, Refusal, State,
     record::{Node, Role, SealedSecret, TaskKind},
     state::{Change, Context},
 };
@@ -45,7 +45,7 @@ impl ReplaceCertificateKey {
         // one.
         drop_tasks(state, |task| task.cluster == self.cluster && task.kind == TaskKind::UploadCertificates);
         let text = "the join window has ended; the next one has a new certificate key".into();
-        state.event(false, "CertificateKeyReplaced", text, Some(self.cluster.clone()), None);
+        state.event(false, Reason::CertificateKeyReplaced, text, Some(self.cluster.clone()), None);
         state.changes.push(Change::Cluster(self.cluster));
         Ok(())
     }

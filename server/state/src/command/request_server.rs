@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Bytes, Digest, Refusal, State, TokenId, limits,
+    Bytes, Digest, Reason, Refusal, State, TokenId, limits,
     record::{Certificate, ServerRecord, ServerStanding, ServerUrls},
     state::{Change, Context},
     version::Version,
@@ -111,7 +111,7 @@ impl RequestServer {
             record.address, record.key
         );
         state.servers.insert(id, record);
-        state.server_event(false, "ServerRequested", text, id);
+        state.server_event(false, Reason::ServerRequested, text, id);
         state.changes.push(Change::Server(id));
         Ok(id)
     }

@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    NodeId, Refusal, State,
+    NodeId, Reason, Refusal, State,
     record::{Step, StepState},
     state::Context,
 };
@@ -40,7 +40,7 @@ impl RetryNode {
             node.failures = if self.automatic { node.failures } else { 0 };
         }
         let who = if self.automatic { "after its pause" } else { "by an operator" };
-        state.node_event(false, "NodeRetried", format!("a new attempt starts {who}"), &self.node);
+        state.node_event(false, Reason::NodeRetried, format!("a new attempt starts {who}"), &self.node);
         state.touch(&self.node);
         Ok(())
     }

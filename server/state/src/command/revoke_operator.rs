@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::RevokeToken;
 use crate::{
-    Refusal, State, TokenId,
+    Reason, Refusal, State, TokenId,
     made::Grant,
     record::{Operator, OperatorRole},
     state::{Change, Context},
@@ -82,7 +82,7 @@ impl State {
         };
         operator.revoked_ms = Some(context.now_ms);
         let text = format!("operator {name} was revoked: key {} commands nothing any more", operator.key);
-        self.event(true, "OperatorRevoked", text, None, None);
+        self.event(true, Reason::OperatorRevoked, text, None, None);
         self.changes.push(Change::Fleet);
     }
 }

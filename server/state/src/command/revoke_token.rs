@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Refusal, State, TokenId,
+    Reason, Refusal, State, TokenId,
     record::BootstrapTokenState,
     state::{Change, Context},
 };
@@ -19,8 +19,8 @@ impl RevokeToken {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         if state.server_tokens.remove(&self.id).is_some() {
             // Nobody can tell it from one that never was: it admitted nobody by itself.
-            state.event(false, "TokenRevoked", format!("server token {} was revoked", self.id), None, None);
-            state.changes.push(Change::Other);
+            state.event(false, Reason::TokenRevoked, format!("server token {} was revoked", self.id), None, None);
+            state.changes.push(Change::TokenGone(self.id));
             return Ok(());
         }
         let cluster = if let Some(token) = state.enrolment_tokens.get_mut(&self.id) {
@@ -44,7 +44,7 @@ impl RevokeToken {
         } else {
             return Err(Refusal::not_found("token", self.id));
         };
-        state.event(false, "TokenRevoked", format!("token {} was revoked", self.id), Some(cluster), None);
+        state.event(false, Reason::TokenRevoked, format!("token {} was revoked", self.id), Some(cluster), None);
         state.changes.push(Change::Other);
         Ok(())
     }

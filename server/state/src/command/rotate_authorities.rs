@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Bytes, Refusal, State,
+    Bytes, Reason, Refusal, State,
     record::{FormerAuthorities, SealedSecret},
     state::{Change, Context},
 };
@@ -50,7 +50,7 @@ impl RotateAuthorities {
             state.changes.push(Change::Server(server.id));
         }
         let text = "the fleet has new authorities; machines, servers and operators that call take them over".into();
-        state.event(true, "AuthoritiesRotated", text, None, None);
+        state.event(true, Reason::AuthoritiesRotated, text, None, None);
         state.changes.push(Change::Fleet);
         Ok(())
     }

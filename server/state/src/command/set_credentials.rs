@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClusterId, Refusal, State, limits,
+    ClusterId, Reason, Refusal, State, limits,
     record::{Access, Credentials, Origin},
     state::Context,
 };
@@ -39,7 +39,7 @@ impl SetCredentials {
             }
         }
         let text = "the credentials for its API were replaced".into();
-        state.event(false, "CredentialsReplaced", text, Some(self.cluster.clone()), None);
+        state.event(false, Reason::CredentialsReplaced, text, Some(self.cluster.clone()), None);
         state.touch_cluster(&self.cluster);
         Ok(())
     }

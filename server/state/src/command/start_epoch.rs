@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::hand_data_keys::check_copy;
 use crate::{
-    Bytes, Refusal, State, limits,
+    Bytes, Reason, Refusal, State, limits,
     state::{Change, Context},
 };
 
@@ -48,7 +48,7 @@ impl StartEpoch {
             fleet.epochs.insert(epoch, keys);
             fleet.epoch = epoch;
         }
-        state.event(false, "EpochStarted", format!("secrets are sealed with data key {epoch} now"), None, None);
+        state.event(false, Reason::EpochStarted, format!("secrets are sealed with data key {epoch} now"), None, None);
         state.changes.push(Change::Fleet);
         Ok(())
     }

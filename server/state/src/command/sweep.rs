@@ -1,3 +1,5 @@
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -5,7 +7,7 @@ use super::{
     record_detached::detach,
 };
 use crate::{
-    NodeId, Refusal, State, limits,
+    NodeId, Reason, Refusal, State, TokenId, limits,
     record::{
         BootstrapToken, BootstrapTokenState, EnrolmentToken, Node, ServerRecord, ServerStanding, ServerToken, Standing,
     },
@@ -46,12 +48,12 @@ impl Sweep {
                 token.deleted_ms = now_ms;
             }
         }
-        state.bootstrap_tokens.retain(|_, token| !is_history(token, now_ms));
-        state.enrolment_tokens.retain(|_, token| !is_forgotten(token, now_ms));
+        forget_tokens(&mut state.bootstrap_tokens, &mut state.changes, |token| is_history(token, now_ms));
+        forget_tokens(&mut state.enrolment_tokens, &mut state.changes, |token| is_forgotten(token, now_ms));
         let stale: Vec<NodeId> =
             state.nodes.values().filter(|node| has_waited(node, now_ms)).map(|node| node.id.clone()).collect();
         for id in stale {
-            state.queue_event(false, "QueueEntryExpired", "its machine has gone".into(), &id);
+            state.queue_event(false, Reason::QueueEntryExpired, "its machine has gone".into(), &id);
             state.take_node(&id);
             state.changes.push(Change::Node(id));
         }
@@ -67,12 +69,22 @@ impl Sweep {
     }
 }
 
+/// Takes tokens away, and names each for those who watch.
+pub(super) fn forget_tokens<T>(
+    tokens: &mut BTreeMap<TokenId, T>,
+    changes: &mut Vec<Change>,
+    goes: impl Fn(&T) -> bool,
+) {
+    changes.extend(tokens.iter().filter(|(_, token)| goes(token)).map(|(id, _)| Change::TokenGone(id.clone())));
+    tokens.retain(|_, token| !goes(token));
+}
+
 fn sweep_servers(state: &mut State, now_ms: u64) {
-    state.server_tokens.retain(|_, token| !is_server_token_forgotten(token, now_ms));
+    forget_tokens(&mut state.server_tokens, &mut state.changes, |token| is_server_token_forgotten(token, now_ms));
     let stale: Vec<u64> =
         state.servers.values().filter(|server| has_server_waited(server, now_ms)).map(|server| server.id).collect();
     for id in stale {
-        state.server_event(false, "ServerRequestExpired", format!("server {id} has not asked for too long"), id);
+        state.server_event(false, Reason::ServerRequestExpired, format!("server {id} has not asked for too long"), id);
         state.servers.remove(&id);
         state.changes.push(Change::Server(id));
     }

@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::lock_node::led_cluster;
-use crate::{NodeId, Refusal, State, state::Context};
+use crate::{NodeId, Reason, Refusal, State, state::Context};
 
 /// Lets a locked node go on. A renewal that was begun but not answered is forgotten, so that either
 /// of two keys that asked may ask again; whoever doubts the machine removes it instead.
@@ -22,7 +22,7 @@ impl UnlockNode {
             node.identity.next.take_if(|next| next.certificate.is_none());
             led_cluster(node)
         })?;
-        state.node_event(false, "NodeUnlocked", "unlocked by an operator".into(), &self.node);
+        state.node_event(false, Reason::NodeUnlocked, "unlocked by an operator".into(), &self.node);
         state.touch(&self.node);
         cluster.iter().for_each(|cluster| state.refresh_cluster(cluster));
         Ok(())

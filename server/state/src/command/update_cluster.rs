@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::enrol::correct_queue;
 use crate::{
-    ClusterId, NodeName, NodeTokens, Refusal, State, limits,
+    ClusterId, NodeName, NodeTokens, Reason, Refusal, State, limits,
     record::{ClusterSpec, Role, TokenStanding},
     state::Context,
 };
@@ -47,7 +47,7 @@ impl UpdateCluster {
             cluster.spec = spec;
             cluster.revision += 1;
             let text = format!("cluster {} is at revision {}", cluster.spec.name, cluster.revision);
-            state.event(false, "ClusterConfigured", text, Some(id.clone()), None);
+            state.event(false, Reason::ClusterConfigured, text, Some(id.clone()), None);
             revoke_tokens(state, &id, &gone, context);
             let held = state.nodes.values_mut().filter(|node| !node.preflight_passed);
             let held = held.filter(|node| node.placement().is_some_and(|place| place.cluster == id));
@@ -115,7 +115,7 @@ fn revoke_tokens(state: &mut State, cluster: &ClusterId, names: &BTreeSet<NodeNa
         token.revoked_ms = Some(context.now_ms);
     }
     for text in revoked {
-        state.event(false, "TokenRevoked", text, Some(cluster.clone()), None);
+        state.event(false, Reason::TokenRevoked, text, Some(cluster.clone()), None);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterId, NodeId};
+use crate::{ClusterId, NodeId, Reason};
 
 /// Something that happened. Never holds a secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,8 +14,8 @@ pub struct Event {
     pub at_ms: u64,
     /// An operator should look.
     pub warning: bool,
-    /// Fixed word, e.g. `PermitGranted`.
-    pub reason: String,
+    /// What it tells of.
+    pub reason: Reason,
     /// A sentence.
     pub message: String,
     /// The cluster it concerns.

@@ -182,6 +182,13 @@ fn check_wakes(before: &State, after: &State, changes: &[Change], envelope: &Com
     for event in after.events.iter().filter(|event| event.sequence > before.last_event) {
         assert!(changes.contains(&Change::Event(event.sequence)));
     }
+    let tokens = |state: &State| -> BTreeSet<_> {
+        let of_clusters = state.enrolment_tokens.keys().chain(state.bootstrap_tokens.keys());
+        of_clusters.chain(state.server_tokens.keys()).cloned().collect()
+    };
+    for id in tokens(before).difference(&tokens(after)) {
+        assert!(changes.contains(&Change::TokenGone(id.clone())), "{envelope:?} forgets {id} and no watch hears of it");
+    }
     let records =
         |state: &State| (state.clusters.clone(), state.enrolment_tokens.clone(), state.bootstrap_tokens.clone());
     assert!(!changes.is_empty() || records(before) == records(after), "{envelope:?} changed records and nobody wakes");

@@ -11,7 +11,7 @@ pub(crate) struct World {
     pub(crate) status: Status,
     pub(crate) clusters: Vec<Cluster>,
     pub(crate) nodes: Vec<Node>,
-    /// What a watch tells after the nodes as they are; then it stays open.
+    /// Nodes that change, one after the other, once a watch has sent its list.
     pub(crate) moves: Vec<Node>,
     pub(crate) tokens: Vec<Token>,
     pub(crate) permits: Vec<Permit>,
@@ -31,6 +31,7 @@ pub(crate) struct World {
     pub(crate) new_tokens: Vec<CreateTokenRequest>,
     pub(crate) new_clusters: Vec<ClusterSpec>,
     pub(crate) node_requests: Vec<ListNodesRequest>,
+    pub(crate) watch_requests: Vec<WatchRequest>,
     pub(crate) event_requests: Vec<ListEventsRequest>,
     pub(crate) pki: Vec<PkiFile>,
     pub(crate) kubeconfigs: Vec<String>,

@@ -1,7 +1,11 @@
 //! `muster cluster delete`: says what goes with the cluster, asks, and deletes it.
 
 use muster_kubeadm::rbac::renewals_command;
-use muster_proto::admin::v1::{Cluster, DeleteClusterRequest, ListNodesRequest, ListTokensRequest, Node, Token};
+use muster_proto::admin::v1::{
+    Cluster, DeleteClusterRequest, ListNodesRequest, ListTokensRequest, Node, Token, cluster::Link,
+    token::State as TokenState,
+};
+use muster_proto::enrolment::v1::Phase;
 
 use crate::args::DeleteClusterArgs;
 use crate::client::{Session, request_id};
@@ -41,8 +45,11 @@ pub(super) async fn run(args: &DeleteClusterArgs, session: &Session, console: &m
 fn what_goes(cluster: &Cluster, nodes: &[Node], tokens: &[Token]) -> String {
     // Machines that wait to be sent there are not its nodes, and have no name yet.
     let nodes: Vec<&Node> = nodes.iter().filter(|node| !node.name.is_empty()).collect();
-    let ready = nodes.iter().filter(|node| show::is_phase(node, "Ready")).count();
-    let live = tokens.iter().filter(|token| ["Live", "Minted", "Present"].contains(&token.state.as_str())).count();
+    let ready = nodes.iter().filter(|node| node.phase() == Phase::Ready).count();
+    let live = tokens
+        .iter()
+        .filter(|token| matches!(token.state(), TokenState::Live | TokenState::Minted | TokenState::Present))
+        .count();
     let name = plain(&show::cluster_name(cluster));
     let mut text = format!(
         "With cluster {name} go the records of {} nodes ({ready} of them Ready), {live} live tokens, and the keys of its \
@@ -50,7 +57,7 @@ fn what_goes(cluster: &Cluster, nodes: &[Node], tokens: &[Token]) -> String {
          Its machines and what runs on them are left as they are.",
         nodes.len(),
     );
-    if !cluster.link.is_empty() {
+    if cluster.link() != Link::Unspecified {
         text += " So is what Muster installed through the cluster's API.";
     }
     text

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use muster_cluster::Facts;
-use muster_proto::admin::v1::{Cluster, Event, Node, Permit, Server, Token};
+use muster_proto::admin::v1::{Cluster, Event, Kind, Node, Permit, Server, Token, put};
 use serde::Serialize;
 
 use crate::args::Format;
@@ -24,6 +24,13 @@ pub(in crate::command) trait Item: Serialize + Clone {
     const LIST: &'static str;
     /// Column widths for rows that come one by one.
     const WIDTHS: &'static [u16] = &[12, 12, 14, 12, 12, 12, 6, 6];
+    /// What is watched to see it change; events have a stream of their own.
+    const WATCHED: Kind = Kind::Unspecified;
+
+    /// Those that a thing of that kind stands for.
+    fn of(_: put::Item) -> Vec<Self> {
+        Vec::new()
+    }
 
     /// `kind/id`.
     fn name(&self) -> String;
@@ -50,6 +57,11 @@ impl Item for Node {
     const KIND: &'static str = "Node";
     const LIST: &'static str = "NodeList";
     const WIDTHS: &'static [u16] = &[16, 13, 21, 5, 7, 8];
+    const WATCHED: Kind = Kind::Node;
+
+    fn of(item: put::Item) -> Vec<Self> {
+        if let put::Item::Node(one) = item { vec![one] } else { Vec::new() }
+    }
 
     fn name(&self) -> String {
         show::node_name(self)
@@ -79,6 +91,11 @@ impl Item for Cluster {
     const KIND: &'static str = "Cluster";
     const LIST: &'static str = "ClusterList";
     const WIDTHS: &'static [u16] = &[16, 8, 24, 14, 7, 5];
+    const WATCHED: Kind = Kind::Cluster;
+
+    fn of(item: put::Item) -> Vec<Self> {
+        if let put::Item::Cluster(one) = item { vec![one] } else { Vec::new() }
+    }
 
     fn name(&self) -> String {
         format!("cluster/{}", show::cluster_name(self))
@@ -92,6 +109,11 @@ impl Item for Cluster {
 impl Item for PoolItem {
     const KIND: &'static str = "Pool";
     const LIST: &'static str = "PoolList";
+    const WATCHED: Kind = Kind::Cluster;
+
+    fn of(item: put::Item) -> Vec<Self> {
+        if let put::Item::Cluster(one) = item { Self::of_clusters(&[one]) } else { Vec::new() }
+    }
 
     fn name(&self) -> String {
         PoolItem::name(self)
@@ -109,6 +131,11 @@ impl Item for PoolItem {
 impl Item for Token {
     const KIND: &'static str = "";
     const LIST: &'static str = "TokenList";
+    const WATCHED: Kind = Kind::Token;
+
+    fn of(item: put::Item) -> Vec<Self> {
+        if let put::Item::Token(one) = item { vec![one] } else { Vec::new() }
+    }
 
     fn name(&self) -> String {
         format!("token/{}", self.id)
@@ -127,6 +154,11 @@ impl Item for Token {
 impl Item for Permit {
     const KIND: &'static str = "";
     const LIST: &'static str = "PermitList";
+    const WATCHED: Kind = Kind::Permit;
+
+    fn of(item: put::Item) -> Vec<Self> {
+        if let put::Item::Permit(one) = item { vec![one] } else { Vec::new() }
+    }
 
     fn name(&self) -> String {
         format!("permit/{}/{}", self.cluster, self.kind)
@@ -141,6 +173,11 @@ impl Item for Server {
     const KIND: &'static str = "Server";
     const LIST: &'static str = "ServerList";
     const WIDTHS: &'static [u16] = &[4, 20, 11, 7, 6, 8, 7, 7];
+    const WATCHED: Kind = Kind::Server;
+
+    fn of(item: put::Item) -> Vec<Self> {
+        if let put::Item::Server(one) = item { vec![one] } else { Vec::new() }
+    }
 
     fn name(&self) -> String {
         show::server_name(self)
@@ -229,6 +266,11 @@ impl Feed {
             }
         }
         if changed.is_empty() { Ok(()) } else { self.print(&changed, console) }
+    }
+
+    /// Forgets a thing that is gone.
+    pub(in crate::command) fn forget(&mut self, name: &str) {
+        self.printed.remove(name);
     }
 
     /// Prints items of which nothing has to be remembered, because they never change.

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use muster_proto::admin::v1::{ListNodesRequest, Node, RemoveWaitingRequest};
+use muster_proto::enrolment::v1::Phase;
 
 use crate::args::RemoveNodeArgs;
 use crate::client::{Session, request_id};
@@ -10,7 +11,7 @@ use crate::console::Console;
 use crate::exit::{Exit, Failure};
 
 pub(super) async fn run(args: &RemoveNodeArgs, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
-    let waiting = ListNodesRequest { phase: "PendingApproval".into(), ..ListNodesRequest::default() };
+    let waiting = ListNodesRequest { phase: Phase::PendingApproval.into(), ..ListNodesRequest::default() };
     let waiting = session.call(async |mut client| client.list_nodes(waiting.clone()).await).await?.items;
     let is_meant = |node: &Node| {
         let from = node.from.parse::<IpAddr>();

@@ -175,7 +175,7 @@ async fn a_live_token_is_not_made_again_unless_asked_and_then_replaced() {
     let token = |id: &str, node: &str, state: &str| Token {
         id: id.into(),
         node_name: node.into(),
-        state: state.into(),
+        state: muster_proto::admin::v1::token::State::from_str_name(state).unwrap().into(),
         kind: "enrolment".into(),
         ..Token::default()
     };

@@ -8,7 +8,10 @@ use super::{Exit, World, mk_cluster, mk_node, mk_world, run, run_with};
 fn world() -> World {
     let mut world = mk_world();
     world.nodes.iter_mut().for_each(|node| node.cluster = "prod".into());
-    let token = |state: &str| Token { state: state.into(), ..Token::default() };
+    let token = |state: &str| Token {
+        state: muster_proto::admin::v1::token::State::from_str_name(state).unwrap().into(),
+        ..Token::default()
+    };
     world.tokens = vec![token("Live"), token("Present"), token("Spent")];
     world
 }

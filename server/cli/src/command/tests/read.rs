@@ -1,6 +1,9 @@
 //! Reading: get, describe, status, events, logs, version.
 
-use muster_proto::admin::v1::{Event, LogLine, Permit, Token};
+use muster_proto::admin::v1::{
+    Event, LogLine, Permit, Token,
+    event::{Reason, Type},
+};
 
 use super::*;
 
@@ -37,7 +40,7 @@ async fn below_a_table_is_the_command_for_each_that_waits_for_an_operator() {
 async fn nodes_are_picked_by_pool_role_and_phase_and_nothing_else_is() {
     let ran = run("get nodes --pool gpu --role worker --phase Failed", mk_world()).await;
     let asked = ran.fake.world().node_requests.remove(0);
-    assert_eq!((asked.pool.as_str(), asked.role.as_str(), asked.phase.as_str()), ("gpu", "worker", "Failed"));
+    assert_eq!((asked.pool.as_str(), asked.role.as_str(), asked.phase().as_str_name()), ("gpu", "worker", "Failed"));
     assert_eq!(run("get clusters --pool gpu", mk_world()).await.failure().exit, Exit::Usage);
 }
 
@@ -145,7 +148,7 @@ async fn watching_as_json_is_one_document_per_line() {
 }
 
 #[tokio::test]
-async fn a_watch_without_a_stream_asks_again_and_prints_what_changed() {
+async fn a_watch_prints_what_comes_and_says_what_went_even_while_it_was_broken() {
     let (session, fake) = mk_session(mk_world()).await;
     let cli = parse("get clusters -w -o name");
     let (mut console, written) = mk_console(cli.globals.output);
@@ -158,6 +161,20 @@ async fn a_watch_without_a_stream_asks_again_and_prints_what_changed() {
         while written.out() != "cluster/prod\ncluster/lab\n" {
             tokio::task::yield_now().await;
         }
+        let before = fake.world().calls;
+        fake.world().refuse = Some(tonic::Status::unavailable("it stops"));
+        fake.world().clusters.remove(0);
+        while fake.world().calls == before {
+            tokio::task::yield_now().await;
+        }
+        fake.world().refuse = None;
+        while written.err().is_empty() {
+            tokio::task::yield_now().await;
+        }
+        assert_eq!(written.err(), "cluster/prod is no longer in this list\n");
+        assert_eq!(written.out(), "cluster/prod\ncluster/lab\n", "what has not changed is not printed again");
+        let revisions: Vec<_> = fake.world().watch_requests.iter().map(|asked| asked.revision.clone()).collect();
+        assert_eq!(revisions, ["", "7"]);
     };
     tokio::select! {
         outcome = running => panic!("it ended: {:?}", outcome.err()),
@@ -169,12 +186,12 @@ async fn a_watch_without_a_stream_asks_again_and_prints_what_changed() {
 async fn describing_a_node_ends_with_events_and_the_next_action() {
     let mut world = mk_world();
     world.nodes[2].next = "muster node approve aa01".into();
-    world.events = vec![Event { reason: "Enrolled".into(), at: at(5), ..Event::default() }];
+    world.events = vec![Event { reason: Reason::NodeApproved.into(), at: at(5), ..Event::default() }];
     let ran = run("describe node aa01", world).await;
     assert!(ran.out.contains("Key fingerprint:  sha256:abab"), "{}", ran.out);
     let end: Vec<&str> = ran.out.lines().rev().take(3).collect();
     assert_eq!(end[0], "Next: muster node approve aa01");
-    assert!(end[1].contains("Enrolled"), "{}", ran.out);
+    assert!(end[1].contains("NodeApproved"), "{}", ran.out);
     assert_eq!(ran.fake.world().event_requests[0].node, "aa01");
 }
 
@@ -210,8 +227,15 @@ async fn events_are_asked_for_by_node_and_time() {
 }
 
 #[tokio::test]
+async fn an_event_whose_reason_only_a_newer_server_knows_is_shown_without_it() {
+    let events = vec![Event { reason: 9_999, message: "news".into(), ..Event::default() }];
+    let ran = run("events -o json", World { events, ..mk_world() }).await;
+    assert!(ran.out.contains("news") && !ran.out.contains("reason"), "{:?} {}", ran.outcome, ran.out);
+}
+
+#[tokio::test]
 async fn watched_events_come_as_they_happen() {
-    let event = |sequence| Event { sequence, at: at(1), r#type: "Normal".into(), ..Event::default() };
+    let event = |sequence| Event { sequence, at: at(1), r#type: Type::Normal.into(), ..Event::default() };
     let world = World { events: vec![event(1), event(2)], ..mk_world() };
     let (out, _) = run_until("events -w", world, |written| written.out().lines().count() == 3).await;
     assert!(out.starts_with("AGE "), "{out}");

@@ -8,7 +8,7 @@ fn mk_server(id: u64, state: &str, role: &str) -> Server {
     Server {
         id,
         address: format!("10.0.0.{id}:9446"),
-        state: state.into(),
+        state: muster_proto::admin::v1::server::State::from_str_name(state).unwrap().into(),
         role: role.into(),
         wanted: role.into(),
         version: "0.2.0".into(),

@@ -108,6 +108,21 @@ async fn a_wait_outlives_an_election() {
 }
 
 #[tokio::test]
+async fn a_wait_ends_when_its_cluster_is_deleted() {
+    let (session, fake) = mk_session(mk_world()).await;
+    let cli = parse("wait cluster/prod --for workers=1");
+    let (mut console, written) = mk_console(cli.globals.output);
+    let deleting = async {
+        while written.err().is_empty() {
+            tokio::task::yield_now().await;
+        }
+        fake.world().clusters.clear();
+    };
+    let (outcome, ()) = tokio::join!(Box::pin(call(cli.command, &session, &cli.globals, &mut console)), deleting);
+    assert_eq!(outcome.unwrap_err().message, "cluster/prod was deleted");
+}
+
+#[tokio::test]
 async fn a_cluster_that_stays_short_times_out() {
     let ran = run("wait cluster/prod --for workers=5 --timeout 1500ms", mk_world()).await;
     assert_eq!(ran.failure().exit, Exit::TimedOut);

@@ -2,6 +2,7 @@
 //! in.
 
 use maud::{Markup, html};
+use muster_proto::admin::v1::token::State as TokenState;
 
 use super::{View, parts};
 use crate::console::{plain, stamp};
@@ -29,7 +30,7 @@ pub(super) fn page(view: &View<'_>) -> Markup {
 fn permits(records: &Records) -> Markup {
     html! {
         @if records.permits.is_empty() { p.quiet { "Nobody holds a permit or waits for one." } }
-        ul { @for permit in &records.permits { li { (machines::permit(permit)) } } }
+        ul { @for permit in records.permits.values() { li { (machines::permit(permit)) } } }
     }
 }
 
@@ -61,10 +62,10 @@ fn tokens(view: &View<'_>) -> Markup {
                 tbody { @for token in live { tr #{ "t-" (token.id) } {
                     th scope="row" { code { (plain(&token.id)) } }
                     td { (machines::token_place(token)) }
-                    td { (plain(&token.kind)) ", " (plain(&token.state)) }
+                    td { (plain(&token.kind)) ", " (token.state().as_str_name()) }
                     td { (show::uses(token)) }
                     td.tight { (stamp(token.expires.as_ref())) }
-                    td { @if token.kind == "enrolment" && token.state == "Live" && view.may(Role::Administer) {
+                    td { @if token.kind == "enrolment" && token.state() == TokenState::Live && view.may(Role::Administer) {
                         form method="post" action="/action" {
                             input type="hidden" name="node" value=(token.id);
                             button name="operation" value="revoke" aria-label={ "Revoke " (token.id) } { "Revoke" }
@@ -93,7 +94,7 @@ fn servers(records: &Records) -> Markup {
             thead { tr { th scope="col" { "Server" } th scope="col" { "State" } th scope="col" { "Behind" } th scope="col" { "Version" } th scope="col" { "What it waits for" } } }
             tbody { @for server in &records.status.servers { tr {
                 th scope="row" { (server.id) " " span.quiet { (plain(&server.address)) } }
-                td { (plain(&server.state)) }
+                td { (server.state().as_str_name()) }
                 td { (server.lag_entries.unwrap_or_default()) }
                 td { (plain(&server.version)) }
                 td { (plain(&server.message)) }

@@ -50,7 +50,7 @@ fn clusters(records: &Records) -> Markup {
             p { "There is no cluster yet. " code { "muster cluster create NAME --endpoint HOST:6443 --kubernetes v1.36.2" } " makes one." }
         }
         div.cards {
-            @for cluster in &records.clusters {
+            @for cluster in records.clusters.values() {
                 @let spec = show::spec(cluster);
                 section.card #{ "cluster-" (spec.name) } {
                     h2 { (plain(&spec.name)) " " span.quiet { (plain(&spec.kubernetes.version)) } }
@@ -97,7 +97,7 @@ fn needs(view: &View<'_>) -> Markup {
 }
 
 fn search(records: &Records, asked: &Search) -> Markup {
-    let mut phases: Vec<&str> = records.nodes.values().map(|node| node.phase.as_str()).collect();
+    let mut phases: Vec<&str> = records.nodes.values().map(|node| node.phase().as_str_name()).collect();
     phases.sort_unstable();
     phases.dedup();
     html! {
@@ -109,7 +109,7 @@ fn search(records: &Records, asked: &Search) -> Markup {
             } }
             label { "Cluster" select name="cluster" {
                 option value="" { "all" }
-                @for cluster in &records.clusters {
+                @for cluster in records.clusters.values() {
                     @let name = show::cluster_name(cluster);
                     option value=(name) selected[name == asked.cluster] { (plain(&name)) }
                 }

@@ -1,7 +1,7 @@
 //! One machine: what it claims to be, what it has gone through, and what can be done with it.
 
 use maud::{Markup, html};
-use muster_proto::admin::v1::{Event, Node};
+use muster_proto::admin::v1::{Event, Node, event::Type};
 
 use super::{View, approve, parts, time};
 use crate::command::NodeAction;
@@ -105,7 +105,7 @@ fn events(records: &Records, node: &Node) -> Markup {
             div.scroll tabindex="0" role="region" aria-label="Events" { table { tbody {
                 @for event in own { tr {
                     td.tight { (age(event.at.as_ref().map_or(now_ms() as i64 / 1000, |at| at.seconds))) }
-                    th scope="row" class=(if event.r#type == "Warning" { "ask" } else { "" }) { (plain(&event.reason)) }
+                    th scope="row" class=(if event.r#type() == Type::Warning { "ask" } else { "" }) { (event.reason().as_str_name()) }
                     td { (plain(&event.message)) }
                 } }
             } } }

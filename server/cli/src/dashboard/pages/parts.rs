@@ -81,7 +81,7 @@ fn class(kind: Kind) -> &'static str {
 
 /// The phase of a machine, with a mark for who tells no colours apart.
 pub(super) fn phase(node: &Node) -> Markup {
-    let kind = Kind::of(&node.phase);
+    let kind = Kind::of(node.phase());
     html! { span class=(class(kind)) { span aria-hidden="true" { (kind.mark()) " " } (plain(&show::shown_phase(node))) } }
 }
 

@@ -2,6 +2,7 @@
 
 use maud::{Markup, PreEscaped, html};
 use muster_proto::admin::v1::Node;
+use muster_proto::enrolment::v1::Phase;
 use serde::Deserialize;
 
 use super::{View, parts};
@@ -36,7 +37,7 @@ pub(super) fn page(view: &View<'_>, asked: &TimelineQuery) -> Markup {
         form.row #search {
             label { "Cluster" select name="cluster" {
                 option value="" { "all" }
-                @for cluster in &view.clusters {
+                @for cluster in view.clusters.values() {
                     @let name = show::cluster_name(cluster);
                     option value=(name) selected[name == asked.cluster] { (plain(&name)) }
                 }
@@ -97,15 +98,15 @@ fn draw(picture: Option<&Picture>) -> Markup {
                 text x="0" y=(top + 11) { (shortened(&row.name)) }
                 @for bar in &row.bars {
                     @let (begin, end) = (x(picture.at(row, bar.from)), x(picture.at(row, bar.to)));
-                    rect x=(begin) y=(top) width=((end - begin).max(1)) height=(BAR) fill=(colour(&bar.phase)) {
-                        (title(&format!("{}: {}", bar.phase, for_ms(bar.to - bar.from))))
+                    rect x=(begin) y=(top) width=((end - begin).max(1)) height=(BAR) fill=(colour(bar.phase)) {
+                        (title(&format!("{}: {}", bar.phase.as_str_name(), for_ms(bar.to - bar.from))))
                     }
                 }
             }
             @for (number, phase) in phases.iter().enumerate() {
                 @let (left, top) = (LABEL + 160 * (number % LEGEND) as u64, bottom + 10 + 18 * (number / LEGEND) as u64);
-                rect x=(left) y=(top) width="11" height="11" fill=(colour(phase)) {}
-                text x=(left + 15) y=(top + 10) { (phase) }
+                rect x=(left) y=(top) width="11" height="11" fill=(colour(*phase)) {}
+                text x=(left + 15) y=(top + 10) { (phase.as_str_name()) }
             }
             text x=(LABEL) y=(height - 6) { (picture.caption()) }
         }
@@ -128,18 +129,18 @@ fn shortened(name: &str) -> String {
 
 /// Waiting is yellow or grey, work is blue, green or violet, and what went wrong is red. All of
 /// them can be told apart on white and on black.
-fn colour(phase: &str) -> &'static str {
+fn colour(phase: Phase) -> &'static str {
     match phase {
-        "Discovered" | "Approved" | "Preflight" => "#9aa3ad",
-        "PendingApproval" => "#d99a2b",
-        "WaitingForInit" | "WaitingForCustodian" => "#c8b66a",
-        "WaitingForEtcdPermit" => "#e3c93f",
-        "Initialising" => "#7b61c9",
-        "Preparing" => "#4c8fd9",
-        "JoiningEtcd" => "#b05fc0",
-        "Joining" => "#2f6fb5",
-        "WaitingForNodeReady" => "#35a08c",
-        "Failed" | "Denied" | "Locked" => "#d24a3f",
-        _ => "#888888",
+        Phase::Discovered | Phase::Approved | Phase::Preflight => "#9aa3ad",
+        Phase::PendingApproval => "#d99a2b",
+        Phase::WaitingForInit | Phase::WaitingForCustodian => "#c8b66a",
+        Phase::WaitingForEtcdPermit => "#e3c93f",
+        Phase::Initialising => "#7b61c9",
+        Phase::Preparing => "#4c8fd9",
+        Phase::JoiningEtcd => "#b05fc0",
+        Phase::Joining => "#2f6fb5",
+        Phase::WaitingForNodeReady => "#35a08c",
+        Phase::Failed | Phase::Denied | Phase::Locked => "#d24a3f",
+        Phase::Ready | Phase::Unspecified => "#888888",
     }
 }

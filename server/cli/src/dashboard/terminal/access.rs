@@ -36,7 +36,7 @@ fn permits(records: &Records, room: usize) -> Lines {
     if records.permits.is_empty() {
         return vec![Line::styled("Nobody holds a permit or waits for one.", QUIET)];
     }
-    records.permits.iter().flat_map(|one| wrap(&permit(one), room)).map(Line::raw).collect()
+    records.permits.values().flat_map(|one| wrap(&permit(one), room)).map(Line::raw).collect()
 }
 
 fn servers(records: &Records, room: usize) -> Lines {
@@ -46,8 +46,9 @@ fn servers(records: &Records, room: usize) -> Lines {
     for server in &records.status.servers {
         let lag = server.lag_entries.map(|lag| lag.to_string()).unwrap_or_default();
         let id = server.id.to_string();
-        let cells = [&id, &server.address, &server.state, &lag, &server.version, &server.message];
-        lines.push(Line::raw(cut(&row(cells.map(String::as_str), WIDTHS), room)));
+        let cells =
+            [id.as_str(), &server.address, server.state().as_str_name(), &lag, &server.version, &server.message];
+        lines.push(Line::raw(cut(&row(cells, WIDTHS), room)));
     }
     lines
 }
@@ -67,7 +68,7 @@ fn tokens(records: &Records) -> Lines {
         lines.push(Line::styled(row(["Id", "For", "State", "Uses", "Until"], WIDTHS), QUIET));
     }
     for token in live {
-        let (state, uses) = (format!("{}, {}", token.kind, token.state), show::uses(token));
+        let (state, uses) = (format!("{}, {}", token.kind, token.state().as_str_name()), show::uses(token));
         let cells = [token.id.as_str(), &token_place(token), &state, &uses, &stamp(token.expires.as_ref())];
         lines.push(Line::raw(row(cells, WIDTHS)));
     }

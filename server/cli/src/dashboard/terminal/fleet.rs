@@ -19,7 +19,7 @@ const WORDS: usize = 2;
 
 /// What is known of the clusters, as of the last refresh: it takes a look at all machines.
 pub(super) fn outlooks(records: &Records) -> Vec<String> {
-    records.clusters.iter().map(|cluster| outlook(records, cluster)).collect()
+    records.clusters.values().map(|cluster| outlook(records, cluster)).collect()
 }
 
 pub(super) fn draw(
@@ -75,7 +75,7 @@ fn clusters(
         return wrap(make, room).into_iter().map(Line::raw).collect();
     }
     let (mut lines, mut left) = (Vec::new(), 0);
-    for (cluster, outlook) in records.clusters.iter().zip(outlooks) {
+    for (cluster, outlook) in records.clusters.values().zip(outlooks) {
         let spec = show::spec(cluster);
         if !only.is_empty() && spec.name != only {
             continue;

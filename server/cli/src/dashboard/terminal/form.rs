@@ -113,7 +113,8 @@ impl Form {
                 "The fleet forgets it, and its machine asks to be let in again. If it is to leave its cluster, run `kubeadm reset -f` on it, and `kubectl delete node`.",
             ),
         };
-        let place = [node.cluster.as_str(), &node.pool, &node.phase].into_iter().filter(|part| !part.is_empty());
+        let place =
+            [node.cluster.as_str(), &node.pool, node.phase().as_str_name()].into_iter().filter(|part| !part.is_empty());
         let place = place.map(plain).collect::<Vec<_>>().join(" / ");
         let about = vec![("", about.to_owned()), ("Is in", place), ("Id", plain(&node.id))];
         let why = Field {

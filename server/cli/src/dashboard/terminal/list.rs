@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use muster_proto::admin::v1::Node;
+use muster_proto::enrolment::v1::Phase;
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::style::Style;
@@ -23,7 +24,7 @@ pub(super) struct List {
     /// So many machines were found.
     found: usize,
     /// How many machines are in each phase.
-    phases: BTreeMap<String, usize>,
+    phases: BTreeMap<Phase, usize>,
     at: usize,
     top: usize,
     /// So many lines are in sight.
@@ -50,10 +51,7 @@ impl List {
         self.found = table.iter().map(|(_, row)| row.len()).sum();
         self.phases.clear();
         for node in records.nodes.values() {
-            match self.phases.get_mut(&node.phase) {
-                Some(count) => *count += 1,
-                None => drop(self.phases.insert(node.phase.clone(), 1)),
-            }
+            *self.phases.entry(node.phase()).or_default() += 1;
         }
         self.lines.clear();
         let mut section = "";
@@ -106,14 +104,14 @@ impl List {
 
     /// Goes on to the next phase that machines are in, then to all.
     pub(super) fn next_phase(&mut self, records: &Records) {
-        let phases: Vec<String> = self.phases.keys().cloned().collect();
+        let phases: Vec<String> = self.phases.keys().map(|phase| phase.as_str_name().to_owned()).collect();
         self.search.phase = after(&phases, &self.search.phase);
         self.search.leave_row();
         self.refresh(records);
     }
 
     pub(super) fn next_cluster(&mut self, records: &Records) {
-        let clusters: Vec<String> = records.clusters.iter().map(show::cluster_name).collect();
+        let clusters: Vec<String> = records.clusters.values().map(show::cluster_name).collect();
         self.search.cluster = after(&clusters, &self.search.cluster);
         self.search.leave_row();
         self.refresh(records);
@@ -135,11 +133,15 @@ impl List {
         if !phase.is_empty() {
             return words + &format!("  phase: {phase}");
         }
-        let mut phases: Vec<(&String, &usize)> = self.phases.iter().collect();
-        phases.sort_by_key(|(phase, _)| Kind::of(phase));
+        let mut phases: Vec<(&Phase, &usize)> = self.phases.iter().collect();
+        phases.sort_by_key(|(phase, _)| Kind::of(**phase));
         words
             + "  "
-            + &phases.into_iter().map(|(phase, count)| format!("{count} {phase}")).collect::<Vec<_>>().join(", ")
+            + &phases
+                .into_iter()
+                .map(|(phase, count)| format!("{count} {}", phase.as_str_name()))
+                .collect::<Vec<_>>()
+                .join(", ")
     }
 
     pub(super) fn draw(&mut self, records: &Records, paint: Paint, area: Rect, buffer: &mut Buffer) {
@@ -157,7 +159,7 @@ impl List {
                 Entry::Machines { id, count, since } => {
                     if let Some(node) = records.nodes.get(id) {
                         let cells = columns.cells(node, *count, *since);
-                        put(buffer, area, y, &cells, paint.kind(Kind::of(&node.phase)));
+                        put(buffer, area, y, &cells, paint.kind(Kind::of(node.phase())));
                     }
                     if number == self.at {
                         buffer.set_style(Rect { y, height: 1, ..area }, CHOSEN);
@@ -224,7 +226,7 @@ impl Columns {
             cell(address.map(String::as_str).unwrap_or_default(), self.address),
             cut(&waits_for(node), self.rest),
         ];
-        let phase = format!("{} {}", Kind::of(&node.phase).mark(), show::shown_phase(node));
+        let phase = format!("{} {}", Kind::of(node.phase()).mark(), show::shown_phase(node));
         [cell(&format!("  {name}"), self.name), cell(&phase, Self::PHASE), rest.concat()]
     }
 }

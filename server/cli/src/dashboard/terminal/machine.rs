@@ -1,6 +1,6 @@
 //! One machine: who it is, what it waits for, what it has gone through, and its last lines.
 
-use muster_proto::admin::v1::Node;
+use muster_proto::admin::v1::{Node, event::Type};
 use ratatui::text::{Line, Span};
 
 use super::text::{Paint, QUIET, STRONG, column, field, fold, wrap};
@@ -25,9 +25,9 @@ fn title(text: &str) -> Line<'static> {
 /// Its name and phase, why it is in that phase, and the command that helps.
 pub(super) fn head(node: &Node, paint: Paint, room: usize) -> Lines {
     let name = Span::styled(called(node), STRONG);
-    let mark = if show::shown_phase(node) == node.phase { "" } else { " (rehearsed)" };
+    let mark = if show::shown_phase(node) == node.phase().as_str_name() { "" } else { " (rehearsed)" };
     let phase = format!("{mark} for {}", age(since(node)));
-    let mut lines = vec![Line::from(vec![name, Span::raw("  "), paint.phase(&node.phase), Span::raw(phase)])];
+    let mut lines = vec![Line::from(vec![name, Span::raw("  "), paint.phase(node.phase()), Span::raw(phase)])];
     lines.extend(wrap(&node.message, room).into_iter().filter(|line| !line.is_empty()).map(Line::raw));
     if !node.next.is_empty() {
         lines.extend(field("Command", &node.next, room));
@@ -74,8 +74,8 @@ pub(super) fn events(records: &Records, node: &Node, paint: Paint, room: usize) 
     let mut lines = vec![title("Events")];
     for event in records.events_of(node).take(EVENTS) {
         let at = event.at.as_ref().map(|at| age(at.seconds)).unwrap_or_default();
-        let style = if event.r#type == "Warning" { paint.kind(Kind::Ask) } else { STRONG };
-        let words = format!("{}: {}", event.reason, event.message);
+        let style = if event.r#type() == Type::Warning { paint.kind(Kind::Ask) } else { STRONG };
+        let words = format!("{}: {}", event.reason().as_str_name(), event.message);
         for (number, part) in wrap(&words, room.saturating_sub(7)).into_iter().enumerate() {
             let at = if number == 0 { at.as_str() } else { "" };
             let (word, rest) = part.split_once(": ").filter(|_| number == 0).unwrap_or(("", &part));

@@ -14,7 +14,6 @@ use super::list::List;
 use super::text::{Paint, Scroll};
 use super::{fleet, machine};
 use crate::command::NodeAction;
-use crate::console::plain;
 use crate::dashboard::actions::{Action, ActionOutcome};
 use crate::dashboard::board::Records;
 use crate::dashboard::choices::{may_approve, operations};
@@ -323,7 +322,7 @@ impl Screen {
                 self.said = format!(
                     "{} is {}: that can't be done with it now, or not in your role.",
                     called(node),
-                    plain(&node.phase)
+                    node.phase().as_str_name()
                 )
             }
         }

@@ -122,11 +122,9 @@ fn what_machines_and_servers_say_cannot_steer_the_terminal() {
     (node.pool, node.key_fingerprint, node.suggested_name) = (WORDS.into(), WORDS.into(), WORDS.into());
     node.steps =
         vec![StepStatus { id: WORDS.into(), phase: WORDS.into(), state: WORDS.into(), ..StepStatus::default() }];
-    node.timeline[0].phase = WORDS.into();
     let facts = node.facts.as_mut().unwrap();
     (facts.hostname, facts.serial, facts.macs) = (WORDS.into(), WORDS.into(), vec![WORDS.into()]);
-    let happened =
-        Happened { node_id: node.id.clone(), reason: WORDS.into(), message: WORDS.into(), ..Happened::default() };
+    let happened = Happened { node_id: node.id.clone(), message: WORDS.into(), ..Happened::default() };
     let mut seat = mk_seat([node], (160, 50));
     seat.board.change(|records| {
         records.take(happened);
@@ -176,7 +174,7 @@ fn a_machine_is_let_in_by_the_key_that_was_on_the_screen() {
     seat.keys("a");
     assert!(seat.text().contains(KEY) && seat.text().contains("S000001"), "{}", seat.text());
     let other = Node { key_fingerprint: "sha256:other".into(), facts_revision: 8, ..mk_waiting(1) };
-    seat.board.change(|records| records.put(other));
+    add(&seat.board, [other]);
     seat.refresh();
     assert!(seat.text().contains(KEY), "the question stays what it was: {}", seat.text());
     seat.press(KeyCode::Right);
@@ -214,7 +212,7 @@ fn machines_that_the_fleet_knows_are_let_in_together_as_they_were_shown() {
     let mut seat = mk_seat([known(1), known(2), mk_waiting(3)], (80, 24));
     seat.keys("A");
     assert!(seat.text().contains("rack-2") && seat.text().contains(KEY), "{}", seat.text());
-    seat.board.change(|records| records.put(known(4)));
+    add(&seat.board, [known(4)]);
     assert!(seat.press(KeyCode::Enter).is_none());
     let Action::Approve(all) = seat.does() else { panic!("another action") };
     assert_eq!(all.iter().map(|request| request.name.as_str()).collect::<Vec<_>>(), ["rack-1", "rack-2"]);
@@ -267,7 +265,7 @@ fn lines_come_back_when_a_window_grows() {
 #[test]
 fn the_chosen_machine_stays_chosen_while_others_come_and_go() {
     let mut seat = mk_seat([mk_node(5, "Failed")], (80, 24));
-    seat.board.change(|records| records.put(mk_waiting(1)));
+    add(&seat.board, [mk_waiting(1)]);
     seat.refresh();
     seat.keys("x");
     assert!(seat.text().contains("Remove w-000005"), "{}", seat.text());

@@ -1,5 +1,6 @@
 //! Text on a terminal: cut, wrapped, coloured or not, and scrolled.
 
+use muster_proto::enrolment::v1::Phase;
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::style::{Color, Modifier, Style};
@@ -28,9 +29,9 @@ impl Paint {
         })
     }
 
-    pub(super) fn phase(self, phase: &str) -> Span<'static> {
+    pub(super) fn phase(self, phase: Phase) -> Span<'static> {
         let kind = Kind::of(phase);
-        Span::styled(format!("{} {}", kind.mark(), plain(phase)), self.kind(kind))
+        Span::styled(format!("{} {}", kind.mark(), phase.as_str_name()), self.kind(kind))
     }
 }
 

@@ -1,11 +1,11 @@
 //! The picture of time: a row for each machine, a bar for each phase.
 
 use muster_proto::admin::v1::Node;
+use muster_proto::enrolment::v1::Phase;
 use ratatui::style::Color;
 use ratatui::text::{Line, Span};
 
-use super::text::{Paint, QUIET, column, cut};
-use crate::console::plain;
+use super::text::{Paint, QUIET, column};
 use crate::dashboard::machines::for_ms;
 use crate::dashboard::timeline::{Picture, Timeline};
 
@@ -60,18 +60,18 @@ fn scale(span: u64, width: usize) -> String {
 
 /// Each cell shows the phase that most of its time went to: that which it had in its middle.
 fn bars(picture: &Picture, row: &Timeline, paint: Paint, width: usize) -> Vec<Span<'static>> {
-    let mut spans: Vec<(&str, usize)> = Vec::new();
+    let mut spans: Vec<(Option<Phase>, usize)> = Vec::new();
     for cell in 0..width as u64 {
         let middle = picture.span * (2 * cell + 1) / (2 * width as u64);
         let bar = row.bars.iter().find(|bar| (picture.at(row, bar.from)..picture.at(row, bar.to)).contains(&middle));
-        let phase = bar.map_or("", |bar| bar.phase.as_str());
+        let phase = bar.map(|bar| bar.phase);
         match spans.last_mut() {
             Some((last, count)) if *last == phase => *count += 1,
             _ => spans.push((phase, 1)),
         }
     }
-    let draw = |(phase, count): (&str, usize)| {
-        let (cell, colour) = look(phase, paint);
+    let draw = |(phase, count): (Option<Phase>, usize)| {
+        let (cell, colour) = phase.map_or((' ', Color::Reset), |phase| look(phase, paint));
         Span::styled(cell.to_string().repeat(count), paint.colour(colour))
     };
     spans.into_iter().map(draw).collect()
@@ -81,7 +81,7 @@ fn legend(picture: &Picture, paint: Paint, room: usize) -> Vec<Line<'static>> {
     let (mut lines, mut line, mut used) = (Vec::new(), Vec::new(), 0);
     for phase in picture.phases() {
         let (cell, colour) = look(phase, paint);
-        let words = format!(" {}  ", cut(&plain(phase), 30));
+        let words = format!(" {}  ", phase.as_str_name());
         if used > 0 && used + words.chars().count() > room {
             lines.push(Line::from(std::mem::take(&mut line)));
             used = 0;
@@ -95,23 +95,22 @@ fn legend(picture: &Picture, paint: Paint, room: usize) -> Vec<Line<'static>> {
 
 /// Letters where there are no colours. Waiting is yellow or grey, work is blue, green or violet,
 /// and what went wrong is red.
-fn look(phase: &str, paint: Paint) -> (char, Color) {
+fn look(phase: Phase, paint: Paint) -> (char, Color) {
     let (letter, colour) = match phase {
-        "" => return (' ', Color::Reset),
-        "Discovered" => ('d', Color::Gray),
-        "Approved" => ('a', Color::Gray),
-        "Preflight" => ('f', Color::Gray),
-        "PendingApproval" => ('?', Color::Yellow),
-        "WaitingForInit" => ('i', Color::DarkGray),
-        "WaitingForCustodian" => ('c', Color::DarkGray),
-        "WaitingForEtcdPermit" => ('w', Color::LightYellow),
-        "Initialising" => ('I', Color::Magenta),
-        "Preparing" => ('P', Color::Cyan),
-        "JoiningEtcd" => ('E', Color::LightMagenta),
-        "Joining" => ('J', Color::Blue),
-        "WaitingForNodeReady" => ('n', Color::Green),
-        "Failed" | "Denied" | "Locked" => ('✕', Color::Red),
-        _ => ('o', Color::Gray),
+        Phase::Discovered => ('d', Color::Gray),
+        Phase::Approved => ('a', Color::Gray),
+        Phase::Preflight => ('f', Color::Gray),
+        Phase::PendingApproval => ('?', Color::Yellow),
+        Phase::WaitingForInit => ('i', Color::DarkGray),
+        Phase::WaitingForCustodian => ('c', Color::DarkGray),
+        Phase::WaitingForEtcdPermit => ('w', Color::LightYellow),
+        Phase::Initialising => ('I', Color::Magenta),
+        Phase::Preparing => ('P', Color::Cyan),
+        Phase::JoiningEtcd => ('E', Color::LightMagenta),
+        Phase::Joining => ('J', Color::Blue),
+        Phase::WaitingForNodeReady => ('n', Color::Green),
+        Phase::Failed | Phase::Denied | Phase::Locked => ('✕', Color::Red),
+        Phase::Ready | Phase::Unspecified => ('o', Color::Gray),
     };
     (if paint.colour { '█' } else { letter }, colour)
 }

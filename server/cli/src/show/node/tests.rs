@@ -2,7 +2,7 @@
 
 use muster_cluster::facts::Dropped;
 use muster_proto::Timestamp as At;
-use muster_proto::admin::v1::{Event, LastFailure, PhaseTime};
+use muster_proto::admin::v1::{Event, LastFailure, PhaseTime, event};
 
 use super::*;
 use crate::console::testing::noon;
@@ -31,7 +31,7 @@ fn mk_node() -> Node {
         cluster: "prod".into(),
         pool: "worker".into(),
         role: "worker".into(),
-        phase: "Ready".into(),
+        phase: Phase::Ready.into(),
         phase_since: at(300),
         assurance: "Bound".into(),
         key_fingerprint: "sha256:abab".into(),
@@ -50,7 +50,7 @@ fn mk_node() -> Node {
 }
 
 fn mk_waiting() -> Node {
-    Node { id: "aa01".into(), phase: "PendingApproval".into(), created: at(5), ..Node::default() }
+    Node { id: "aa01".into(), phase: Phase::PendingApproval.into(), created: at(5), ..Node::default() }
 }
 
 #[test]
@@ -66,7 +66,12 @@ fn the_table_marks_rehearsed_results_and_shows_an_id_for_want_of_a_name() {
 #[test]
 fn the_table_marks_nodes_whose_agent_is_away() {
     let shown = |phase: &str, rehearsed| {
-        phase_in_table(&Node { phase: phase.into(), connected: false, rehearsed, ..mk_node() })
+        phase_in_table(&Node {
+            phase: Phase::from_str_name(phase).unwrap().into(),
+            connected: false,
+            rehearsed,
+            ..mk_node()
+        })
     };
     assert_eq!(shown("Ready", false), "Ready (agent away)");
     assert_eq!(shown("Ready", true), "Ready (rehearsed) (agent away)");
@@ -90,23 +95,24 @@ fn the_wide_table_adds_identity() {
 
 #[test]
 fn phases_are_coloured_by_whether_somebody_is_needed() {
-    let painted = |phase: &str| node_table(&[Node { phase: phase.into(), ..mk_node() }], false, noon()).render(true);
+    let painted = |phase: &str| {
+        node_table(&[Node { phase: Phase::from_str_name(phase).unwrap().into(), ..mk_node() }], false, noon())
+            .render(true)
+    };
     assert!(painted("Ready").contains("\u{1b}[32mReady (rehearsed)\u{1b}[0m"));
     assert!(painted("JoiningEtcd").contains("\u{1b}[33mJoiningEtcd\u{1b}[0m"));
-    assert!(painted("Failed(TokenExpired)").contains("\u{1b}[31mFailed(TokenExpired)\u{1b}[0m"));
+    assert!(painted("Failed").contains("\u{1b}[31mFailed\u{1b}[0m"));
 }
 
 #[test]
-fn a_phase_with_a_reason_is_that_phase() {
-    let node = Node { phase: "Failed(TokenExpired)".into(), ..Node::default() };
-    assert!(is_phase(&node, "Failed") && is_phase(&node, "failed(tokenexpired)"));
-    assert!(!is_phase(&node, "Ready") && !is_phase(&mk_node(), "Read"));
+fn a_phase_of_a_newer_server_is_shown_as_none_and_not_as_another() {
+    assert_eq!(shown_phase(&Node { phase: 99, ..mk_node() }), "Unspecified");
 }
 
 #[test]
 fn a_description_has_all_sections_and_ends_with_events() {
     let mut node = mk_node();
-    node.phase = "Failed(TokenExpired)".into();
+    node.set_phase(Phase::Failed);
     node.steps = vec![StepStatus {
         id: "join".into(),
         state: "Running".into(),
@@ -125,13 +131,13 @@ fn a_description_has_all_sections_and_ends_with_events() {
     });
     let ms = |ago: i64| u64::try_from((noon().as_second() - ago) * 1000).unwrap();
     node.timeline = vec![
-        PhaseTime { phase: "Preflight".into(), entered_unix_ms: ms(400), left_unix_ms: ms(360) },
-        PhaseTime { phase: "Joining".into(), entered_unix_ms: ms(360), left_unix_ms: 0 },
+        PhaseTime { phase: Phase::Preflight.into(), entered_unix_ms: ms(400), left_unix_ms: ms(360) },
+        PhaseTime { phase: Phase::Joining.into(), entered_unix_ms: ms(360), left_unix_ms: 0 },
     ];
     let event = Event {
         at: at(30),
-        r#type: "Warning".into(),
-        reason: "StepFailed".into(),
+        r#type: event::Type::Warning.into(),
+        reason: event::Reason::StepFailed.into(),
         node_name: "n1".into(),
         ..Event::default()
     };
@@ -142,11 +148,11 @@ fn a_description_has_all_sections_and_ends_with_events() {
 
 #[test]
 fn only_the_last_twenty_events_are_described() {
-    let events: Vec<Event> = (0..25).map(|n| Event { reason: format!("E{n}"), ..Event::default() }).collect();
+    let events: Vec<Event> = (0..25).map(|n| Event { message: format!("E{n}"), ..Event::default() }).collect();
     let mut fields = Fields::default();
     events_below(&mut fields, &events, noon());
     let text = fields.render();
-    assert!(!text.contains("E4 ") && text.contains("E5 ") && text.contains("E24 "), "{text}");
+    assert!(!text.contains("E4\n") && text.contains("E5\n") && text.contains("E24\n"), "{text}");
     let mut none = Fields::default();
     events_below(&mut none, &[], noon());
     assert_eq!(none.render(), "Events:\n  <none>\n");

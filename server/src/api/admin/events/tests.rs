@@ -71,7 +71,7 @@ fn events_are_filtered_by_cluster_node_and_time() {
     }
     let of_cluster = events(&filter("prod", "", 0));
     assert!(of_cluster.iter().all(|event| event.cluster == "prod"));
-    assert!(of_cluster.iter().any(|event| event.reason == "ClusterCreated"));
+    assert!(of_cluster.iter().any(|event| event.reason().as_str_name() == "ClusterCreated"));
     assert!(events(&filter("", "", NOW_MS + 1)).is_empty());
     assert_eq!(events(&filter("", "", NOW_MS)).len(), state.events.len());
 }

@@ -8,13 +8,14 @@ const B: &str = "6e0f7777-0000-4000-8000-000000000002";
 const C: &str = "7e0f7777-0000-4000-8000-000000000003";
 
 fn taken(state: &State, node: &str, cluster: &str, phase: &str) -> Vec<String> {
+    let phase = Phase::from_str_name(phase).unwrap_or_default();
     let asked =
         ListNodesRequest { node: node.into(), cluster: cluster.into(), phase: phase.into(), ..Default::default() };
     all_taken(state, asked)
 }
 
 fn all_taken(state: &State, asked: ListNodesRequest) -> Vec<String> {
-    let filter = Filter::of(state, asked).unwrap();
+    let filter = Filter::of(state, asked, false).unwrap();
     state.nodes.values().filter(|node| filter.takes(state, node)).map(|node| node.id.to_string()).collect()
 }
 
@@ -45,7 +46,7 @@ fn nodes_are_filtered_by_pool_and_role_also_before_they_are_let_in() {
     assert_eq!(all_taken(&state, of("cp", "")), [A]);
     assert_eq!(all_taken(&state, of("", "worker")), [B]);
     assert!(all_taken(&state, of("cp", "worker")).is_empty());
-    assert!(Filter::of(&state, of("", "master")).is_err());
+    assert!(Filter::of(&state, of("", "master"), false).is_err());
     let to = Suggestion { cluster: CLUSTER.into(), pool: "cp".into(), name: None };
     let waits = Standing::Pending { suggested: Some(to), from: String::new(), conflict: None };
     state.nodes.get_mut(&C.into()).unwrap().standing = waits;
@@ -66,7 +67,7 @@ fn a_host_name_finds_machines_to_look_at_unless_it_is_the_name_of_a_node() {
 fn a_filter_for_a_node_that_is_not_there_yet_takes_it_when_it_comes() {
     let mut state = mk_state();
     let asked = ListNodesRequest { node: "cp-1".into(), ..ListNodesRequest::default() };
-    let filter = Filter::of(&state, asked).unwrap();
+    let filter = Filter::of(&state, asked, false).unwrap();
     let node = control_plane(&mut state, A, "cp-1");
     assert!(filter.takes(&state, &state.nodes[&node]));
 }
@@ -74,13 +75,11 @@ fn a_filter_for_a_node_that_is_not_there_yet_takes_it_when_it_comes() {
 #[test]
 fn a_filter_that_cannot_be_is_refused_with_its_field() {
     let state = mk_three();
-    let refusal = |node: &str, cluster: &str, phase: &str| {
-        let asked =
-            ListNodesRequest { node: node.into(), cluster: cluster.into(), phase: phase.into(), ..Default::default() };
-        Filter::of(&state, asked).unwrap_err().to_string()
+    let refusal = |node: &str, cluster: &str, phase: i32| {
+        let asked = ListNodesRequest { node: node.into(), cluster: cluster.into(), phase, ..Default::default() };
+        Filter::of(&state, asked, false).unwrap_err().to_string()
     };
-    assert!(refusal("6e0f", "", "").starts_with("node: "));
-    assert!(refusal("", "other", "").contains("no cluster"));
-    assert!(refusal("", "", "Joined").starts_with("phase: "));
-    assert!(refusal("", "", "Redy").contains("did you mean Ready?"));
+    assert!(refusal("6e0f", "", 0).starts_with("node: "));
+    assert!(refusal("", "other", 0).contains("no cluster"));
+    assert!(refusal("", "", 99).starts_with("phase: "));
 }

@@ -47,13 +47,17 @@ async fn the_log_says_who_took_a_backup_before_anything_leaves() {
     let served = Served::start().await;
     let key = SealingPrivateKey::generate().unwrap();
     let contents = take(&served, &key).await;
-    let told =
-        contents.state.events.iter().find(|event| event.reason == "BackupReleased").expect("it is in the backup");
+    let told = contents
+        .state
+        .events
+        .iter()
+        .find(|event| event.reason.word() == "BackupReleased")
+        .expect("it is in the backup");
     assert!(told.warning && told.message.contains("operator/first") && told.message.contains("server/1"), "{told:?}");
     // A retry under the same id is sent again and told once.
     take(&served, &key).await;
     let events = served.admin.list_events(served.ask(ListEventsRequest::default())).await.unwrap().into_inner();
-    assert_eq!(events.items.iter().filter(|event| event.reason == "BackupReleased").count(), 1);
+    assert_eq!(events.items.iter().filter(|event| event.reason().as_str_name() == "BackupReleased").count(), 1);
     served.stop().await;
 }
 
@@ -66,6 +70,6 @@ async fn a_key_that_nothing_can_be_sealed_to_is_refused_before_the_log_hears_of_
         assert_eq!(word(&refused), "Invalid", "{refused}");
     }
     let events = served.admin.list_events(served.ask(ListEventsRequest::default())).await.unwrap().into_inner();
-    assert!(events.items.iter().all(|event| event.reason != "BackupReleased"));
+    assert!(events.items.iter().all(|event| event.reason().as_str_name() != "BackupReleased"));
     served.stop().await;
 }

@@ -150,7 +150,7 @@ async fn an_operator_decides_about_exactly_the_machine_that_was_seen() {
     served.enrol(B).await;
     let denied = served.admin.deny_node(served.ask(node_request("r8", B))).await.unwrap().into_inner();
     let message = format!("a test; if that was a mistake, `muster node remove {B}` lets it ask again");
-    assert_eq!((denied.phase.as_str(), denied.message), ("Denied", message));
+    assert_eq!((denied.phase().as_str_name(), denied.message), ("Denied", message));
     let removed = served.admin.remove_node(served.ask(node_request("r9", A))).await.unwrap().into_inner();
     assert_eq!((removed.name.as_str(), removed.next.as_str()), ("cp-1", ""), "the last that was seen of it");
     assert!(list("cp-1").await.is_empty());
@@ -174,7 +174,7 @@ async fn tokens_are_made_listed_renewed_and_revoked() {
         ..CreateTokenRequest::default()
     };
     let made = served.admin.create_token(served.ask(body)).await.unwrap().into_inner();
-    assert_eq!((made.state.as_str(), made.uses, made.role.as_str()), ("Live", 1, "worker"));
+    assert_eq!((made.state().as_str_name(), made.uses, made.role.as_str()), ("Live", 1, "worker"));
     let list = async || {
         let body = ListTokensRequest { cluster: "prod".into() };
         served.admin.list_tokens(served.ask(body)).await.unwrap().into_inner().items
@@ -191,7 +191,10 @@ async fn tokens_are_made_listed_renewed_and_revoked() {
     let bootstrap = list().await.remove(1).id;
     assert_eq!(renew("r4", &bootstrap).await.unwrap_err().code(), Code::FailedPrecondition);
     let body = RevokeTokenRequest { request_id: "r5".into(), id: "abcd1234".into() };
-    assert_eq!(served.admin.revoke_token(served.ask(body)).await.unwrap().into_inner().state, "Revoked");
+    assert_eq!(
+        served.admin.revoke_token(served.ask(body)).await.unwrap().into_inner().state().as_str_name(),
+        "Revoked"
+    );
     assert_eq!(word(&renew("r6", "abcd1234").await.unwrap_err()), "TokenRevoked");
     served.stop().await;
 }
@@ -218,7 +221,8 @@ async fn the_status_is_one_screen() {
     assert_eq!((status.server_id, status.leader_id, status.sealed, status.connected_agents), (1, 1, false, 1));
     assert!(status.applied_index > 0 && status.raft_term > 0 && status.root_pin.starts_with("sha256:"));
     assert_eq!(status.enrolment_urls, ["https://192.0.2.5:9443"]);
-    let nodes: Vec<_> = status.nodes.iter().map(|line| (line.role.as_str(), line.phase.as_str(), line.count)).collect();
+    let nodes: Vec<_> =
+        status.nodes.iter().map(|line| (line.role.as_str(), line.phase().as_str_name(), line.count)).collect();
     assert_eq!(nodes, [("control-plane", "Preflight", 1)]);
     let names: Vec<&str> = status.certificates.iter().map(|certificate| certificate.name.as_str()).collect();
     assert_eq!(
@@ -245,7 +249,7 @@ async fn whoever_is_no_operator_is_answered_nothing() {
         admin.get_status(Request::new(GetStatusRequest::default())).await.err(),
         admin.list_clusters(Request::new(ListClustersRequest::default())).await.err(),
         admin.list_nodes(Request::new(ListNodesRequest::default())).await.err(),
-        admin.watch_nodes(Request::new(ListNodesRequest::default())).await.err(),
+        admin.watch(Request::new(muster_proto::admin::v1::WatchRequest::default())).await.err(),
         admin.list_tokens(Request::new(ListTokensRequest::default())).await.err(),
         admin.list_permits(Request::new(ListPermitsRequest::default())).await.err(),
         admin.list_events(Request::new(muster_proto::admin::v1::ListEventsRequest::default())).await.err(),

@@ -62,7 +62,7 @@ async fn a_voter_is_taken_out_by_an_operator_unless_etcd_would_stop_and_it_is_to
 
     let events = served.admin.list_events(served.ask(ListEventsRequest::default())).await.unwrap().into_inner().items;
     let told: Vec<&str> =
-        events.iter().filter(|one| one.reason.starts_with("Etcd")).map(|one| one.reason.as_str()).collect();
+        events.iter().map(|one| one.reason().as_str_name()).filter(|reason| reason.starts_with("Etcd")).collect();
     assert_eq!(told, ["EtcdMemberRemoval", "EtcdMemberRemoved"]);
     assert!(events.iter().any(|one| one.message.contains("its disk is new")));
     served.stop().await;

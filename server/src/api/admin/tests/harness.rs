@@ -86,6 +86,17 @@ impl Served {
         request
     }
 
+    /// A call by a new operator who may only look.
+    pub(super) async fn ask_as_looker<T>(&self, body: T) -> Request<T> {
+        let identity = self.server().keys().unwrap().pki.issue(&LeafTerms::operator("ann"), now_ms()).unwrap();
+        let ann = Peer::of_certificate(&identity.certified.chain[0]).unwrap();
+        let (key, role) = (Digest(*ann.spki_fingerprint.as_bytes()), OperatorRole::Look);
+        self.server().ledger.propose(AddOperator { name: "ann".into(), key, role, server: None }).await.unwrap();
+        let mut request = Request::new(body);
+        request.extensions_mut().insert(Connection::new(SocketAddr::from(([192, 0, 2, 9], 40_001)), Some(ann)));
+        request
+    }
+
     /// A machine that shows itself without a token.
     pub(super) async fn enrol(&self, id: &str) -> NodeId {
         self.server().ledger.propose(mk_enrol(id, None)).await.unwrap().node

@@ -33,7 +33,7 @@ async fn served() -> Served {
     served.server().ledger.propose(founder).await.unwrap();
     let token = create_token("r-token", "abcd1234");
     let made = served.admin.create_server_token(served.ask(token)).await.unwrap().into_inner();
-    assert_eq!((made.kind.as_str(), made.state.as_str(), made.uses_left), ("server", "Live", 1));
+    assert_eq!((made.kind.as_str(), made.state().as_str_name(), made.uses_left), ("server", "Live", 1));
     let request = RequestServer {
         token: Some((TokenId::from("abcd1234"), Digest([9; 32]))),
         key: Digest(KEY),
@@ -65,7 +65,7 @@ async fn list(served: &Served, request: ListServersRequest) -> ServerList {
 async fn a_server_that_asks_is_listed_approved_and_promoted() {
     let served = served().await;
     let all = list(&served, ListServersRequest::default()).await;
-    let states: Vec<&str> = all.items.iter().map(|server| server.state.as_str()).collect();
+    let states: Vec<&str> = all.items.iter().map(|server| server.state().as_str_name()).collect();
     assert_eq!((states, all.stale, all.leader_id, all.answered_by), (vec!["Leader", "Pending"], false, 1, 1));
     assert!(all.applied_index > 0 && all.raft_term > 0);
     let fingerprint = Digest(KEY).to_string();
@@ -84,7 +84,7 @@ async fn a_server_that_asks_is_listed_approved_and_promoted() {
     let refused = served.admin.promote_server(served.ask(of_server("r3", 2))).await.unwrap_err();
     assert_eq!((refused.code(), word(&refused)), (Code::FailedPrecondition, "ServerStanding"));
     let approved = served.admin.approve_server(served.ask(approve("r4", fingerprint))).await.unwrap().into_inner();
-    assert_eq!((approved.state.as_str(), approved.wanted.as_str()), ("Approved", "learner"));
+    assert_eq!((approved.state().as_str_name(), approved.wanted.as_str()), ("Approved", "learner"));
     let promoted = served.admin.promote_server(served.ask(of_server("r5", 2))).await.unwrap().into_inner();
     assert_eq!((promoted.role.as_str(), promoted.wanted.as_str()), ("", "voter"));
     served.stop().await;
@@ -111,7 +111,7 @@ async fn a_server_that_asks_can_be_refused_and_the_last_voter_stays() {
         force,
     };
     let removed = served.admin.remove_server(served.ask(remove("r1", 2, false))).await.unwrap().into_inner();
-    assert_eq!(removed.state, "Removed");
+    assert_eq!(removed.state().as_str_name(), "Removed");
     assert_eq!(list(&served, ListServersRequest::default()).await.items.len(), 1);
     assert_eq!(
         list(&served, ListServersRequest { removed: true, ..ListServersRequest::default() }).await.items.len(),
@@ -154,7 +154,8 @@ async fn server_tokens_are_listed_and_revoked_like_others() {
     let served = served().await;
     served.admin.create_server_token(served.ask(create_token("r1", "wxyz5678"))).await.unwrap();
     let tokens = served.admin.list_tokens(served.ask(ListTokensRequest::default())).await.unwrap().into_inner().items;
-    let states: Vec<(&str, &str)> = tokens.iter().map(|token| (token.id.as_str(), token.state.as_str())).collect();
+    let states: Vec<(&str, &str)> =
+        tokens.iter().map(|token| (token.id.as_str(), token.state().as_str_name())).collect();
     assert_eq!(states, [("abcd1234", "Spent"), ("wxyz5678", "Live")]);
     let revoke = RevokeTokenRequest { request_id: "r2".into(), id: "wxyz5678".into() };
     served.admin.revoke_token(served.ask(revoke)).await.unwrap();

@@ -18,7 +18,7 @@ fn a_machine_that_waits_for_an_operator_shows_what_to_compare_and_the_command() 
     let mut state = mk_state();
     pending(&mut state, ID);
     let shown = view(&state, ID);
-    assert_eq!((shown.phase.as_str(), shown.name.as_str(), shown.cluster.as_str()), ("PendingApproval", "", ""));
+    assert_eq!((shown.phase().as_str_name(), shown.name.as_str(), shown.cluster.as_str()), ("PendingApproval", "", ""));
     assert_eq!(shown.key_fingerprint, key_of(ID).to_string());
     let approve = format!("muster node approve {ID} --fingerprint {}", key_of(ID));
     assert_eq!(shown.next, format!("{approve} --pool POOL"), "the only cluster has two pools");
@@ -89,7 +89,7 @@ fn a_denied_machine_belongs_nowhere() {
     state.apply_command(NOW_MS, DenyNode { node: ID.into(), reason: "not ours".into() }).unwrap();
     let shown = view(&state, ID);
     let message = format!("not ours; if that was a mistake, `muster node remove {ID}` lets it ask again");
-    assert_eq!((shown.phase.as_str(), shown.message, shown.pool.as_str()), ("Denied", message, ""));
+    assert_eq!((shown.phase().as_str_name(), shown.message, shown.pool.as_str()), ("Denied", message, ""));
     assert_eq!((shown.next.as_str(), cluster_of(&state.nodes[&ID.into()])), ("", None));
 }
 
@@ -156,10 +156,10 @@ fn a_node_that_waits_for_a_custodian_says_so_while_none_is_connected() {
 }
 
 #[test]
-fn phases_are_read_in_any_case_and_an_unknown_one_is_told_the_words() {
-    assert_eq!(parse_phase("phase", "waitingforinit").unwrap(), Phase::WaitingForInit);
-    let said = parse_phase("phase", "Joined").unwrap_err().to_string();
-    assert!(said.starts_with("phase: \"Joined\" is no phase") && said.contains("JoiningEtcd, Joining"), "{said}");
+fn each_phase_has_its_name_on_the_wire() {
+    for one in <Phase as strum::VariantArray>::VARIANTS {
+        assert_eq!(phase(*one).as_str_name(), one.to_string());
+    }
 }
 
 #[test]

@@ -63,7 +63,10 @@ fn mk_state() -> State {
 }
 
 fn words(status: &Status) -> Vec<(u64, String)> {
-    items(&mk_state(), status, Which::Present).into_iter().map(|server| (server.id, server.state)).collect()
+    items(&mk_state(), status, Which::Present)
+        .into_iter()
+        .map(|server| (server.id, server.state().as_str_name().to_owned()))
+        .collect()
 }
 
 fn leader_view() -> Status {
@@ -81,7 +84,7 @@ fn leader_view() -> Status {
 fn the_leader_shows_each_server_where_it_is_and_what_it_waits_for() {
     let shown = items(&mk_state(), &leader_view(), Which::Present);
     let words: Vec<(u64, &str, &str, &str)> =
-        shown.iter().map(|s| (s.id, s.state.as_str(), s.role.as_str(), s.wanted.as_str())).collect();
+        shown.iter().map(|s| (s.id, s.state().as_str_name(), s.role.as_str(), s.wanted.as_str())).collect();
     assert_eq!(
         words,
         [
@@ -111,7 +114,7 @@ fn a_follower_claims_to_know_nothing_of_the_others() {
     for other in [&shown[0], &shown[2]] {
         assert_eq!((other.term, other.index, other.lag_entries, other.silence_ms), (None, None, None, None));
     }
-    assert_eq!((shown[0].state.as_str(), shown[1].state.as_str()), ("Leader", "Follower"));
+    assert_eq!((shown[0].state().as_str_name(), shown[1].state().as_str_name()), ("Leader", "Follower"));
     status.leader = None;
     status.role = Role::Candidate;
     assert_eq!(words(&status)[..2], [(1, "Unknown".to_owned()), (2, "Candidate".to_owned())]);
@@ -124,7 +127,7 @@ fn who_does_not_answer_the_leader_is_unreachable() {
         [mk_member(1, true, None, Some(0)), mk_member(2, true, Some(0), Some(9_000)), mk_member(3, false, None, None)],
     );
     let shown = items(&mk_state(), &status, Which::Present);
-    assert_eq!((shown[1].state.as_str(), shown[2].state.as_str()), ("Unreachable", "Unreachable"));
+    assert_eq!((shown[1].state().as_str_name(), shown[2].state().as_str_name()), ("Unreachable", "Unreachable"));
     assert_eq!((shown[1].term, shown[1].lag_entries), (None, Some(0)));
     assert!(shown[1].message.contains("for 9 s"), "{}", shown[1].message);
 }
@@ -133,7 +136,7 @@ fn who_does_not_answer_the_leader_is_unreachable() {
 fn a_server_that_never_started_is_approved_and_not_unreachable() {
     let status = mk_status(1, [mk_member(1, true, None, Some(0)), mk_member(4, false, None, None)]);
     let shown = items(&mk_state(), &status, Which::One(4));
-    assert_eq!(shown[0].state, "Approved");
+    assert_eq!(shown[0].state().as_str_name(), "Approved");
     assert!(shown[0].message.contains("muster serve"), "{}", shown[0].message);
 }
 
@@ -142,7 +145,7 @@ fn a_leader_that_no_majority_answers_is_said_to_be_one() {
     let silent = |id| mk_member(id, true, Some(0), Some(9_000));
     let status = mk_status(1, [mk_member(1, true, None, Some(0)), silent(2), silent(3)]);
     let shown = items(&mk_state(), &status, Which::Present);
-    assert_eq!(shown[0].state, "Leader");
+    assert_eq!(shown[0].state().as_str_name(), "Leader");
     assert!(shown[0].message.contains("no majority"), "{}", shown[0].message);
     assert_eq!(items(&mk_state(), &leader_view(), Which::One(1))[0].message, "");
 }
@@ -152,17 +155,28 @@ fn a_removed_server_is_shown_until_it_has_left_and_when_it_is_asked_for() {
     let state = mk_state();
     let mut status = leader_view();
     assert!(!items(&state, &status, Which::Present).iter().any(|server| server.id == 6));
-    assert!(items(&state, &status, Which::All).iter().any(|server| server.id == 6 && server.state == "Removed"));
+    assert!(
+        items(&state, &status, Which::All)
+            .iter()
+            .any(|server| server.id == 6 && server.state().as_str_name() == "Removed")
+    );
     assert_eq!(items(&state, &status, Which::One(6)).len(), 1);
     status.members.extend([mk_member(6, true, Some(0), Some(10))]);
-    assert!(items(&state, &status, Which::Present).iter().any(|server| server.id == 6 && server.state == "Removing"));
+    assert!(
+        items(&state, &status, Which::Present)
+            .iter()
+            .any(|server| server.id == 6 && server.state().as_str_name() == "Removing")
+    );
 }
 
 #[test]
 fn a_member_that_has_not_registered_yet_is_shown_all_the_same() {
     let status = mk_status(1, [mk_member(1, true, None, Some(0))]);
     let shown = items(&State::default(), &status, Which::Present);
-    assert_eq!((shown.len(), shown[0].state.as_str(), shown[0].address.as_str()), (1, "Leader", "10.0.0.1:9446"));
+    assert_eq!(
+        (shown.len(), shown[0].state().as_str_name(), shown[0].address.as_str()),
+        (1, "Leader", "10.0.0.1:9446")
+    );
 }
 
 #[test]

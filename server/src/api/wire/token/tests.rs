@@ -42,30 +42,31 @@ fn an_enrolment_token_shows_its_uses_and_its_standing() {
     let shown = enrolment(&state, &token, NOW_MS);
     assert_eq!((shown.uses, shown.uses_left), (10, 9));
     assert_eq!((shown.cluster.as_str(), shown.pool.as_str(), shown.role.as_str()), ("prod", "worker", "worker"));
-    assert_eq!((shown.state.as_str(), shown.kind.as_str()), ("Live", "enrolment"));
-    assert_eq!(enrolment(&state, &token, token.expires_ms).state, "Expired");
+    assert_eq!((shown.state().as_str_name(), shown.kind.as_str()), ("Live", "enrolment"));
+    assert_eq!(enrolment(&state, &token, token.expires_ms).state().as_str_name(), "Expired");
     let spent = EnrolmentToken { uses: 1, ..token.clone() };
     assert_eq!(
-        (enrolment(&state, &spent, NOW_MS).state.as_str(), spent.standing(NOW_MS)),
+        (enrolment(&state, &spent, NOW_MS).state().as_str_name(), spent.standing(NOW_MS)),
         ("Spent", TokenStanding::Spent)
     );
     let revoked = EnrolmentToken { revoked_ms: Some(1), ..token };
-    assert_eq!(enrolment(&state, &revoked, NOW_MS).state, "Revoked");
+    assert_eq!(enrolment(&state, &revoked, NOW_MS).state().as_str_name(), "Revoked");
 }
 
 #[test]
 fn a_bootstrap_token_shows_where_it_is_in_its_life() {
     let state = mk_state();
     let token = state.bootstrap_tokens[&LINE_TOKEN.into()].clone();
-    let shown =
-        |state_now, now_ms| bootstrap(&state, &BootstrapToken { state: state_now, ..token.clone() }, now_ms).state;
+    let shown = |state_now, now_ms| {
+        bootstrap(&state, &BootstrapToken { state: state_now, ..token.clone() }, now_ms).state().as_str_name()
+    };
     assert_eq!(shown(BootstrapTokenState::Minted, NOW_MS), "Minted");
     assert_eq!(shown(BootstrapTokenState::Present, NOW_MS), "Present");
     assert_eq!(shown(BootstrapTokenState::Present, token.expires_ms), "Expired");
     assert_eq!(shown(BootstrapTokenState::Ending, token.expires_ms), "Ending");
     assert_eq!(shown(BootstrapTokenState::Deleted, token.expires_ms), "Deleted");
     let first = bootstrap(&state, &state.bootstrap_tokens[&"aaaaaa".into()], NOW_MS + 86_400_000 * 400);
-    assert_eq!((first.state.as_str(), first.expires), ("Minted", None), "it begins to live at init");
+    assert_eq!((first.state().as_str_name(), first.expires), ("Minted", None), "it begins to live at init");
     assert_eq!((first.role.as_str(), first.kind.as_str()), ("worker", "bootstrap"));
 }
 

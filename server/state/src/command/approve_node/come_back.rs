@@ -1,5 +1,5 @@
 use crate::{
-    NodeId, State,
+    NodeId, Reason, State,
     command::{confirm_identity::PREVIOUS_KEPT, lock_node::led_cluster},
     record::{Identity, Node, Placement},
     state::Change,
@@ -56,7 +56,7 @@ fn go_on(state: &mut State, new: &NodeId, former: Node, whence: &str) {
     state.changes.push(Change::Node(new.clone()));
     state.node_event(
         false,
-        "NodeCameBack",
+        Reason::NodeCameBack,
         format!("its machine enrolled as {new} and goes on with its record {whence}"),
         &old,
     );

@@ -4,7 +4,8 @@
 use muster_cluster::claim;
 
 use crate::{
-    NodeId, Refusal, State, command::lock_node::lock_as_copied, facts::Facts, index::other_hardware, record::Instances,
+    NodeId, Reason, Refusal, State, command::lock_node::lock_as_copied, facts::Facts, index::other_hardware,
+    record::Instances,
 };
 
 /// So often one agent may take its place back from another before that is no chance: a hello that
@@ -56,7 +57,7 @@ pub(super) fn notice(
         );
         lock_as_copied(state, id, &reason);
     } else if returns > 0 {
-        state.node_event(true, "AgentsCollide", format!("two agents seem to use its key, {hosts}"), id);
+        state.node_event(true, Reason::AgentsCollide, format!("two agents seem to use its key, {hosts}"), id);
     }
     Ok(())
 }

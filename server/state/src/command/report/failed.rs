@@ -4,7 +4,7 @@ use muster_cluster::Cause;
 
 use super::{At, succeeded::settle_etcd_permit};
 use crate::{
-    ClusterId, NodeId, State,
+    ClusterId, NodeId, Reason, State,
     command::lock_node::recall_approvals,
     failure::{Rule, backoff_ms, rule_for},
     limits,
@@ -31,7 +31,7 @@ pub(super) fn apply(state: &mut State, at: &At<'_>, failure: Failure<'_>) {
     if at.kind.follows_join() {
         let step = &mut node.steps[at.index];
         (step.state, step.finished_ms, step.elapsed_ms) = (StepState::Failed, at.now_ms, at.elapsed_ms);
-        return state.node_event(true, "StepFailed", text, at.node);
+        return state.node_event(true, Reason::StepFailed, text, at.node);
     }
     let needs_etcd = node.steps.iter().any(|step| step.kind.permit() == Some(PermitKind::EtcdJoin));
     forget_attempt(node);
@@ -40,9 +40,9 @@ pub(super) fn apply(state: &mut State, at: &At<'_>, failure: Failure<'_>) {
     token.iter().for_each(|token| state.end_bootstrap_token(token));
     recall_approvals(state, at.node);
     if !is_said_of_pool(state, at.node) {
-        state.node_event(true, "StepFailed", text, at.node);
+        state.node_event(true, Reason::StepFailed, text, at.node);
     }
-    doubtful.into_iter().for_each(|text| state.node_event(true, "CertificateDoubted", text, at.node));
+    doubtful.into_iter().for_each(|text| state.node_event(true, Reason::CertificateDoubted, text, at.node));
     // A worker that failed concerns nobody else.
     let Some(Placement { cluster, .. }) = place.filter(|place| place.role == Role::ControlPlane) else { return };
     if needs_etcd {
@@ -117,6 +117,11 @@ fn free_init_permit(state: &mut State, cluster: &ClusterId, at: &At<'_>) {
     let permit = record.and_then(|record| record.permits.get_mut(&PermitKind::Init));
     if let Some(permit) = permit.filter(|permit| permit.holder.as_ref() == Some(at.node)) {
         permit.holder = None;
-        state.node_event(false, "PermitReleased", "the machine was reset before init had succeeded".into(), at.node);
+        state.node_event(
+            false,
+            Reason::PermitReleased,
+            "the machine was reset before init had succeeded".into(),
+            at.node,
+        );
     }
 }

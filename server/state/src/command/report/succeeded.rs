@@ -1,6 +1,6 @@
 use super::{At, observe};
 use crate::{
-    ClusterId, NodeId, State,
+    ClusterId, NodeId, Reason, State,
     record::{BootstrapTokenState, EtcdMember, Observation, PermitKind, Placement, StepKind, StepState},
 };
 
@@ -22,7 +22,7 @@ pub(super) fn apply(state: &mut State, at: &At<'_>, members: Option<&[EtcdMember
     let token = node.has_joined().then(|| node.bootstrap_token.clone()).flatten();
     let place = node.placement().cloned();
     let text = format!("step {} is done after {} ms", at.kind.step_id(), at.elapsed_ms);
-    state.node_event(false, "StepDone", text, at.node);
+    state.node_event(false, Reason::StepDone, text, at.node);
     token.iter().for_each(|token| state.end_bootstrap_token(token));
     if let Some(place) = place {
         others_go_on(state, at, &place, members);
@@ -66,7 +66,7 @@ fn initialised(state: &mut State, cluster: &ClusterId, now_ms: u64) {
             token.state = if closed { BootstrapTokenState::Ending } else { BootstrapTokenState::Present };
         }
     }
-    state.event(false, "ClusterInitialised", "the first control plane is up".into(), Some(cluster.clone()), None);
+    state.event(false, Reason::ClusterInitialised, "the first control plane is up".into(), Some(cluster.clone()), None);
 }
 
 /// Frees the permit on evidence that the holder votes; otherwise asks for evidence, which must be
@@ -81,10 +81,10 @@ pub(super) fn settle_etcd_permit(state: &mut State, cluster: &ClusterId, id: &No
         permit.evidence_wanted = false;
         permit.holder = None;
         let why = if is_elsewhere { "etcd is outside of the cluster" } else { "its etcd member votes" };
-        state.node_event(false, "PermitReleased", why.into(), id);
+        state.node_event(false, Reason::PermitReleased, why.into(), id);
     } else {
         crate::command::grant_permit::drop_etcd_lists(state, id);
-        state.node_event(true, "EvidenceWanted", "permit etcd-join stays until etcd shows no learner".into(), id);
+        state.node_event(true, Reason::EvidenceWanted, "permit etcd-join stays until etcd shows no learner".into(), id);
         state.want_etcd_evidence(cluster, id, abandoned);
     }
 }

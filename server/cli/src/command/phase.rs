@@ -1,0 +1,30 @@
+//! Phases as people type them.
+
+use muster_kubeadm::suggestion::suggestion;
+use muster_proto::enrolment::v1::Phase;
+
+use crate::exit::{Exit, Failure};
+
+/// The phase that a word means, in any case of its letters.
+pub(super) fn parse(text: &str) -> Result<Phase, Failure> {
+    let all = || (1..).map_while(|number| Phase::try_from(number).ok());
+    all().find(|phase| phase.as_str_name().eq_ignore_ascii_case(text)).ok_or_else(|| {
+        let known: Vec<&str> = all().map(|phase| phase.as_str_name()).collect();
+        let meant = suggestion(text, known.iter().copied());
+        let meant = meant.map(|meant| format!(" (did you mean {meant}?)")).unwrap_or_default();
+        Failure::new(Exit::Invalid, format!("phase: {text:?} is no phase{meant}; it is one of {}", known.join(", ")))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn phases_are_read_in_any_case_and_an_unknown_one_is_told_the_words() {
+        assert_eq!(parse("waitingforinit"), Ok(Phase::WaitingForInit));
+        let said = parse("Joined").unwrap_err().message;
+        assert!(said.starts_with("phase: \"Joined\" is no phase") && said.contains("JoiningEtcd, Joining"), "{said}");
+        assert!(parse("Unspecified").is_err());
+    }
+}

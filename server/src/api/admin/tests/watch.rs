@@ -1,0 +1,235 @@
+//! The watch: a list with an end, what changes, what goes, and going on after a break.
+
+use std::collections::BTreeSet;
+
+use muster_proto::admin::v1::{
+    CreateServerTokenRequest, DeleteClusterRequest, Kind, ListNodesRequest, Node, RevokeTokenRequest, WatchRequest,
+    WatchResponse, admin_service_server::AdminService as _, put::Item, token, watch_response::Change,
+};
+use muster_proto::enrolment::v1::Phase;
+use muster_state::command::{DenyNode, RecordDetached};
+use tonic::Code;
+
+use super::harness::{Served, apply, next, node_request, spec};
+use crate::api::admin::stream::Streamed;
+
+const A: &str = "6e0f3a51-0000-4000-8000-000000000001";
+const B: &str = "6e0f7777-0000-4000-8000-000000000002";
+const C: &str = "7e0f7777-0000-4000-8000-000000000003";
+
+/// Heartbeats after which something that must come at once has not come.
+const HEARTBEATS_MAX: usize = 10;
+
+struct Watcher {
+    stream: Streamed<WatchResponse>,
+    revision: String,
+}
+
+fn of(kinds: &[Kind], revision: &str) -> WatchRequest {
+    let kinds = kinds.iter().map(|kind| (*kind).into()).collect();
+    WatchRequest { kinds, revision: revision.into(), ..WatchRequest::default() }
+}
+
+impl Watcher {
+    async fn open(served: &Served, request: WatchRequest) -> Self {
+        Self { stream: served.admin.watch(served.ask(request)).await.unwrap().into_inner(), revision: String::new() }
+    }
+
+    /// All up to the next `Synced`.
+    async fn round(&mut self) -> Vec<Change> {
+        let mut changes = Vec::new();
+        loop {
+            match next(&mut self.stream).await.unwrap().unwrap().change.unwrap() {
+                Change::Synced(synced) => {
+                    self.revision = synced.revision;
+                    return changes;
+                }
+                change => changes.push(change),
+            }
+        }
+    }
+
+    /// The next round that is no mere heartbeat.
+    async fn news(&mut self) -> Vec<Change> {
+        for _ in 0..HEARTBEATS_MAX {
+            let changes = self.round().await;
+            if !changes.is_empty() {
+                return changes;
+            }
+        }
+        panic!("nothing came");
+    }
+
+    async fn item(&mut self) -> Item {
+        match &self.news().await[..] {
+            [Change::Put(put)] => put.item.clone().unwrap(),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    async fn node(&mut self) -> (String, Phase, bool) {
+        let Item::Node(node) = self.item().await else { panic!("no node") };
+        (node.id.clone(), node.phase(), node.connected)
+    }
+}
+
+fn words(changes: &[Change]) -> Vec<String> {
+    let word = |change: &Change| match change {
+        Change::Reset(reset) => format!("reset, too old: {}", reset.too_old),
+        Change::Put(put) => format!("put {:?} {}", put.kind(), put.id),
+        Change::Removed(removed) => format!("removed {:?} {}", removed.kind(), removed.id),
+        Change::Synced(_) => unreachable!("it ends a round"),
+    };
+    changes.iter().map(word).collect()
+}
+
+async fn make_token(served: &Served, id: &str, ttl_seconds: u64) {
+    let body = CreateServerTokenRequest { request_id: id.into(), id: id.into(), key_sha256: vec![7; 32], ttl_seconds };
+    served.admin.create_server_token(served.ask(body)).await.unwrap();
+}
+
+async fn deny(served: &Served, node: &str) {
+    served.server().ledger.propose(DenyNode { node: node.into(), reason: String::new() }).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_list_has_all_kinds_as_their_calls_show_them_and_an_end_and_then_only_heartbeats_come() {
+    let served = Served::start().await;
+    served.admin.apply_cluster(served.ask(apply("r0", spec(), false))).await.unwrap();
+    served.enrol(A).await;
+    make_token(&served, "aaaaaaaa", 0).await;
+    let mut watcher = Watcher::open(&served, WatchRequest::default()).await;
+    let list = watcher.round().await;
+    assert_eq!(words(&list)[0], "reset, too old: false");
+    let puts = list.into_iter().filter_map(|change| if let Change::Put(put) = change { Some(put) } else { None });
+    let puts: Vec<_> = puts.collect();
+    assert_eq!(puts.iter().map(|put| put.kind).collect::<BTreeSet<_>>(), (1..=7).collect());
+    let listed: Vec<Node> = served.admin.list_nodes(served.ask(Default::default())).await.unwrap().into_inner().items;
+    assert_eq!(puts[0].item, Some(Item::Node(listed[0].clone())));
+    assert_eq!(watcher.round().await, []);
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nodes_are_shown_as_they_are_and_then_each_that_changes_or_goes() {
+    let served = Served::start().await;
+    served.admin.apply_cluster(served.ask(apply("r0", spec(), false))).await.unwrap();
+    let mut watcher = Watcher::open(&served, of(&[Kind::Node], "")).await;
+    assert_eq!(words(&watcher.round().await), ["reset, too old: false"], "an empty list has an end too");
+    served.enrol(A).await;
+    assert_eq!(watcher.node().await, (A.into(), Phase::PendingApproval, false));
+    served.approve(A, "cp-1").await;
+    assert_eq!(watcher.node().await, (A.into(), Phase::Approved, false));
+    let first = served.attach(A, 1).await;
+    assert!(watcher.node().await.2);
+    // The end of a stream counts only if there is no newer one; what changes no view is not sent.
+    let detach = |stream| served.server().ledger.propose(RecordDetached { node: A.into(), stream });
+    let second = served.attach(A, 2).await;
+    detach(first).await.unwrap();
+    served.admin.lock_node(served.ask(node_request("r1", A))).await.unwrap();
+    // The second stream may have come in a later second, which shows.
+    let mut node = watcher.node().await;
+    if node.1 != Phase::Locked {
+        assert!(node.2);
+        node = watcher.node().await;
+    }
+    assert_eq!(node, (A.into(), Phase::Locked, true));
+    detach(second).await.unwrap();
+    assert_eq!(watcher.node().await, (A.into(), Phase::Locked, false));
+    served.admin.remove_node(served.ask(node_request("r2", A))).await.unwrap();
+    assert_eq!(words(&watcher.news().await), [format!("removed Node {A}")]);
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_leaves_the_filter_is_removed_and_one_outside_of_it_is_never_named() {
+    let served = Served::start().await;
+    served.enrol(A).await;
+    served.enrol(B).await;
+    deny(&served, B).await;
+    let nodes = Some(ListNodesRequest { phase: Phase::PendingApproval.into(), ..ListNodesRequest::default() });
+    let mut watcher = Watcher::open(&served, WatchRequest { nodes, ..of(&[Kind::Node], "") }).await;
+    assert_eq!(words(&watcher.round().await)[1..], [format!("put Node {A}")]);
+    served.admin.remove_node(served.ask(node_request("r1", B))).await.unwrap();
+    deny(&served, A).await;
+    assert_eq!(words(&watcher.news().await), [format!("removed Node {A}")]);
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_a_break_comes_what_has_changed_or_gone_and_no_node_that_has_not() {
+    let served = Served::start().await;
+    let applied = served.admin.apply_cluster(served.ask(apply("r0", spec(), false))).await.unwrap().into_inner();
+    let cluster = applied.cluster.unwrap().id;
+    make_token(&served, "aaaaaaaa", 0).await;
+    for node in [A, B] {
+        served.enrol(node).await;
+        deny(&served, node).await;
+    }
+    let kinds = [Kind::Node, Kind::Cluster, Kind::Token, Kind::Permit];
+    let mut watcher = Watcher::open(&served, of(&kinds, "")).await;
+    watcher.round().await;
+    // A heartbeat later the journal has caught up with the state.
+    watcher.round().await;
+
+    served.admin.remove_node(served.ask(node_request("r1", B))).await.unwrap();
+    served.enrol(C).await;
+    let revoke = RevokeTokenRequest { request_id: "r2".into(), id: "aaaaaaaa".into() };
+    served.admin.revoke_token(served.ask(revoke)).await.unwrap();
+    let delete = DeleteClusterRequest { request_id: "r3".into(), cluster: cluster.clone(), ..Default::default() };
+    served.admin.delete_cluster(served.ask(delete)).await.unwrap();
+    let mut watcher = Watcher::open(&served, of(&kinds, &watcher.revision)).await;
+    let expected = BTreeSet::from([
+        format!("removed Node {B}"),
+        format!("put Node {C}"),
+        format!("removed Cluster {cluster}"),
+        format!("removed Permit {cluster}/init"),
+        format!("removed Permit {cluster}/etcd-join"),
+        "removed Token aaaaaaaa".to_owned(),
+    ]);
+    let mut told = BTreeSet::new();
+    while told.len() < expected.len() {
+        told.extend(words(&watcher.news().await));
+    }
+    assert_eq!(told, expected);
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_revision_that_is_not_known_is_told_so_and_gets_the_list_anew() {
+    let served = Served::start().await;
+    served.enrol(A).await;
+    let mut watcher = Watcher::open(&served, of(&[Kind::Node], "1-1")).await;
+    assert_eq!(words(&watcher.round().await), ["reset, too old: true".to_owned(), format!("put Node {A}")]);
+    for bad in [of(&[], "yesterday"), of(&[Kind::Unspecified], "")] {
+        assert_eq!(served.admin.watch(served.ask(bad)).await.err().unwrap().code(), Code::InvalidArgument);
+    }
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_token_is_seen_to_run_out_though_no_command_says_so() {
+    let served = Served::start().await;
+    let mut watcher = Watcher::open(&served, of(&[Kind::Token], "")).await;
+    watcher.round().await;
+    make_token(&served, "aaaaaaaa", 2).await;
+    while !matches!(watcher.item().await, Item::Token(token) if token.state() == token::State::Expired) {}
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn who_does_not_administer_is_shown_no_command_that_takes_an_administrator() {
+    let served = Served::start().await;
+    served.admin.apply_cluster(served.ask(apply("r0", spec(), false))).await.unwrap();
+    served.enrol(A).await;
+    served.approve(A, "cp-1").await;
+    served.admin.lock_node(served.ask(node_request("r1", A))).await.unwrap();
+    let request = of(&[Kind::Node], "");
+    for (request, has_command) in [(served.ask(request.clone()), true), (served.ask_as_looker(request).await, false)] {
+        let stream = served.admin.watch(request).await.unwrap().into_inner();
+        let list = Watcher { stream, revision: String::new() }.round().await;
+        let Change::Put(put) = &list[1] else { panic!("{list:?}") };
+        assert!(matches!(&put.item, Some(Item::Node(node)) if node.next.contains("unlock") == has_command), "{put:?}");
+    }
+    served.stop().await;
+}

@@ -1,0 +1,148 @@
+//! What one watch shows: which things there are of each kind, and how each looks. They are rendered
+//! by the same functions as for the calls that list them.
+
+use std::collections::BTreeSet;
+
+use muster_proto::admin::v1::{Kind, ListNodesRequest, Server as ServerView, WatchRequest, put::Item};
+use muster_state::{Change, ClusterId, State, record::OperatorRole};
+use sha2::{Digest as _, Sha256};
+
+use super::super::{nodes, operators, overview, resolve, tokens};
+use crate::{
+    api::wire::{self, permit, server::Which},
+    ledger::Status,
+    operations::{OperationError, Server},
+};
+
+/// The group of servers as it was seen last, and whether no majority has confirmed the state here.
+pub(super) type Group = (Status, bool);
+
+/// What was asked for, and by whom.
+pub(super) struct Scope {
+    pub(super) server: Server,
+    pub(super) kinds: BTreeSet<Kind>,
+    /// Id and name of the only cluster.
+    cluster: Option<(ClusterId, String)>,
+    nodes: nodes::Filter,
+    role: OperatorRole,
+}
+
+impl Scope {
+    pub(super) fn parse(server: &Server, asked: WatchRequest, role: OperatorRole) -> Result<Self, OperationError> {
+        let mut kinds: BTreeSet<Kind> = (1..).map_while(|number| Kind::try_from(number).ok()).collect();
+        if let Some(other) = asked.kinds.iter().find(|one| !kinds.iter().any(|kind| **one == i32::from(*kind))) {
+            return Err(OperationError::invalid("kinds", format!("this server can't watch kind {other}")));
+        }
+        kinds.retain(|kind| asked.kinds.is_empty() || asked.kinds.contains(&(*kind).into()));
+        server.ledger.read(|state| {
+            let cluster = (!asked.cluster.is_empty()).then(|| resolve::cluster(state, "cluster", &asked.cluster));
+            let cluster = cluster.transpose()?.map(|cluster| (cluster.id.clone(), cluster.spec.name.clone()));
+            let nodes = asked.nodes.unwrap_or_default();
+            let nodes = if cluster.is_some() { ListNodesRequest { cluster: asked.cluster, ..nodes } } else { nodes };
+            let nodes = nodes::Filter::of(state, nodes, role < OperatorRole::Administer)?;
+            Ok(Self { server: server.clone(), kinds, cluster, nodes, role })
+        })
+    }
+
+    /// The things that a change of the state names. All that can be removed is named when it is.
+    pub(super) fn named_by(&self, change: &Change) -> Vec<(Kind, String)> {
+        let mut named = match change {
+            Change::Node(id) => vec![(Kind::Node, id.to_string())],
+            Change::Cluster(id) if self.shows(id) => {
+                permits(id).map(|id| (Kind::Permit, id)).chain([(Kind::Cluster, id.to_string())]).collect()
+            }
+            Change::Server(id) => vec![(Kind::Server, id.to_string())],
+            Change::TokenGone(id) => vec![(Kind::Token, id.to_string())],
+            Change::Cluster(_) | Change::Event(_) | Change::Fleet | Change::Other => Vec::new(),
+        };
+        named.retain(|(kind, _)| self.kinds.contains(kind));
+        named
+    }
+
+    fn shows(&self, id: &ClusterId) -> bool {
+        self.cluster.as_ref().is_none_or(|(only, _)| only == id)
+    }
+
+    /// The things of a kind that may change though no change names them, or else `all` of them.
+    pub(super) fn ids(&self, kind: Kind, (seen, _): &Group, all: bool) -> Vec<String> {
+        self.server.ledger.read(|state| {
+            let clusters = state.clusters.keys().filter(|id| self.shows(id));
+            match kind {
+                Kind::Node => {
+                    let nodes = state.nodes.values().filter(|node| all || wire::node::depends_on_others(node));
+                    texts(nodes.map(|node| &node.id))
+                }
+                Kind::Cluster => texts(clusters),
+                Kind::Token => texts(tokens::ids(state, self.cluster.as_ref().map(|(id, _)| id))),
+                Kind::Permit => clusters.flat_map(permits).collect(),
+                Kind::Server => texts(state.servers.keys().chain(seen.members.keys())),
+                Kind::Operator => texts(state.operators.keys()),
+                Kind::Status => vec![String::new()],
+                Kind::Unspecified => Vec::new(),
+            }
+        })
+    }
+
+    /// One thing as it is now; `None` if it is gone or not asked for. One short read each: applying
+    /// waits for readers.
+    pub(super) fn view(&self, kind: Kind, id: &str, (seen, stale): &Group) -> Option<Item> {
+        let (server, ledger) = (&self.server, &self.server.ledger);
+        match kind {
+            Kind::Node => self.nodes.view(server, &id.into()).map(Item::Node),
+            Kind::Cluster => {
+                let (id, now_ms) = (ClusterId::from(id), ledger.now_ms());
+                ledger.read(|state| Some(Item::Cluster(wire::cluster::render(state, state.clusters.get(&id)?, now_ms))))
+            }
+            Kind::Token => tokens::find(server, &id.into()).map(Item::Token),
+            Kind::Permit => ledger.read(|state| permit(state, id)),
+            Kind::Server => {
+                let id: u64 = id.parse().ok()?;
+                let present = ledger.read(|state| wire::server::items(state, seen, Which::Present));
+                present.into_iter().find(|server| server.id == id).map(Item::Server)
+            }
+            Kind::Operator => ledger.read(|state| Some(Item::Operator(operators::shown(id, state.operators.get(id)?)))),
+            Kind::Status => {
+                let cluster = self.cluster.as_ref().map_or("", |(_, name)| name);
+                overview::render(server, (seen, *stale), cluster, self.role).ok().map(Item::Status)
+            }
+            Kind::Unspecified => None,
+        }
+    }
+}
+
+fn texts(ids: impl IntoIterator<Item = impl ToString>) -> Vec<String> {
+    ids.into_iter().map(|id| id.to_string()).collect()
+}
+
+/// The ids of a cluster's permits.
+fn permits(cluster: &ClusterId) -> impl Iterator<Item = String> {
+    permit::KINDS.into_iter().map(move |kind| format!("{cluster}/{kind}"))
+}
+
+fn permit(state: &State, id: &str) -> Option<Item> {
+    let (cluster, kind) = id.split_once('/')?;
+    let kind = permit::KINDS.into_iter().find(|known| known.to_string() == kind)?;
+    Some(Item::Permit(permit::render(state, state.clusters.get(&ClusterId::from(cluster))?, kind)))
+}
+
+/// Differs when a thing is to be sent again. Clocks and places in the log move all the time: they
+/// are no news by themselves.
+pub(super) fn digest(item: &Item) -> [u8; 32] {
+    let steady =
+        |server: &mut ServerView| (server.index, server.silence_ms, server.clock_offset_ms) = (None, None, None);
+    let mut bytes = Vec::new();
+    match item.clone() {
+        Item::Server(mut server) => {
+            steady(&mut server);
+            Item::Server(server)
+        }
+        Item::Status(mut status) => {
+            status.servers.iter_mut().for_each(steady);
+            (status.server_time, status.applied_index) = (None, 0);
+            Item::Status(status)
+        }
+        other => other,
+    }
+    .encode(&mut bytes);
+    Sha256::digest(bytes).into()
+}

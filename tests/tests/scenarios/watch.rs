@@ -1,0 +1,91 @@
+//! Following a fleet: from one server to the next, and with somebody else's program.
+
+use std::fs;
+
+use anyhow::{Context as _, Result, ensure};
+use muster_proto::admin::v1::admin_service_client::AdminServiceClient;
+use muster_proto::admin::v1::{Kind, WatchRequest, watch_response::Change};
+use muster_tests::house::tracked::root;
+use muster_tests::raw::{self, Listener};
+use muster_tests::runbook::{Action, shows, steps};
+use muster_tests::{ClusterFile, Fleet, SOON, Server, Shell, WHILE, eventually, eventually_async, skipped};
+
+/// What a server tells of clusters up to the first `Synced`, and the revision of that.
+async fn clusters(server: &Server, revision: &str) -> Result<(Vec<Change>, String)> {
+    let channel = raw::connect(server, Listener::Operators, Some(raw::operator(server)?)).await?;
+    let request = WatchRequest { kinds: vec![Kind::Cluster.into()], revision: revision.into(), ..Default::default() };
+    let (mut stream, mut changes) = (AdminServiceClient::new(channel).watch(request).await?.into_inner(), Vec::new());
+    loop {
+        match stream.message().await?.and_then(|message| message.change).context("the watch has ended")? {
+            Change::Synced(synced) => return Ok((changes, synced.revision)),
+            change => changes.push(change),
+        }
+    }
+}
+
+#[test]
+fn a_watch_goes_on_at_another_server_and_hears_what_went_meanwhile() -> Result<()> {
+    let (mut fleet, runtime) = (Fleet::of(3)?, tokio::runtime::Runtime::new()?);
+    ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&fleet.servers[0])?;
+    let (list, revision) = runtime.block_on(clusters(&fleet.servers[0], ""))?;
+    let [Change::Reset(_), Change::Put(prod)] = &list[..] else { anyhow::bail!("{list:?}") };
+    fleet.know_all()?;
+    let shell = Shell::at(fleet.servers[0].home());
+    let log = fleet.servers[0].home().join("watch.log");
+    let line = format!("exec muster get clusters -w -o name --config {}", fleet.operator_config().display());
+    let _watching = shell.begins(&line, &log)?;
+    printed(&log, &["cluster/prod".into()])?;
+
+    fleet.servers[0].kill()?;
+    eventually("a deletion", SOON, || {
+        fleet.done(&["cluster", "delete", "prod", "--yes"]).map_err(|error| format!("{error:#}"))
+    })?;
+    let told = runtime.block_on(eventually_async("a server that has applied it", SOON, async || {
+        let (told, _) = clusters(&fleet.servers[1], &revision).await.map_err(|error| format!("{error:#}"))?;
+        if matches!(told[..], [Change::Put(_)] | []) { Err(format!("{told:?}")) } else { Ok(told) }
+    }))?;
+    ensure!(matches!(&told[..], [Change::Removed(gone)] if gone.id == prod.id), "{told:?}");
+    printed(&log, &["cluster/prod is no longer in this list".into()])
+}
+
+fn printed(log: &std::path::Path, lines: &[String]) -> Result<()> {
+    eventually(&format!("{lines:?}"), WHILE, || {
+        let text = fs::read_to_string(log).unwrap_or_default();
+        if shows(&text, lines) { Ok(()) } else { Err(text) }
+    })
+}
+
+#[test]
+fn grpcurl_follows_a_fleet_by_the_lines_of_the_page() -> Result<()> {
+    let here = tempfile::tempdir()?;
+    let shell = Shell::at(here.path());
+    if shell.types("command -v grpcurl && command -v jq")?.code != 0 {
+        skipped("docs/watch.md: grpcurl or jq is not installed");
+        return Ok(());
+    }
+    let server = Server::founded()?;
+    let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]).apply(&server)?;
+    let mut machine = server.machine("cp-1")?;
+    machine.paste(&lines[0].line, "")?;
+    fs::create_dir(here.path().join(".config"))?;
+    let settings = here.path().join(".config/muster").display().to_string();
+    server.done(&["operator", "add", "you", "--role", "administer", "--to", &settings])?;
+    std::os::unix::fs::symlink(root().join("proto"), here.path().join("proto"))?;
+
+    let (mut script, mut expected) = (String::new(), Vec::new());
+    for step in steps(&fs::read_to_string(root().join("docs/watch.md"))?)? {
+        if let Action::Command { text, shown, .. } = step.does {
+            script += &format!("{text}\n");
+            expected.extend(shown);
+        }
+    }
+    let log = here.path().join("log");
+    let _following = shell.begins(&script, &log)?;
+    // All but the last line, which tells of a removal.
+    printed(&log, &expected[..expected.len() - 1])?;
+    server.done(&["node", "remove", "cp-1", "--force", "--yes"])?;
+    printed(&log, &expected)?;
+    let all = fs::read_to_string(&log)?;
+    ensure!(all.matches(r#"{"reset":"#).count() == 1, "the second watch did not go on from its revision: {all}");
+    Ok(())
+}
