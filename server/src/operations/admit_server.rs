@@ -3,7 +3,7 @@
 
 use muster_secrets::pki::{CertificateRequest, LeafTerms};
 use muster_state::{
-    Bytes, Refusal,
+    Bytes, Refusal, State,
     command::{IssueServerCertificate, RequestServer, ServerRequested},
     record::{Certificate, ServerRecord, ServerStanding, ServerUrls},
     version::Version,
@@ -65,6 +65,11 @@ pub async fn admit(server: &Server, claims: Claims, proof: ProofAsk) -> Result<S
     let Claims { nonce: _, fleet, csr_der, sealing_key, address, urls, version, knows } = claims;
     let asked = proof::StatementFields { fleet: &fleet, csr_der: &csr_der, sealing_key: &sealing_key };
     let proved = proof::verify(server, Purpose::Server, &asked, &proof)?;
+    let is_known = |state: &State| {
+        let token = proved.token.as_ref().and_then(|(id, key)| Some((state.server_tokens.get(id)?, key)));
+        state.server_by_key(&proved.key).is_some() || token.is_some_and(|(token, key)| token.key_sha256 == *key)
+    };
+    proof::check_known(server, is_known, Refusal::ServerTokenUnknown).await?;
     let command = RequestServer {
         token: proved.token.clone(),
         key: proved.key,

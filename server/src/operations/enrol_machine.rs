@@ -97,15 +97,7 @@ async fn check_token_is_known(server: &Server, proved: &proof::ProvenIdentity) -
         state.node_of_key(&proved.key).is_some_and(|node| node.waits_from().is_none())
             || state.enrolment_tokens.get(id).is_some_and(|token| token.key_sha256 == *key_sha256)
     };
-    if server.ledger.read(is_for_log) {
-        return Ok(());
-    }
-    // It may have been made a moment ago, at another server.
-    match server.ledger.linearizable_read(is_for_log).await {
-        Ok(true) => Ok(()),
-        Ok(false) => Err(Refusal::TokenUnknown.into()),
-        Err(error) => Err(SignError::Unavailable(error.to_string())),
-    }
+    proof::check_known(server, is_for_log, Refusal::TokenUnknown).await
 }
 
 /// Records it if the fleet has certified the machine's key and does not remember that. The

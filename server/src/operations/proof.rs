@@ -3,7 +3,7 @@
 //! and gains nothing by it.
 
 use muster_secrets::pki::CertificateRequest;
-use muster_state::{Digest, TokenId, command::RecordTokenMisuse};
+use muster_state::{Digest, Refusal, State, TokenId, command::RecordTokenMisuse};
 use muster_trust::{
     TokenProof,
     sealing::SealingPublicKey,
@@ -71,6 +71,24 @@ fn verify_token(token: &TokenProof, purpose: Purpose, statement: &[u8]) -> Resul
     }
     let key = token.verify(purpose, statement).map_err(|err| SignError::Token(err.to_string()))?;
     Ok((token.id.as_str().into(), Digest(key)))
+}
+
+/// Refuses with `unknown` before anything is written, unless the state knows the token or the key:
+/// anybody can make those up.
+pub(super) async fn check_known(
+    server: &Server,
+    is_known: impl Fn(&State) -> bool + Copy + Send,
+    unknown: Refusal,
+) -> Result<(), SignError> {
+    if server.ledger.read(is_known) {
+        return Ok(());
+    }
+    // It may have been made a moment ago, at another server.
+    match server.ledger.linearizable_read(is_known).await {
+        Ok(true) => Ok(()),
+        Ok(false) => Err(unknown.into()),
+        Err(error) => Err(SignError::Unavailable(error.to_string())),
+    }
 }
 
 /// A refusal leaves no trace of its own. That somebody holds a token which was used, has ended or

@@ -159,6 +159,20 @@ async fn a_token_lets_one_server_ask_and_a_second_one_is_an_alarm() {
 }
 
 #[tokio::test]
+async fn a_host_without_a_token_or_with_one_that_it_made_up_writes_nothing_into_the_log() {
+    let served = Served::start().await;
+    served.token("aaaaaaaa").await;
+    let last_index = async || served.server.ledger.group().peer().promised().await.unwrap().0;
+    let before = last_index().await;
+    let guessed = Zeroizing::new(format!("mst-aaaaaaaa-{}", "b".repeat(32)));
+    for token in [None, Some(&guessed)] {
+        assert_eq!(reason(Host::new().join(&served, token).await), "ServerTokenUnknown");
+    }
+    assert_eq!(last_index().await, before);
+    served.stop().await;
+}
+
+#[tokio::test]
 async fn a_removed_server_and_a_host_with_the_wrong_pin_get_nothing() {
     let served = Served::start().await;
     let (host, token) = (Host::new(), served.token("aaaaaaaa").await);
