@@ -48,14 +48,14 @@ impl Kubeadm {
             report.cri_socket = (*socket).to_owned();
             report.container_runtime = runtime_version(host, name).await;
         }
-        report.findings = findings(&report, standing, host.has_program("kubectl"), holds_etcd(host));
+        report.findings = findings(&report, standing, |program| host.has_program(program), holds_etcd(host));
         report.findings.extend(of_member(host, &report));
         report
     }
 }
 
 /// What of it does not pass.
-fn findings(report: &Preflight, standing: Standing, has_kubectl: bool, holds_etcd: bool) -> Vec<Finding> {
+fn findings(report: &Preflight, standing: Standing, has: impl Fn(&str) -> bool, holds_etcd: bool) -> Vec<Finding> {
     let mut findings = Vec::new();
     let stranger = !standing.joined && !standing.begun;
     let mut find = |found: bool, check: &str, fatal, message: &str| {
@@ -63,20 +63,21 @@ fn findings(report: &Preflight, standing: Standing, has_kubectl: bool, holds_etc
             findings.push(Finding { check: check.to_owned(), message: message.to_owned(), fatal });
         }
     };
+    for (program, version, missing) in
+        [("kubeadm", &report.kubeadm_version, "KubeadmMissing"), ("kubelet", &report.kubelet_version, "KubeletMissing")]
+    {
+        let (check, problem) = if has(program) {
+            (
+                "VersionUnknown",
+                "is on this machine, but failed or took too long to print its version; it is asked again",
+            )
+        } else {
+            (missing, "is not on this machine: install it")
+        };
+        find(version.is_empty(), check, true, &format!("{program} {problem}"));
+    }
     find(
-        report.kubeadm_version.is_empty(),
-        "KubeadmMissing",
-        true,
-        "kubeadm is not on this machine, or does not run: install it",
-    );
-    find(
-        report.kubelet_version.is_empty(),
-        "KubeletMissing",
-        true,
-        "the kubelet is not on this machine, or does not run: install it",
-    );
-    find(
-        !has_kubectl,
+        !has("kubectl"),
         "KubectlMissing",
         false,
         "kubectl is not on this machine: it cannot be a custodian, nor watch its own Node",
@@ -212,7 +213,7 @@ mod tests {
     }
 
     fn names_of(report: &Preflight, standing: Standing) -> Vec<(&'static str, bool)> {
-        let found = findings(report, standing, true, false).into_iter();
+        let found = findings(report, standing, |program| program == "kubectl", false).into_iter();
         found.map(|finding| (&*finding.check.leak(), finding.fatal)).collect()
     }
 
@@ -220,7 +221,7 @@ mod tests {
     fn a_reset_is_not_advised_where_it_would_delete_the_data_of_etcd() {
         let report = Preflight { leftovers: vec!["/var/lib/etcd".into()], ..Preflight::default() };
         for holds_etcd in [false, true] {
-            let found = findings(&report, Standing::default(), true, holds_etcd);
+            let found = findings(&report, Standing::default(), |_| true, holds_etcd);
             assert_eq!(found.iter().any(|finding| finding.message.contains("kubeadm reset")), !holds_etcd);
         }
     }
@@ -260,6 +261,13 @@ mod tests {
                 ("PortsInUse", false)
             ]
         );
+    }
+
+    #[test]
+    fn a_program_that_is_there_and_too_slow_is_not_called_missing() {
+        let slow = Preflight { kubelet_version: String::new(), ..mk_report() };
+        let found = findings(&slow, Standing::default(), |_| true, false);
+        assert!(matches!(&found[..], [Finding { check, fatal: true, .. }] if check == "VersionUnknown"), "{found:?}");
     }
 
     #[test]
