@@ -50,11 +50,11 @@ pub(crate) fn plain(text: &str) -> String {
     out
 }
 
-/// Characters that show nothing, or change the order of their neighbours. U+2800 is Braille without
-/// dots.
+/// Characters that show nothing, look like a blank, or change the order of their neighbours. U+2800
+/// is Braille without dots, U+1D159 a note without a head.
 fn is_invisible(c: char) -> bool {
     static INVISIBLE: LazyLock<Regex> = LazyLock::new(|| {
-        Regex::new(r"[\p{Format}\p{Default_Ignorable_Code_Point}\p{Zl}\p{Zp}\u{2800}]")
+        Regex::new(r"[\p{Format}\p{Default_Ignorable_Code_Point}\p{Separator}\u{2800}\u{1d159}]")
             .expect("a constant, and a test uses it")
     });
     !c.is_ascii() && INVISIBLE.is_match(c.encode_utf8(&mut [0; 4]))
@@ -77,7 +77,8 @@ mod tests {
 
     #[test]
     fn what_cannot_be_seen_is_written_out() {
-        for c in "\u{ad}\u{34f}\u{61c}\u{200b}\u{2028}\u{2065}\u{2800}\u{3164}\u{fe0f}\u{feff}\u{e0041}".chars() {
+        let unseen = "\u{ad}\u{34f}\u{61c}\u{200b}\u{2028}\u{2065}\u{2800}\u{3164}\u{fe0f}\u{feff}\u{e0041}";
+        for c in unseen.chars().chain("\u{a0}\u{2003}\u{3000}\u{1d159}".chars()) {
             assert_eq!(plain(&format!("cp{c}-1")), format!("cp{}-1", c.escape_unicode()));
         }
     }
