@@ -123,6 +123,11 @@ pub(crate) struct Fleet {
 impl Fleet {
     /// With so many servers, and machines that are approved at once.
     pub(crate) async fn start(servers: usize) -> Self {
+        Self::start_as(servers, true).await
+    }
+
+    /// The same; servers that do not vote send instructions as if they did.
+    pub(crate) async fn start_as(servers: usize, votes: bool) -> Self {
         let world = World {
             approved: true,
             token: None,
@@ -143,16 +148,16 @@ impl Fleet {
         let shared = Arc::new(Shared { world: Mutex::new(world), changed: watch::channel(0).0, pki: Pki::new() });
         let mut fleet = Self { shared, servers: Vec::new() };
         for number in 0..servers {
-            fleet.add(number).await;
+            fleet.add(number, votes).await;
         }
         let urls = fleet.servers.iter().map(|server| format!("https://{}", server.node)).collect();
         fleet.shared.change(|world| world.urls = urls);
         fleet
     }
 
-    async fn add(&mut self, number: usize) {
+    async fn add(&mut self, number: usize, votes: bool) {
         let stop = CancellationToken::new();
-        let identity = || self.shared.pki.server(&format!("s{number}"));
+        let identity = || self.shared.pki.server(&format!("s{number}"), votes);
         let nodes = RoleVerifier::new(Role::Node, pki::FLEET, vec![self.shared.pki.node_intermediate()]).unwrap();
         let enrolment = bind().await;
         let node = bind().await;

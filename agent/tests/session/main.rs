@@ -97,6 +97,16 @@ async fn a_server_under_another_root_learns_nothing() {
 }
 
 #[tokio::test]
+async fn a_machine_does_nothing_on_a_relays_own_word() {
+    let (fleet, dir) = (Fleet::start_as(1, false).await, tempfile::tempdir().unwrap());
+    let agent = fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1"));
+    let has_left_twice = |world: &fake::World| world.nodes.values().any(|node| node.attached > 2);
+    fleet.until("its answer", |world| has_left_twice(world) || !world.reports.is_empty()).await;
+    agent.kill().await;
+    assert!(fleet.world().reports.is_empty() && log(dir.path(), "n1").is_empty());
+}
+
+#[tokio::test]
 async fn a_report_whose_acknowledgement_was_lost_is_sent_again_and_its_step_is_not_run_again() {
     let (fleet, dir) = (Fleet::start(2).await, tempfile::tempdir().unwrap());
     fleet.change(|world| world.forgotten_acks = 2);

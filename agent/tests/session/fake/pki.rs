@@ -45,10 +45,12 @@ impl Pki {
         self.node.der().clone()
     }
 
-    pub(crate) fn server(&self, id: &str) -> TlsIdentity {
+    pub(crate) fn server(&self, id: &str, votes: bool) -> TlsIdentity {
         let key = KeyPair::generate().unwrap();
         let mut params = mk_leaf_params(Role::Server, id);
-        params.distinguished_name.push(DnType::OrganizationName, VOTERS);
+        if votes {
+            params.distinguished_name.push(DnType::OrganizationName, VOTERS);
+        }
         let leaf = params.signed_by(&key, &self.server).unwrap();
         let chain = vec![leaf.der().clone(), self.server.der().clone(), self.root.der().clone()];
         TlsIdentity { chain, key: PrivateKeyDer::try_from(key.serialize_der()).unwrap() }

@@ -104,3 +104,48 @@ pub(super) fn known(records: &Records, role: Role) -> Vec<Known<'_>> {
     }
     all
 }
+
+#[cfg(test)]
+mod tests {
+    use muster_cluster::Pool;
+
+    use super::*;
+    use crate::dashboard::Board;
+    use crate::dashboard::tests::{add_with, mk_node};
+
+    fn meanings(choices: Vec<Choice>) -> Vec<String> {
+        choices.into_iter().map(|(_, meant)| meant).collect()
+    }
+
+    #[test]
+    fn only_an_administrator_is_offered_to_let_in_or_unlock_a_control_plane() {
+        let board = Board::default();
+        let pools =
+            vec![Pool::new("cp", muster_cluster::Role::ControlPlane), Pool::new("w", muster_cluster::Role::Worker)];
+        let waits = Node {
+            name: String::new(),
+            suggested_name: "cp-2".into(),
+            has_own_token: true,
+            pool: "cp".into(),
+            role: "control-plane".into(),
+            ..mk_node(1, "PendingApproval")
+        };
+        add_with(&board, pools, [waits.clone()]);
+        let locked = Node { locked: true, role: "control-plane".into(), ..mk_node(2, "Locked") };
+        let unplaced = Node { pool: String::new(), ..mk_node(3, "PendingApproval") };
+        for (role, may) in [(Role::Approve, false), (Role::Administer, true)] {
+            assert_eq!((may_approve(&waits, role), may_approve(&unplaced, role)), (may, true));
+            assert_eq!(operations(&locked, role).contains(&NodeAction::Unlock), may);
+            board.change(|records| {
+                assert_eq!(meanings(places(records, &unplaced, role)).contains(&"prod/cp".to_owned()), may);
+                assert_eq!(known(records, role)[0].left_out.is_none(), may);
+            });
+        }
+    }
+
+    #[test]
+    fn of_a_removed_machine_somebody_must_say_whether_its_removal_is_undone() {
+        let removed = Node { undo_as: "w-1".into(), ..mk_node(1, "PendingApproval") };
+        assert_eq!(meanings(twins(&removed)), ["", "undo", "anew"]);
+    }
+}

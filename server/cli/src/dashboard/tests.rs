@@ -221,6 +221,8 @@ async fn a_machine_like_another_is_let_in_only_once_somebody_says_whether_it_is_
     assert_eq!(question("000001").await.as_deref(), Some(""), "nothing is chosen for anybody");
     assert_eq!(question("000002").await.as_deref(), Some("replace"));
     assert_eq!(question("000003").await, None);
+    add(&pages.board, [Node { undo_as: "w-4".into(), ..mk_node(4, "PendingApproval") }]);
+    assert!(pages.get("/machine/000004").await.2.contains(r#"value="undo""#));
 }
 
 #[tokio::test]

@@ -199,6 +199,16 @@ fn a_machine_like_another_is_let_in_only_once_somebody_says_whether_it_is_that_o
 }
 
 #[test]
+fn a_removal_is_undone_by_choosing_that() {
+    let mut seat = mk_seat([Node { undo_as: "w-1".into(), ..mk_waiting(1) }], (80, 24));
+    seat.keys("a");
+    assert!(seat.press(KeyCode::Enter).is_none());
+    seat.press(KeyCode::Right);
+    let Action::Approve(all) = seat.does() else { panic!("another action") };
+    assert!(all[0].undo && !all[0].replace && !all[0].beside);
+}
+
+#[test]
 fn nothing_is_let_in_from_a_window_that_does_not_show_its_key() {
     let mut seat = mk_seat([mk_waiting(1)], (80, 8));
     seat.keys("a");
