@@ -36,7 +36,9 @@ impl State {
             }
             Standing::Pending { conflict: Some(conflict), .. } => return (Phase::PendingApproval, conflict.clone()),
             Standing::Pending { .. } => {
+                // The machine reads this. Anybody can claim marks, so only its key gets the reason.
                 let was = self.removed_like(&node.identity.key, &node.facts);
+                let was = was.filter(|was| was.keys.contains(&node.identity.key));
                 let was =
                     was.map(|was| format!("it was removed as {} ({}); to let it in again, ", was.label, was.reason));
                 let clock = match node.facts.wrong_clock.as_str() {

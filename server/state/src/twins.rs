@@ -5,7 +5,7 @@
 //! - Another UUID and another serial number are another machine, whatever else is the same.
 //! - A mark that two nodes show identifies neither.
 //! - A node that is attached is probed. An answer means two machines, and silence that its machine
-//!   has gone.
+//!   has gone, unless a link to its cluster shows that its Node is Ready.
 //! - What other machines in the queue claim takes nothing from a machine that shows all the marks
 //!   of its node.
 
@@ -15,7 +15,7 @@ use crate::{
     Change, NodeId, State,
     facts::Facts,
     index::Mark,
-    record::{Node, Standing},
+    record::{LinkCondition, Node, Standing},
 };
 
 /// A node that a waiting machine looks like.
@@ -37,6 +37,8 @@ pub enum Likeness {
     Probed,
     /// The node has answered: they are two machines.
     Another,
+    /// The node is silent, but its cluster says that its Node is Ready.
+    ReadyInCluster,
     /// The node is silent, and the marks say that this is its machine.
     Same,
     /// The node is silent, and the marks are not enough.
@@ -105,12 +107,23 @@ impl State {
             Likeness::Probed
         } else if has_answered(node) {
             Likeness::Another
+        } else if self.is_ready_in_cluster(node) {
+            Likeness::ReadyInCluster
         } else if twins.len() == 1 && self.identifies(machine, node) {
             Likeness::Same
         } else {
             Likeness::Unclear
         };
         Some(Twin { node, what, likeness })
+    }
+
+    /// A worker that has joined, and whose Node is Ready by a link that is up. A control plane is
+    /// protected by its member of etcd.
+    pub(crate) fn is_ready_in_cluster(&self, node: &Node) -> bool {
+        let link = node.placement().and_then(|place| self.clusters.get(&place.cluster)?.link.as_ref());
+        let seen = node.api.as_ref().and_then(|witnessed| witnessed.node.as_ref());
+        let is_ready = seen.is_some_and(|seen| seen.ready) && node.has_joined() && node.is_proven();
+        is_ready && !node.is_control_plane() && link.is_some_and(|link| link.condition == LinkCondition::Connected)
     }
 
     /// All marks are the node's, or more kinds of marks say so than say otherwise. One that a third

@@ -46,7 +46,9 @@ fn a_denied_machine_with_another_key_and_a_token_waits_for_an_operator() {
     let token = world.token("t", "workers", None, 9);
     let again = Enrol { candidate: "again".into(), key: digest(77), ..enrol(1, Some(token)) };
     let enrolled = world.done(again);
-    assert!(!enrolled.admitted && enrolled.message.contains("not ours"), "{}", enrolled.message);
+    assert!(!enrolled.admitted);
+    assert!(!enrolled.message.contains("not ours"), "marks are no secret, and reasons are: {}", enrolled.message);
+    assert_eq!(world.state.removed_like(&digest(77), &facts(1)).unwrap().reason, "not ours");
     let (cluster, pool) = (Some("c1".into()), Some("workers".into()));
     world.done(ApproveNode { cluster, pool, ..world.approval(&enrolled.node) });
     assert!(world.state.removed_nodes.is_empty());

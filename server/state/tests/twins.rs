@@ -2,13 +2,13 @@
 
 use muster_state::{
     Likeness, NodeId, Refusal,
-    command::{ApproveNode, Enrol, RecordDetached, RecordHello, RemoveNode, Sweep},
+    command::{ApproveNode, Enrol, ObserveNodes, RecordDetached, RecordHello, RecordLink, RemoveNode, Sweep},
     facts::Facts,
     limits,
-    record::Attachment,
+    record::{ApiNode, Attachment, LinkCondition},
 };
 
-use crate::world::{World, enrol, facts, hello};
+use crate::world::{World, enrol, facts, hello, name};
 
 const STREAM: Attachment = Attachment { server: 1, start: 1, stream: 1 };
 
@@ -113,4 +113,47 @@ fn a_removal_keeps_no_other_machine_out_and_is_undone_only_for_the_key_that_was_
     let itself = world.done(Enrol { candidate: "again".into(), facts: remembers, ..enrol(4, None) }).node;
     world.done(ApproveNode { undo: true, ..world.approval(&itself) });
     assert!(world.node(&"04node".into()).has_joined());
+}
+
+/// Its agent has ended, and its kubelet has not.
+#[test]
+fn a_silent_worker_keeps_its_place_while_a_link_shows_that_its_node_is_ready() {
+    let mut world = World::linked();
+    world.control_plane(1, "cp1");
+    let token = world.token("own", "workers", Some("w1"), 9);
+    let node = world.enrol(2, Some(token.clone())).unwrap().node;
+    world.settle();
+    let see = |world: &mut World, condition, ready| {
+        let (cluster, message) = (world.node(&node).placement().unwrap().cluster.clone(), String::new());
+        let seen = ApiNode { uid: "u".into(), ready, message: String::new(), kubelet_version: "v1.36.2".into() };
+        world.done(ObserveNodes { cluster: cluster.clone(), nodes: [(name("w1"), Some(seen))].into() });
+        world.done(RecordLink { cluster, condition, message, cluster_info_public: None });
+    };
+    see(&mut world, LinkCondition::Connected, true);
+    assert!(world.node(&node).has_joined() && world.node(&node).attached.is_none());
+    world.now_ms += limits::NODE_AWAY_MS;
+    let copy = world.done(Enrol { facts: facts(2), ..enrol(3, Some(token)) });
+    assert!(!copy.admitted, "the node's own token took its place");
+    let returns = |world: &World| world.state.returns_as(world.node(&copy.node)).is_some();
+    assert!(!returns(&world));
+    let refused = world.apply(ApproveNode { replace: true, ..world.approval(&copy.node) });
+    assert!(matches!(refused, Err(Refusal::NeedsForce(_))), "{refused:?}");
+    see(&mut world, LinkCondition::Unreachable, true);
+    assert!(returns(&world), "what a link said before it went down holds nobody back");
+    see(&mut world, LinkCondition::Connected, false);
+    world.done(Sweep {});
+    assert_eq!(world.node(&copy.node).label(), "w1");
+}
+
+#[test]
+fn who_waited_beside_a_machine_is_not_taken_for_it_before_its_agent_has_attached() {
+    let mut world = World::new();
+    let (first, twin) = (world.pending(1), come(&mut world, 2, facts(1)));
+    assert_eq!(world.pending(1), first, "it answers the probe");
+    world.done(ApproveNode { pool: Some("workers".into()), ..world.approval(&first) });
+    assert_eq!(likeness(&world, &twin), Some(Likeness::Another));
+
+    let (before_reboot, itself) = (world.pending(3), come(&mut world, 4, facts(3)));
+    world.done(ApproveNode { pool: Some("workers".into()), ..world.approval(&before_reboot) });
+    assert_eq!(likeness(&world, &itself), Some(Likeness::Same));
 }

@@ -18,7 +18,7 @@ pub(super) fn of_event(event: &Event) -> Option<&str> {
 pub(super) fn of_node(node: &Node) -> Option<&str> {
     match node.phase() {
         Phase::Locked | Phase::Denied => written(node.message.rsplit_once("; ")?.0),
-        _ => written(node.message.split_once("it was removed as ")?.1.split_once(" (")?.1.rsplit_once("); ")?.0),
+        _ => written(node.message.split_once(" was removed as ")?.1.split_once(" (")?.1.rsplit_once("); ")?.0),
     }
 }
 

@@ -48,11 +48,11 @@ impl ApproveNode {
         if self.replace && self.beside {
             return Err(Refusal::invalid("beside", "and replace exclude each other"));
         }
-        let suggested = self.check_seen(node)?.cloned();
+        let (suggested, is_there) = (self.check_seen(node)?.cloned(), node.probed_ms.is_none());
         if let Some(was) = self.undone(state, node)?.cloned() {
             self.check_role(was.is_control_plane())?;
             let id = come_back::undo_removal(state, &self.node, was);
-            return self.finish(state, &id);
+            return self.finish(state, &id, is_there);
         }
         let placement = self.place(state, suggested)?;
         self.check_role(placement.role == Role::ControlPlane)?;
@@ -73,10 +73,16 @@ impl ApproveNode {
                 node.other_than.clear();
             })?;
         }
-        self.finish(state, former.as_ref().unwrap_or(&self.node))
+        self.finish(state, former.as_ref().unwrap_or(&self.node), is_there)
     }
 
-    fn finish(&self, state: &mut State, id: &NodeId) -> Result<(), Refusal> {
+    /// `is_there`: the machine has left no probe unanswered.
+    fn finish(&self, state: &mut State, id: &NodeId, is_there: bool) -> Result<(), Refusal> {
+        if is_there {
+            // Its agent has not attached yet, and must not count as silent to those that waited
+            // beside it.
+            state.note_answer(id);
+        }
         let facts = state.node(id)?.facts.clone();
         state.readmit(&self.key, &facts);
         state.node_event(false, Reason::NodeApproved, format!("approved with key {}", self.key), id);
@@ -113,6 +119,11 @@ impl ApproveNode {
                 replaced.len(),
                 first.label(),
                 second.label()
+            ),
+            (None, [node]) if state.is_ready_in_cluster(node) => format!(
+                "the Node of {} is Ready in its cluster. If its machine has lost power, that ends within about a minute. \
+                 To throw a working node out takes --force",
+                node.label()
             ),
             (None, _) => return Ok(()),
         };

@@ -37,6 +37,7 @@ impl ObserveNodes {
             }
             node.api = Some(Witnessed { node: seen, at_ms: context.now_ms });
             state.touch(&id);
+            state.wake_waiting_like(&id);
         }
         Ok(())
     }

@@ -18,6 +18,32 @@ fn the_command_for_a_twin_of_a_working_node_lets_it_in_beside_that_node() -> Res
 }
 
 #[test]
+fn the_command_for_a_second_twin_still_works_after_the_first_was_let_in() -> Result<()> {
+    let site = Site::new()?;
+    let node = site.worker("w1")?;
+    let [first, second] = ["a", "b"].map(|name| site.boot(site.machine(name)?.with_hardware_of(&node), None));
+    let twins = [first?, second?];
+    twins.iter().try_for_each(|twin| site.waiting(twin).map(drop))?;
+    for twin in &twins {
+        site.run(text(&site.waiting(twin)?, "next"))?;
+    }
+    ensure!(site.ready("w1")?["keyFingerprint"] == node.fingerprint()?, "w1 was thrown out");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn who_has_only_the_marks_of_a_removed_node_is_shown_so_and_does_not_learn_the_reason() -> Result<()> {
+    let site = Site::new()?;
+    Applicant::new("w1")?.admitted(&site, &site.token("--pool worker --node w1")?).await?;
+    site.run("node remove w1 --yes --reason unpaid")?;
+    let told = format!("{:?}", Applicant::new("w1")?.enrol(&site, "").await?);
+    ensure!(told.contains("compare the fingerprint") && !told.contains("unpaid"), "{told}");
+    let listed = site.run("get nodes")?;
+    ensure!(listed.contains("a machine with its marks and another key was removed as w1 (unpaid)"), "{listed}");
+    Ok(())
+}
+
+#[test]
 fn a_node_that_answers_is_replaced_only_by_force_and_after_a_question() -> Result<()> {
     let site = Site::new()?;
     let _first = site.worker("w1")?;

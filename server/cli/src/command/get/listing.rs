@@ -78,6 +78,7 @@ impl Item for Node {
     fn note(&self) -> Option<String> {
         let is_special = |facts: &Facts| !facts.refused_token.is_empty() || !facts.was_node.is_empty();
         let is_due = self.has_twin || self.next.is_empty() || self.facts.as_deref().is_some_and(is_special);
+        let is_due = is_due || self.message.contains(" was removed as ");
         (is_due && !self.from.is_empty()).then(|| format!("{}: {}", self.id, self.message))
     }
 

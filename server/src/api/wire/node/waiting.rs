@@ -26,13 +26,14 @@ pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
         (None, Some(twin)) => beside_twin(state, machine, twin, to),
         (None, None) if conflict.is_some() => (
             "no single node has its marks: compare the fingerprint, then approve it".to_owned(),
-            Some(destination(state, to)),
+            Some(if holder(state, to).is_some() { beside(state, to) } else { destination(state, to) }),
         ),
         (None, None) => (shown.message.clone(), Some(destination(state, to))),
     };
     let command =
         |options| format!("muster node approve {} --fingerprint {}{options}", machine.id, machine.identity.key);
-    let sentences = [state.why_token_was_refused(&machine.facts), forgotten(state, machine, twin), Some(message)];
+    let refused = state.why_token_was_refused(&machine.facts);
+    let sentences = [refused, forgotten(state, machine, twin), like_removed(state, machine), Some(message)];
     let token = machine.enrolment_token.as_ref().and_then(|id| state.enrolment_tokens.get(id));
     let bound = token.filter(|token| token.revoked_ms.is_none() && to.is_some_and(|to| to.cluster == token.cluster));
     let named = state.named_for(machine);
@@ -58,22 +59,20 @@ fn cluster_name(state: &State, node: &Node) -> String {
 /// The sentence, and the options of the command if there is one to suggest.
 fn beside_twin(state: &State, machine: &Node, twin: Twin<'_>, to: Option<&Suggestion>) -> (String, Option<String>) {
     let Twin { node, what, likeness } = twin;
-    let holder = to.and_then(|to| state.node_named(&to.cluster, to.name.as_ref()?));
     let replace = || format!("{} --replace", destination(state, to));
     let (verdict, options) = match likeness {
         Likeness::Same | Likeness::Unclear if !node.is_proven() => return (machine.message.clone(), Some(replace())),
         Likeness::Probed => ("is being asked whether it is still there".to_owned(), None),
-        Likeness::Another => {
-            // The node keeps its name, and to look like a control plane makes nobody another one.
-            let to = to.filter(|_| !holder.is_some_and(Node::is_control_plane));
-            let to = to.map(|to| Suggestion { name: to.name.clone().filter(|_| holder.is_none()), ..to.clone() });
-            let options = format!("{} --beside", destination(state, to.as_ref()));
-            ("has answered since: they are two machines".to_owned(), Some(options))
+        Likeness::Another => ("has answered since: they are two machines".to_owned(), Some(beside(state, to))),
+        Likeness::ReadyInCluster => {
+            let text = "is silent, but its Node is Ready: after a reboot that ends within about a minute. If both machines \
+                        exist, approve it with --beside";
+            (text.to_owned(), None)
         }
         Likeness::Same | Likeness::Unclear if state.is_only_control_plane(node) => {
             ("is silent, and the only control plane of its cluster: see docs/machines.md".to_owned(), None)
         }
-        Likeness::Same if node.locked.is_none() && holder.is_none_or(|holder| holder.id == node.id) => (
+        Likeness::Same if node.locked.is_none() && holder(state, to).is_none_or(|holder| holder.id == node.id) => (
             format!("is silent: it seems to be that machine of cluster {}, with new keys", cluster_name(state, node)),
             Some(replace()),
         ),
@@ -84,6 +83,27 @@ fn beside_twin(state: &State, machine: &Node, twin: Twin<'_>, to: Option<&Sugges
         }
     };
     (format!("it shows the same {what} as {}, which {verdict}", node.label()), options)
+}
+
+/// The node that has the suggested name.
+fn holder<'a>(state: &'a State, to: Option<&Suggestion>) -> Option<&'a Node> {
+    to.and_then(|to| state.node_named(&to.cluster, to.name.as_ref()?))
+}
+
+/// The options for another machine than the node that it looks like. That node keeps its name, and
+/// to look like a control plane makes nobody another one.
+fn beside(state: &State, to: Option<&Suggestion>) -> String {
+    let holder = holder(state, to);
+    let to = to.filter(|_| !holder.is_some_and(Node::is_control_plane));
+    let to = to.map(|to| Suggestion { name: to.name.clone().filter(|_| holder.is_none()), ..to.clone() });
+    format!("{} --beside", destination(state, to.as_ref()))
+}
+
+/// Of a machine that has marks of a removed one, and not its key.
+fn like_removed(state: &State, machine: &Node) -> Option<String> {
+    let key = &machine.identity.key;
+    let was = state.removed_like(key, &machine.facts).filter(|was| !was.keys.contains(key))?;
+    Some(format!("a machine with its marks and another key was removed as {} ({})", was.label, was.reason))
 }
 
 /// Of a machine that has proved that the fleet's data was put back.

@@ -138,6 +138,7 @@ pub(super) fn returns(
     let is_away =
         |former: &&Node| was_never_there(former) || now_ms.saturating_sub(former.last_seen_ms) >= limits::NODE_AWAY_MS;
     let former = own_node(state, token, facts).filter(|it| it.may_return() && !has_answered(it)).filter(is_away);
+    let former = former.filter(|former| !state.is_ready_in_cluster(former));
     let Some((former, place)) = former.and_then(|former| Some((former, former.placement()?))) else { return Ok(None) };
     check_fit(facts, &state.cluster(&token.cluster)?.spec, token)?;
     Ok(Some((former.id.clone(), place.clone())))
