@@ -30,7 +30,9 @@ async fn below_a_table_is_the_command_for_each_that_waits_for_an_operator() {
     let ran = run("get nodes", world).await;
     assert_eq!(ran.err, "Next:\n  muster node approve aa01 --fingerprint sha256:ab\n");
     let mut world = mk_world();
-    world.nodes = (0..200).map(|_| Node { next: "muster node approve x".into(), ..mk_node("x", "", "") }).collect();
+    world.nodes = (0..200)
+        .map(|_| Node { next: "muster node approve x".into(), ..mk_node("x", "", "PendingApproval") })
+        .collect();
     let ran = run("get nodes", world).await;
     assert_eq!(ran.err.lines().count(), 10);
     assert!(ran.err.contains("and 192 more"), "{}", ran.err);

@@ -168,7 +168,7 @@ async fn after_a_break_comes_what_has_changed_or_gone_and_no_node_that_has_not()
     }
     let kinds = [Kind::Node, Kind::Cluster, Kind::Token, Kind::Permit];
     let mut watcher = Watcher::open(&served, of(&kinds, "")).await;
-    watcher.round().await;
+    let list = words(&watcher.round().await);
     // A heartbeat later the journal has caught up with the state.
     watcher.round().await;
 
@@ -179,14 +179,10 @@ async fn after_a_break_comes_what_has_changed_or_gone_and_no_node_that_has_not()
     let delete = DeleteClusterRequest { request_id: "r3".into(), cluster: cluster.clone(), ..Default::default() };
     served.admin.delete_cluster(served.ask(delete)).await.unwrap();
     let mut watcher = Watcher::open(&served, of(&kinds, &watcher.revision)).await;
-    let expected = BTreeSet::from([
-        format!("removed Node {B}"),
-        format!("put Node {C}"),
-        format!("removed Cluster {cluster}"),
-        format!("removed Permit {cluster}/init"),
-        format!("removed Permit {cluster}/etcd-join"),
-        "removed Token aaaaaaaa".to_owned(),
-    ]);
+    // All but A has gone: the cluster took its permits and its first bootstrap token with it.
+    let gone = list[1..].iter().filter(|put| !put.ends_with(A)).map(|put| put.replacen("put", "removed", 1));
+    let expected: BTreeSet<_> = gone.chain([format!("put Node {C}")]).collect();
+    assert_eq!(expected.len(), 7, "{expected:?}");
     let mut told = BTreeSet::new();
     while told.len() < expected.len() {
         told.extend(words(&watcher.news().await));
