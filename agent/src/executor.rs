@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::host::SharedHost;
-use crate::instruction::{Key, Payload, RequestsTask, StepKind};
+use crate::instruction::{JobKind, Key, Payload, RequestsTask};
 use crate::kubeadm::Kubeadm;
 use crate::phase::{Evidence, Mode};
 use crate::preflight::{Preflight, Standing};
@@ -24,7 +24,7 @@ pub struct Job {
     /// Its name.
     pub key: Key,
     /// The work of the step.
-    pub kind: StepKind,
+    pub kind: JobKind,
     /// Whether it is run as it stands, after a reset, or only to its end.
     pub mode: Mode,
     /// Frozen name of the node.
@@ -33,8 +33,8 @@ pub struct Job {
     pub payload: Payload,
     /// For calls about certificate requests.
     pub requests: RequestsTask,
-    /// The `HOST:PORT` that is to be confirmed.
-    pub endpoint: String,
+    /// What the kind needs that is no secret, such as an operator's argument; may be empty.
+    pub argument: String,
     /// Where this attempt's kubeadm configuration was laid down before, if it was.
     pub config_path: Option<String>,
     /// From the step; `None`: the default of the kind.
@@ -56,6 +56,8 @@ pub enum News {
     Ended(Key, Ended, u64),
     /// An interrupted call was looked into.
     Probed(Evidence),
+    /// A job has run the preflight checks.
+    Inspected(Box<Preflight>),
 }
 
 /// Where a call tells its news.
@@ -80,6 +82,11 @@ impl Feed {
     /// Tells a scrubbed line, or drops it when the queue is full.
     pub fn line(&self, line: String) {
         drop(self.news.try_send(News::Line(self.key.clone(), line)));
+    }
+
+    /// Hands a fresh preflight report on, so that the server has it before the end of the call.
+    pub async fn inspected(&self, report: Preflight) {
+        drop(self.news.send(News::Inspected(Box::new(report))).await);
     }
 
     /// Tells the end.
@@ -147,7 +154,7 @@ impl Executor {
     }
 
     /// Looks into an interrupted call.
-    pub async fn evidence(&self, key: &Key, kind: StepKind, node_name: &str, state_dir: &std::path::Path) -> Evidence {
+    pub async fn evidence(&self, key: &Key, kind: JobKind, node_name: &str, state_dir: &std::path::Path) -> Evidence {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.evidence(node_name).await,
             Self::Rehearsal(rehearsal) => rehearsal.evidence(key, kind, state_dir),

@@ -8,76 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-/// The closed list of what a machine can be asked to do.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, strum::VariantArray)]
-#[serde(rename_all = "kebab-case")]
-pub enum StepKind {
-    /// `kubeadm init`.
-    Init,
-    /// A control-plane join up to, not including, etcd.
-    JoinPrepare,
-    /// The etcd phase of a control-plane join.
-    JoinEtcd,
-    /// The rest of a control-plane join.
-    JoinFinish,
-    /// A control-plane join in one call.
-    JoinWhole,
-    /// A worker join.
-    JoinWorker,
-    /// Watch the own Node until it is Ready.
-    WaitReady,
-    /// `kubeadm reset` and removal of what was laid down.
-    Reset,
-    /// `kubectl apply` (custodian).
-    Apply,
-    /// `kubectl delete` (custodian).
-    Delete,
-    /// `kubeadm init phase upload-certs` (custodian).
-    UploadCerts,
-    /// List the members of the own etcd (custodian).
-    ListEtcdMembers,
-    /// List pending certificate requests of kubelets (custodian).
-    ObserveRequests,
-    /// Approve and deny certificate requests (custodian).
-    ConcludeRequests,
-    /// Look whether the cluster names an endpoint as its own (custodian).
-    ConfirmEndpoint,
-}
-
-impl StepKind {
-    /// Every kind, for tables.
-    pub const ALL: &[StepKind] = <StepKind as strum::VariantArray>::VARIANTS;
-
-    /// Whether the call makes this machine a member of its cluster, so that doing it twice would do
-    /// harm and half of it must be reset.
-    pub const fn makes_member(self) -> bool {
-        matches!(
-            self,
-            StepKind::Init
-                | StepKind::JoinPrepare
-                | StepKind::JoinEtcd
-                | StepKind::JoinFinish
-                | StepKind::JoinWhole
-                | StepKind::JoinWorker
-        )
-    }
-
-    /// Whether the call is the first of a join, and so needs a clean machine.
-    pub const fn begins_join(self) -> bool {
-        matches!(self, StepKind::Init | StepKind::JoinPrepare | StepKind::JoinWhole | StepKind::JoinWorker)
-    }
-
-    /// Whether the machine is a member once the call has succeeded.
-    pub const fn ends_join(self) -> bool {
-        matches!(self, StepKind::Init | StepKind::JoinFinish | StepKind::JoinWhole | StepKind::JoinWorker)
-    }
-
-    /// Whether it only looks. It may last for ever (a cluster without a network plugin) and must
-    /// not keep a custodian from its tasks, so it does not take the place of the one running call.
-    pub const fn only_looks(self) -> bool {
-        matches!(self, StepKind::WaitReady)
-    }
-}
+pub use muster_cluster::JobKind;
 
 /// The name of a piece of work, for ever.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -103,13 +34,13 @@ pub struct SealedPayload {
     pub ciphertext: Vec<u8>,
 }
 
-/// One call.
+/// One job of an instruction: a step of the join, a task or an order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Step {
     /// Unique in its attempt.
     pub id: String,
     /// The work of the step.
-    pub kind: StepKind,
+    pub kind: JobKind,
     /// Not gated.
     pub open: bool,
     /// The server has recorded its success.
@@ -118,12 +49,10 @@ pub struct Step {
     pub payload: Option<SealedPayload>,
     /// The call is ended after this; `None`: the default of the kind.
     pub limit: Option<Duration>,
-    /// A duty beside the join.
-    pub task: bool,
     /// For calls about certificate requests.
     pub requests: RequestsTask,
-    /// The `HOST:PORT` that is to be confirmed.
-    pub endpoint: String,
+    /// What the kind needs that is no secret, such as an operator's argument; may be empty.
+    pub argument: String,
 }
 
 /// What is to be done about certificate requests.

@@ -8,13 +8,13 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::instruction::{Key, StepKind};
+use crate::instruction::{JobKind, Key};
 use crate::preflight::Standing;
 use crate::report::{Failure, Seen};
 use muster_common::files;
 
-/// Format 1, 2026-11: the first. 2, 2026-12: it says whose it is.
-const FORMAT: u32 = 3;
+/// Grows when an agent can no longer read what the one before wrote.
+const FORMAT: u32 = 4;
 
 /// What became of one piece of work.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,9 +61,7 @@ impl State {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
     /// The work of the step.
-    pub kind: StepKind,
-    /// A duty beside the join.
-    pub task: bool,
+    pub kind: JobKind,
     /// What became of it.
     #[serde(flatten)]
     pub state: State,
@@ -236,7 +234,7 @@ mod tests {
 
     fn mk_journal() -> Journal {
         let key = |step: &str| Key { attempt: 2, step: step.to_owned() };
-        let entry = |kind, state| Entry { kind, task: false, state };
+        let entry = |kind, state| Entry { kind, state };
         Journal {
             node: "node-1".to_owned(),
             attempt: 2,
@@ -245,11 +243,11 @@ mod tests {
             config_path: Some("/etc/muster/join.yaml".to_owned()),
             litter: vec!["/etc/muster/join.yaml".to_owned()],
             entries: BTreeMap::from([
-                (key("prepare"), entry(StepKind::JoinPrepare, State::Started { phase: "certs".to_owned() })),
+                (key("prepare"), entry(JobKind::JoinPrepare, State::Started { phase: "certs".to_owned() })),
                 (
                     key("etcd-join"),
                     entry(
-                        StepKind::JoinEtcd,
+                        JobKind::JoinEtcd,
                         State::Failed {
                             failure: Failure::untouched(Cause::TooManyLearners, "full"),
                             elapsed_ms: 7,
@@ -260,7 +258,7 @@ mod tests {
                 (
                     key("ready"),
                     entry(
-                        StepKind::WaitReady,
+                        JobKind::WaitReady,
                         State::Succeeded { seen: Seen::default(), elapsed_ms: 1, reported: false },
                     ),
                 ),
@@ -295,7 +293,7 @@ mod tests {
         let file = JournalFile::in_dir(dir.path());
         std::fs::write(dir.path().join("journal.json"), b"{").unwrap();
         assert!(matches!(file.load(), Err(JournalError::Unreadable(_))));
-        let newer = String::from_utf8(mk_journal().to_json()).unwrap().replace("\"format\": 3", "\"format\": 9");
+        let newer = String::from_utf8(mk_journal().to_json()).unwrap().replace("\"format\": 4", "\"format\": 9");
         std::fs::write(dir.path().join("journal.json"), newer).unwrap();
         assert!(matches!(file.load(), Err(JournalError::Format { found: 9 })));
     }

@@ -8,6 +8,7 @@ mod call;
 mod cause;
 mod configuration;
 mod executor;
+mod inspect;
 mod kubelet_certificate;
 mod manifests;
 mod output;

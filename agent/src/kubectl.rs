@@ -2,6 +2,7 @@
 //! `kubelet.conf`.
 
 mod endpoint;
+mod labels;
 mod requests;
 
 use std::time::Duration;
@@ -79,6 +80,12 @@ impl Kubectl<'_> {
             Ok(output) => Ended::Failed(self.failure(&output)),
             Err(ended) => ended,
         }
+    }
+
+    /// The lines that kubectl prints if it succeeds.
+    async fn stdout(&self, arguments: &[&str]) -> Result<Vec<String>, Ended> {
+        let output = self.run(arguments, None, &mut |_| {}).await?;
+        if output.succeeded() { Ok(output.stdout) } else { Err(Ended::Failed(self.failure(&output))) }
     }
 
     /// Runs kubectl to its own end, good or bad.

@@ -11,7 +11,7 @@ mod telling;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::instruction::{Instruction, Key, Step, StepKind};
+use crate::instruction::{Instruction, JobKind, Key, Step};
 use crate::journal::{Entry, Journal, State};
 use crate::report::{Ended, Failure, Outcome, Progress, Seen};
 
@@ -26,9 +26,9 @@ pub const PROBES_MAX: u32 = 48;
 /// The one call that changes the machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Busy {
-    Probing { key: Key, kind: StepKind, looks: u32 },
-    Opening { key: Key, kind: StepKind, mode: Mode },
-    Running { key: Key, kind: StepKind },
+    Probing { key: Key, kind: JobKind, looks: u32 },
+    Opening { key: Key, kind: JobKind, mode: Mode },
+    Running { key: Key, kind: JobKind },
 }
 
 impl Busy {
@@ -51,7 +51,7 @@ pub struct Decider {
     /// Said again on this stream although it was acknowledged once.
     repeated: BTreeSet<Key>,
     busy: Option<Busy>,
-    watching: Option<(Key, StepKind)>,
+    watching: Option<(Key, JobKind)>,
     /// Latest news of running calls, for a new stream.
     latest: BTreeMap<Key, (Progress, u64)>,
 }
@@ -142,15 +142,18 @@ impl Decider {
         }
     }
 
-    /// Tasks would fill the journal for ever: one that is recorded and no longer asked for is
-    /// forgotten.
+    /// Tasks and orders would fill the journal for ever: one that is no longer asked for is
+    /// forgotten, unless it runs or its end has not been recorded.
     fn forget_recorded(&mut self, actions: &mut Vec<Action>) {
         let Some(instruction) = &self.instruction else {
             return;
         };
-        let before = self.journal.entries.len();
+        let (before, running) = (self.journal.entries.len(), self.busy.as_ref().map(Busy::key));
         self.journal.entries.retain(|key, entry| {
-            !entry.task || !entry.state.is_terminal() || entry.state.is_unreported() || instruction.step(key).is_some()
+            entry.kind.is_step()
+                || Some(key) == running
+                || entry.state.is_unreported()
+                || instruction.step(key).is_some()
         });
         if self.journal.entries.len() != before {
             actions.push(Action::Save);
@@ -162,7 +165,7 @@ impl Decider {
         let Some(instruction) = &self.instruction else {
             return false;
         };
-        let mut steps = instruction.steps.iter().filter(|step| step.kind.makes_member()).peekable();
+        let mut steps = instruction.steps.iter().filter(|step| step.kind.is_join_call()).peekable();
         self.is_idle() && steps.peek().is_some() && steps.all(|step| step.done)
     }
 
@@ -202,14 +205,14 @@ impl Decider {
     /// The first step of the join that is not recorded as done, if it may run and has not ended
     /// here.
     fn frontier<'a>(&self, instruction: &'a Instruction) -> Option<&'a Step> {
-        let step = instruction.steps.iter().filter(|step| !step.task).find(|step| !step.done)?;
+        let step = instruction.steps.iter().filter(|step| step.kind.is_step()).find(|step| !step.done)?;
         (step.open && !self.has_ended(&instruction.key(step))).then_some(step)
     }
 
     fn next<'a>(&self, instruction: &'a Instruction) -> Option<&'a Step> {
         let join = self.frontier(instruction).filter(|step| !step.kind.only_looks());
         let task = || {
-            let mut tasks = instruction.steps.iter().filter(|step| step.task && step.open && !step.done);
+            let mut tasks = instruction.steps.iter().filter(|step| !step.kind.is_step() && step.open && !step.done);
             tasks.find(|step| !self.has_ended(&instruction.key(step)))
         };
         join.or_else(task)
@@ -222,7 +225,7 @@ impl Decider {
     fn begin(&mut self, key: Key, step: &Step, actions: &mut Vec<Action>) {
         let kind = step.kind;
         let interrupted = self.journal.entries.contains_key(&key);
-        if interrupted && kind.makes_member() {
+        if interrupted && kind.is_join_call() {
             self.busy = Some(Busy::Probing { key: key.clone(), kind, looks: 1 });
             actions.push(Action::Probe { key, kind, again: false });
             return;
@@ -234,7 +237,7 @@ impl Decider {
         self.open(key, kind, mode, actions);
     }
 
-    fn open(&mut self, key: Key, kind: StepKind, mode: Mode, actions: &mut Vec<Action>) {
+    fn open(&mut self, key: Key, kind: JobKind, mode: Mode, actions: &mut Vec<Action>) {
         self.busy = Some(Busy::Opening { key: key.clone(), kind, mode });
         actions.push(Action::Open(key));
     }
@@ -243,7 +246,7 @@ impl Decider {
         let Some(Busy::Opening { key, kind, mode }) = self.busy.take() else {
             return;
         };
-        if config_path.is_some() && kind.makes_member() {
+        if config_path.is_some() && kind.is_join_call() {
             self.journal.config_path = config_path;
         }
         for path in transient {
@@ -251,25 +254,18 @@ impl Decider {
                 self.journal.litter.push(path);
             }
         }
-        if kind.makes_member() {
+        if kind.is_join_call() {
             self.journal.changed_by = Some(key.attempt);
         }
         self.busy = Some(Busy::Running { key: key.clone(), kind });
         self.run(key, kind, mode, actions);
     }
 
-    fn run(&mut self, key: Key, kind: StepKind, mode: Mode, actions: &mut Vec<Action>) {
-        let task = self.is_task(&key);
-        self.journal.entries.insert(key.clone(), Entry { kind, task, state: State::Started { phase: String::new() } });
+    fn run(&mut self, key: Key, kind: JobKind, mode: Mode, actions: &mut Vec<Action>) {
+        self.journal.entries.insert(key.clone(), Entry { kind, state: State::Started { phase: String::new() } });
         actions.push(Action::Save);
         self.send(key.clone(), Outcome::Started, 0, actions);
         actions.push(Action::Run { key, kind, mode });
-    }
-
-    fn is_task(&self, key: &Key) -> bool {
-        let known = self.journal.entries.get(key).map(|entry| entry.task);
-        let asked = || self.instruction.as_ref().and_then(|i| i.step(key)).is_some_and(|step| step.task);
-        known.unwrap_or_else(asked)
     }
 
     /// Whether the server still wants this step to run now; it may have changed its mind while the
@@ -342,8 +338,7 @@ impl Decider {
     }
 
     /// Writes down how a call ended, and says so.
-    fn conclude(&mut self, key: &Key, kind: StepKind, ended: Ended, elapsed_ms: u64, actions: &mut Vec<Action>) {
-        let task = self.is_task(key);
+    fn conclude(&mut self, key: &Key, kind: JobKind, ended: Ended, elapsed_ms: u64, actions: &mut Vec<Action>) {
         let state = match ended {
             Ended::Succeeded(seen) => {
                 self.mark_success(kind);
@@ -355,7 +350,7 @@ impl Decider {
             }
             Ended::Stopped => return,
         };
-        self.journal.entries.insert(key.clone(), Entry { kind, task, state });
+        self.journal.entries.insert(key.clone(), Entry { kind, state });
         actions.push(Action::Save);
         if !kind.only_looks() && self.nothing_joins() {
             self.sweep(actions);
@@ -368,22 +363,22 @@ impl Decider {
     fn nothing_joins(&self) -> bool {
         let attempt = self.journal.attempt;
         let mut join =
-            self.journal.entries.iter().filter(|(key, e)| key.attempt == attempt && e.kind.makes_member()).peekable();
+            self.journal.entries.iter().filter(|(key, e)| key.attempt == attempt && e.kind.is_join_call()).peekable();
         let failed = join.clone().any(|(_, e)| matches!(e.state, State::Failed { .. }));
         join.peek().is_none() || failed || self.journal.joined
     }
 
-    fn mark_success(&mut self, kind: StepKind) {
+    fn mark_success(&mut self, kind: JobKind) {
         if kind.ends_join() {
             self.journal.joined = true;
         }
-        if kind == StepKind::Reset {
+        if kind == JobKind::Reset {
             self.mark_clean();
         }
     }
 
-    fn mark_failure(&mut self, kind: StepKind, failure: &Failure) {
-        if kind.makes_member() && failure.clean && !self.journal.joined {
+    fn mark_failure(&mut self, kind: JobKind, failure: &Failure) {
+        if kind.is_join_call() && failure.clean && !self.journal.joined {
             self.mark_clean();
         }
     }

@@ -16,7 +16,7 @@ use sha2::{Digest, Sha256};
 use tokio::time::sleep;
 
 use crate::executor::{Feed, Job};
-use crate::instruction::{Key, StepKind};
+use crate::instruction::{JobKind, Key};
 use crate::kubeadm::Cause;
 use crate::phase::{Evidence, Membership, Mode, Tristate};
 use crate::preflight::Preflight;
@@ -93,9 +93,9 @@ impl Rehearsal {
     }
 
     /// What the log says of an interrupted step, in the terms of a real machine.
-    pub(crate) fn evidence(&self, key: &Key, kind: StepKind, state_dir: &Path) -> Evidence {
+    pub(crate) fn evidence(&self, key: &Key, kind: JobKind, state_dir: &Path) -> Evidence {
         let done = is_logged(state_dir, &line_of(key));
-        let prepared = done || matches!(kind, StepKind::JoinEtcd | StepKind::JoinFinish);
+        let prepared = done || matches!(kind, JobKind::JoinEtcd | JobKind::JoinFinish);
         let answer = if done { Tristate::Yes } else { Tristate::No };
         Evidence {
             admin_conf: prepared,
@@ -147,7 +147,7 @@ impl Rehearsal {
 
     fn enter(&self, phase: &str, job: &Job, feed: &Feed) {
         feed.line(format!("[{phase}] rehearsed"));
-        if job.kind != StepKind::WaitReady {
+        if job.kind != JobKind::WaitReady {
             return feed.progress(Progress::Phase(phase.to_owned()));
         }
         feed.progress(Progress::Node(NodeObservation {
@@ -163,19 +163,19 @@ impl Rehearsal {
         let line = line_of(&job.key);
         // What may be repeated is written once; what must not be repeated is written whenever it is
         // done.
-        let repeatable = job.mode == Mode::Remainder || !job.kind.makes_member();
+        let repeatable = job.mode == Mode::Remainder || !job.kind.is_join_call();
         // A look leaves nothing behind.
-        let is_look = matches!(job.kind, StepKind::ObserveRequests | StepKind::ConfirmEndpoint);
+        let is_look = matches!(job.kind, JobKind::ObserveRequests | JobKind::ConfirmEndpoint);
         let is_written = is_look || (repeatable && is_logged(&job.state_dir, &line));
         if !is_written && let Err(failure) = log(&job.state_dir, &line) {
             return Ended::Failed(failure);
         }
         Ended::Succeeded(match job.kind {
-            StepKind::JoinEtcd | StepKind::JoinWhole | StepKind::ListEtcdMembers => {
+            JobKind::JoinEtcd | JobKind::JoinWhole | JobKind::ListEtcdMembers => {
                 Seen { members: Some(members(&self.options.seed)), ..Seen::default() }
             }
-            StepKind::ObserveRequests => Seen { requests: Some(Box::default()), ..Seen::default() },
-            StepKind::WaitReady => Seen {
+            JobKind::ObserveRequests => Seen { requests: Some(Box::default()), ..Seen::default() },
+            JobKind::WaitReady => Seen {
                 node: Some(NodeObservation { found: true, ready: true, ..node(&self.options.seed) }),
                 ..Seen::default()
             },
@@ -191,21 +191,22 @@ impl Rehearsal {
     }
 }
 
-fn phases(kind: StepKind) -> &'static [&'static str] {
+fn phases(kind: JobKind) -> &'static [&'static str] {
     match kind {
-        StepKind::Init => {
+        JobKind::Init => {
             &["preflight", "certs", "kubeconfig", "etcd", "control-plane", "wait-control-plane", "upload-certs"]
         }
-        StepKind::JoinPrepare => &["preflight", "download-certs", "certs", "kubeconfig", "kubelet-start"],
-        StepKind::JoinEtcd => &["etcd"],
-        StepKind::JoinFinish => &["kubelet-start", "mark-control-plane"],
-        StepKind::JoinWhole => &["preflight", "certs", "kubelet-start", "etcd", "mark-control-plane"],
-        StepKind::JoinWorker => &["preflight", "kubelet-start"],
-        StepKind::WaitReady => &["wait"],
-        StepKind::Reset => &["reset"],
-        StepKind::Apply | StepKind::Delete | StepKind::UploadCerts | StepKind::ListEtcdMembers => &["custodian"],
+        JobKind::JoinPrepare => &["preflight", "download-certs", "certs", "kubeconfig", "kubelet-start"],
+        JobKind::JoinEtcd => &["etcd"],
+        JobKind::JoinFinish => &["kubelet-start", "mark-control-plane"],
+        JobKind::JoinWhole => &["preflight", "certs", "kubelet-start", "etcd", "mark-control-plane"],
+        JobKind::JoinWorker => &["preflight", "kubelet-start"],
+        JobKind::WaitReady => &["wait"],
+        JobKind::Reset => &["reset"],
         // A rehearsed cluster has no certificate requests.
-        StepKind::ObserveRequests | StepKind::ConcludeRequests | StepKind::ConfirmEndpoint => &[],
+        JobKind::ObserveRequests | JobKind::ConcludeRequests | JobKind::ConfirmEndpoint => &[],
+        // Any other kind takes a moment, and succeeds.
+        _ => &["work"],
     }
 }
 

@@ -274,6 +274,7 @@ impl Session {
                 Ok(())
             }
             News::Progress(key, progress, elapsed_ms) => self.step(Input::Progress(key, progress, elapsed_ms)),
+            News::Inspected(report) => self.on_event(Event::Preflight(*report)),
             News::Probed(evidence) => self.step(Input::Probed(evidence)),
             News::Ended(key, ended, elapsed_ms) => {
                 self.stops.remove(&key);

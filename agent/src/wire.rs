@@ -10,7 +10,7 @@ use std::time::Duration;
 use zeroize::Zeroizing;
 
 use crate::instruction::{
-    FileToLay, Instruction, Key, ObjectName, Payload, RequestsTask, SealedPayload, Step, StepKind, Verdict,
+    FileToLay, Instruction, Key, ObjectName, Payload, RequestsTask, SealedPayload, Step, Verdict,
 };
 use crate::report::{EtcdMembers, Failure, NodeObservation, Outcome, Progress, Report, RequestsSeen};
 
@@ -19,12 +19,12 @@ use crate::report::{EtcdMembers, Failure, NodeObservation, Outcome, Progress, Re
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
     /// A kind that this agent does not know.
-    #[error("step \"{step}\" asks for kind {kind}, which this agent does not know; a newer agent may")]
-    StepKind {
+    #[error("step \"{step}\" asks for kind {kind:?}, which this agent does not know; a newer agent may")]
+    UnknownKind {
         /// The step that can't be read.
         step: String,
-        /// Its number.
-        kind: i32,
+        /// Its word.
+        kind: String,
     },
     /// The payload is not for this machine, attempt and step.
     #[error("the payload is not for this machine and step, or was altered")]
@@ -37,8 +37,8 @@ pub enum WireError {
 /// An instruction.
 ///
 /// # Errors
-/// [`WireError::StepKind`]. The whole instruction is refused: leaving a step out would change the
-/// order of the others.
+/// [`WireError::UnknownKind`]. The whole instruction is refused: leaving a step out would change
+/// the order of the others.
 pub fn instruction(message: join::Instruction) -> Result<Instruction, WireError> {
     let phase = message.phase();
     Ok(Instruction {
@@ -57,8 +57,9 @@ pub fn instruction(message: join::Instruction) -> Result<Instruction, WireError>
 }
 
 fn step(message: join::Step) -> Result<Step, WireError> {
-    let kind =
-        kind(message.kind).ok_or_else(|| WireError::StepKind { step: message.id.clone(), kind: message.kind })?;
+    let Ok(kind) = message.kind.parse() else {
+        return Err(WireError::UnknownKind { step: message.id, kind: message.kind });
+    };
     Ok(Step {
         id: message.id,
         kind,
@@ -66,9 +67,8 @@ fn step(message: join::Step) -> Result<Step, WireError> {
         done: message.done,
         payload: message.payload.map(|sealed| SealedPayload { enc: sealed.enc, ciphertext: sealed.ciphertext }),
         limit: (message.limit_ms > 0).then(|| Duration::from_millis(message.limit_ms)),
-        task: message.custodian_task,
         requests: message.requests.map(requests_task).transpose()?.unwrap_or_default(),
-        endpoint: message.endpoint,
+        argument: message.argument,
     })
 }
 
@@ -84,27 +84,6 @@ fn requests_task(message: join::RequestsTask) -> Result<RequestsTask, WireError>
         passed_over: message.passed_over.into_iter().collect(),
         node_names: names.collect::<Result<_, _>>()?,
         verdicts: message.verdicts.into_iter().map(verdict).collect::<Result<_, WireError>>()?,
-    })
-}
-
-fn kind(number: i32) -> Option<StepKind> {
-    Some(match join::StepKind::try_from(number).ok()? {
-        join::StepKind::Unspecified => return None,
-        join::StepKind::Init => StepKind::Init,
-        join::StepKind::JoinPrepare => StepKind::JoinPrepare,
-        join::StepKind::JoinEtcd => StepKind::JoinEtcd,
-        join::StepKind::JoinFinish => StepKind::JoinFinish,
-        join::StepKind::JoinWhole => StepKind::JoinWhole,
-        join::StepKind::JoinWorker => StepKind::JoinWorker,
-        join::StepKind::WaitReady => StepKind::WaitReady,
-        join::StepKind::Reset => StepKind::Reset,
-        join::StepKind::Apply => StepKind::Apply,
-        join::StepKind::Delete => StepKind::Delete,
-        join::StepKind::UploadCerts => StepKind::UploadCerts,
-        join::StepKind::ListEtcdMembers => StepKind::ListEtcdMembers,
-        join::StepKind::ObserveRequests => StepKind::ObserveRequests,
-        join::StepKind::ConcludeRequests => StepKind::ConcludeRequests,
-        join::StepKind::ConfirmEndpoint => StepKind::ConfirmEndpoint,
     })
 }
 
@@ -204,6 +183,7 @@ pub fn report(report: Report) -> join::Report {
             message.set_outcome(join::Outcome::Succeeded);
             message.etcd_members = seen.members.map(members);
             message.node = seen.node.map(node);
+            message.summary = seen.summary;
             message.requests = seen.requests.map(|seen| requests(*seen));
         }
         Outcome::Failed(why) => {

@@ -139,7 +139,7 @@ impl Ledger {
 
     async fn carry_out<V: TypedCommand>(&self, request: Option<Request>, command: V) -> Result<V::Reply, ProposeError> {
         let began = Instant::now();
-        let span = traces::command::<V>();
+        let span = traces::command(command.name());
         let outcome =
             self.consensus.perform(self.fence, request, command, PROPOSE_WITHIN).instrument(span.clone()).await;
         let result = match &outcome {

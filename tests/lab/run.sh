@@ -3,8 +3,8 @@
 #
 # Starts `muster serve`, applies cluster.yaml, runs the four printed lines verbatim on four machines, and does nothing
 # else: no kubectl, no approval. Meanwhile it kills the backup control plane's agent in the middle of etcd-join (and runs
-# the same line again) and the server once. Then it looks: nodes, a plain join line on a fifth machine, and whether any
-# secret of the run can be found where none may be.
+# the same line again) and the server once. Then it looks: nodes, a plain join line on a fifth machine, changed labels,
+# a job, and whether any secret of the run can be found where none may be.
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd)
 # shellcheck source=tests/lab/lab.sh
@@ -71,6 +71,28 @@ kubectl -n kube-system get secrets
 kubectl get csr -o custom-columns=NAME:.metadata.name,USER:.spec.username,SIGNER:.spec.signerName,REASON:.status.conditions[*].reason
 approvals_hold
 etcd_members
+
+say "labels and taints of a pool change, and a worker is given a job"
+becomes() { # WHAT EXPECTED COMMAND...: holds, as soon as the command prints that
+  local what=$1 expected=$2; shift 2
+  for _ in $(seq 120); do [ "$("$@")" = "$expected" ] && break; sleep 0.5; done
+  holds "$what" "$("$@")" "$expected"
+}
+workers_get() { # FIELD...: more fields of the pool of workers
+  sed "s|^      role: worker\$|&$(printf '\\n      %s' "$@")|" "$WORK/cluster.yaml" | muster cluster apply -f -
+}
+labels_and_taints() {
+  kubectl get node n4 -o jsonpath='{.metadata.labels.rack},{.metadata.labels.node-role\.kubernetes\.io/gpu},{.spec.taints[?(@.effect=="PreferNoSchedule")].key}'
+}
+inspected() { muster job list n3 | grep -c 'inspect  *Done .*kubelet v1\.' || true; }
+kubectl taint node n4 foreign:PreferNoSchedule # as somebody else would
+workers_get 'labels: { rack: r7, node-role.kubernetes.io/gpu: big }' 'taints: ["batch:PreferNoSchedule"]'
+becomes "a Node that exists gets its pool's new labels and taint" "r7,big,foreign batch" labels_and_taints
+workers_get 'labels: { rack: r8 }'
+becomes "it loses those that left the pool, and keeps what others gave it" "r8,,foreign" labels_and_taints
+muster job order inspect n3
+becomes "a worker does the job that was ordered" 1 inspected
+muster job list
 
 say "secrets"
 scan n1 n2 n3 n4

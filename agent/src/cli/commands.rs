@@ -17,7 +17,7 @@ use crate::executor::{Executor, Feed, Job};
 use crate::facts::{self, Sources};
 use crate::host::Machine;
 use crate::identity::Keyring;
-use crate::instruction::{Instruction, Key, Payload, RequestsTask, StepKind};
+use crate::instruction::{Instruction, JobKind, Key, Payload, RequestsTask};
 use crate::journal::JournalFile;
 use crate::kubeadm::mask;
 use crate::phase::Mode;
@@ -222,12 +222,12 @@ pub(super) async fn reset(place: &Folders, yes: bool) -> ExitCode {
     let (news, _ignored) = tokio::sync::mpsc::channel(1);
     let job = Job {
         key: key.clone(),
-        kind: StepKind::Reset,
+        kind: JobKind::Reset,
         mode: Mode::Fresh,
         node_name: String::new(),
         payload: Payload::default(),
         requests: RequestsTask::default(),
-        endpoint: String::new(),
+        argument: String::new(),
         config_path: None,
         limit: None,
         state_dir: place.state_dir.clone(),

@@ -1,6 +1,6 @@
 //! kubeadm's arguments. No secret is ever among them: secrets are in the files that they name.
 
-use crate::instruction::StepKind;
+use crate::instruction::JobKind;
 
 /// What is left for later when a control plane prepares: all that needs etcd or the own API server.
 const PREPARE_SKIPS: &[&str] = &["etcd-join", "kubelet-wait-bootstrap", "control-plane-join", "wait-control-plane"];
@@ -11,28 +11,18 @@ const FINISH_SKIPS: &[&str] = &["preflight", "control-plane-prepare", "check-etc
 /// Arguments of the call for one of the kinds that make a member; `None` for the others. `theirs`
 /// are the phases that the configuration skips by itself: kubeadm forgets them when the flag is
 /// given, so the flag has both.
-pub fn join_arguments(kind: StepKind, config: &str, theirs: &[String]) -> Option<Vec<String>> {
+pub fn join_arguments(kind: JobKind, config: &str, theirs: &[String]) -> Option<Vec<String>> {
     let (words, ours): (&[&str], &[&str]) = match kind {
-        StepKind::Init => (&["init"], &[]),
-        StepKind::JoinPrepare => (&["join"], PREPARE_SKIPS),
-        StepKind::JoinEtcd => (&["join", "phase", "etcd-join"], &[]),
-        StepKind::JoinFinish => (&["join"], FINISH_SKIPS),
-        StepKind::JoinWhole | StepKind::JoinWorker => (&["join"], &[]),
-        StepKind::WaitReady
-        | StepKind::Reset
-        | StepKind::Apply
-        | StepKind::Delete
-        | StepKind::UploadCerts
-        | StepKind::ListEtcdMembers
-        | StepKind::ObserveRequests
-        | StepKind::ConcludeRequests
-        | StepKind::ConfirmEndpoint => {
-            return None;
-        }
+        JobKind::Init => (&["init"], &[]),
+        JobKind::JoinPrepare => (&["join"], PREPARE_SKIPS),
+        JobKind::JoinEtcd => (&["join", "phase", "etcd-join"], &[]),
+        JobKind::JoinFinish => (&["join"], FINISH_SKIPS),
+        JobKind::JoinWhole | JobKind::JoinWorker => (&["join"], &[]),
+        _ => return None,
     };
     let mut arguments: Vec<String> = words.iter().map(|word| (*word).to_owned()).collect();
     arguments.extend(["--config".to_owned(), config.to_owned()]);
-    if kind == StepKind::Init {
+    if kind == JobKind::Init {
         arguments.extend(["--upload-certs", "--skip-token-print", "--skip-certificate-key-print"].map(str::to_owned));
     }
     if !ours.is_empty() {
@@ -82,7 +72,7 @@ mod tests {
 
     const F: &str = "/etc/muster/kubeadm.yaml";
 
-    fn line(kind: StepKind, theirs: &[&str]) -> String {
+    fn line(kind: JobKind, theirs: &[&str]) -> String {
         let theirs: Vec<String> = theirs.iter().map(|phase| (*phase).to_owned()).collect();
         join_arguments(kind, F, &theirs).unwrap().join(" ")
     }
@@ -90,37 +80,37 @@ mod tests {
     #[test]
     fn each_verb_has_the_call_that_was_seen_to_work() {
         let table = [
-            (StepKind::Init, "init --config F --upload-certs --skip-token-print --skip-certificate-key-print"),
+            (JobKind::Init, "init --config F --upload-certs --skip-token-print --skip-certificate-key-print"),
             (
-                StepKind::JoinPrepare,
+                JobKind::JoinPrepare,
                 "join --config F --skip-phases=etcd-join,kubelet-wait-bootstrap,control-plane-join,wait-control-plane",
             ),
-            (StepKind::JoinEtcd, "join phase etcd-join --config F"),
+            (JobKind::JoinEtcd, "join phase etcd-join --config F"),
             (
-                StepKind::JoinFinish,
+                JobKind::JoinFinish,
                 "join --config F --skip-phases=preflight,control-plane-prepare,check-etcd,kubelet-start,etcd-join",
             ),
-            (StepKind::JoinWhole, "join --config F"),
-            (StepKind::JoinWorker, "join --config F"),
+            (JobKind::JoinWhole, "join --config F"),
+            (JobKind::JoinWorker, "join --config F"),
         ];
         for (kind, expected) in table {
             assert_eq!(line(kind, &[]), expected.replace('F', F), "{kind:?}");
         }
-        for kind in StepKind::ALL.iter().copied() {
-            assert_eq!(join_arguments(kind, F, &[]).is_some(), kind.makes_member(), "{kind:?}");
+        for kind in JobKind::ALL.iter().copied() {
+            assert_eq!(join_arguments(kind, F, &[]).is_some(), kind.is_join_call(), "{kind:?}");
         }
     }
 
     #[test]
     fn phases_that_the_configuration_skips_are_repeated_when_the_flag_is_given() {
-        let line = line(StepKind::JoinFinish, &["preflight", "control-plane-join/mark-control-plane"]);
+        let line = line(JobKind::JoinFinish, &["preflight", "control-plane-join/mark-control-plane"]);
         assert!(line.ends_with("etcd-join,control-plane-join/mark-control-plane"), "{line}");
         assert_eq!(line.matches("preflight").count(), 1);
     }
 
     #[test]
     fn without_phases_of_ours_the_flag_is_absent_so_that_the_configuration_counts() {
-        assert!(!line(StepKind::JoinWorker, &["preflight"]).contains("--skip-phases"));
+        assert!(!line(JobKind::JoinWorker, &["preflight"]).contains("--skip-phases"));
     }
 
     #[test]

@@ -6,7 +6,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::executor::{Feed, Job};
 use crate::host::SharedHost;
-use crate::instruction::{FileToLay, StepKind};
+use crate::instruction::{FileToLay, JobKind};
 use crate::kubeadm::call::{self, CallEnd};
 use crate::kubeadm::{
     Cause, Diagnosis, Scrubber, init_remainder, join_arguments, kubelet_certificate, manifests, skip_phases,
@@ -59,15 +59,33 @@ impl Kubeadm {
         Self { host }
     }
 
-    /// Makes a call and, where it failed half-way, cleans up after it.
+    /// Does a job and, where a join failed half-way, cleans up after it.
     pub async fn execute(&self, job: Job, feed: &Feed) -> Ended {
+        let kubectl = Kubectl {
+            host: self.host.as_ref(),
+            scrubber: Scrubber::new(&job.payload.scrub),
+            limit: job.limit.unwrap_or(SHORT_LIMIT),
+            stop: job.stop.clone(),
+            feed,
+        };
         match job.kind {
-            kind if kind.makes_member() => self.join(job, feed).await,
-            StepKind::WaitReady => kubectl::wait_ready(self.host.as_ref(), &job, feed).await,
-            StepKind::Reset => self.reset_on_demand(&job, feed).await,
-            StepKind::UploadCerts => self.upload_certs(&job, feed).await,
-            StepKind::ListEtcdMembers => self.list_members().await,
-            _ => self.custodian_call(&job, feed).await,
+            JobKind::Init
+            | JobKind::JoinPrepare
+            | JobKind::JoinEtcd
+            | JobKind::JoinFinish
+            | JobKind::JoinWhole
+            | JobKind::JoinWorker => self.join(job, feed).await,
+            JobKind::WaitReady => kubectl::wait_ready(self.host.as_ref(), &job, feed).await,
+            JobKind::Reset => self.reset_on_demand(&job, feed).await,
+            JobKind::Custodian | JobKind::ApplyTokens | JobKind::RestoreRenewals => kubectl.apply(&job.payload).await,
+            JobKind::DeleteTokens => kubectl.delete(&job.payload.delete).await,
+            JobKind::UploadCertificates => self.upload_certs(&job, feed).await,
+            JobKind::ListEtcdMembers => self.list_members().await,
+            JobKind::ObserveRequests => kubectl.observe_requests(&job.requests).await,
+            JobKind::ConcludeRequests => kubectl.conclude_requests(&job.requests.verdicts).await,
+            JobKind::ConfirmEndpoint => kubectl.confirm_endpoint(&job.argument).await,
+            JobKind::LabelNodes => kubectl.label_nodes(&job.argument).await,
+            JobKind::Inspect => self.inspect(feed).await,
         }
     }
 
@@ -115,7 +133,7 @@ impl Kubeadm {
             Ok(calls) => calls,
             Err(diagnosis) => return self.clean_up(&job, diagnosis, &scrubber, feed).await,
         };
-        if job.kind == StepKind::Init && job.mode != Mode::Remainder {
+        if job.kind == JobKind::Init && job.mode != Mode::Remainder {
             self.certify_kubelet(&job, &scrubber, feed).await;
         }
         let deadline = Instant::now() + job.limit.unwrap_or(JOIN_LIMIT);
@@ -151,9 +169,9 @@ impl Kubeadm {
         let theirs = skip_phases(&String::from_utf8_lossy(&text))
             .map_err(|_| refuse("the kubeadm configuration from the server is no YAML"))?;
         Ok(match (job.mode, job.kind) {
-            (Mode::Remainder, StepKind::Init) => init_remainder(config, &theirs),
+            (Mode::Remainder, JobKind::Init) => init_remainder(config, &theirs),
             // All but the last part is done, and that may be repeated.
-            (Mode::Remainder, _) => join_arguments(StepKind::JoinFinish, config, &theirs).into_iter().collect(),
+            (Mode::Remainder, _) => join_arguments(JobKind::JoinFinish, config, &theirs).into_iter().collect(),
             (_, kind) => join_arguments(kind, config, &theirs).into_iter().collect(),
         })
     }
@@ -186,8 +204,8 @@ impl Kubeadm {
     }
 
     /// kubeadm says that it is done: where etcd was joined, etcd must say so too.
-    async fn evidence_of_success(&self, kind: StepKind) -> Result<Seen, Diagnosis> {
-        if !matches!(kind, StepKind::JoinEtcd | StepKind::JoinWhole)
+    async fn evidence_of_success(&self, kind: JobKind) -> Result<Seen, Diagnosis> {
+        if !matches!(kind, JobKind::JoinEtcd | JobKind::JoinWhole)
             || !self.host.exists("/etc/kubernetes/manifests/etcd.yaml")
         {
             return Ok(Seen::default());
@@ -214,7 +232,7 @@ impl Kubeadm {
         let clean = if untouched {
             // Among them may be CA keys: they stay on no machine that is no control plane.
             let mut laid: Vec<String> = job.payload.files.iter().map(|file| file.path.clone()).collect();
-            laid.extend((job.kind == StepKind::Init).then(|| kubelet_certificate::CURRENT.to_owned()));
+            laid.extend((job.kind == JobKind::Init).then(|| kubelet_certificate::CURRENT.to_owned()));
             self.sweep(&laid);
             true
         } else {
@@ -309,27 +327,6 @@ impl Kubeadm {
         match self.host.etcd_members(true).await {
             Ok(members) => Ended::Succeeded(seen(members)),
             Err(error) => Ended::Failed(Failure::untouched(Cause::EtcdUnhealthy, error.to_string())),
-        }
-    }
-
-    async fn custodian_call(&self, job: &Job, feed: &Feed) -> Ended {
-        let kubectl = Kubectl {
-            host: self.host.as_ref(),
-            scrubber: Scrubber::new(&job.payload.scrub),
-            limit: job.limit.unwrap_or(SHORT_LIMIT),
-            stop: job.stop.clone(),
-            feed,
-        };
-        match job.kind {
-            StepKind::Apply => kubectl.apply(&job.payload).await,
-            StepKind::Delete => kubectl.delete(&job.payload.delete).await,
-            StepKind::ObserveRequests => kubectl.observe_requests(&job.requests).await,
-            StepKind::ConcludeRequests => kubectl.conclude_requests(&job.requests.verdicts).await,
-            StepKind::ConfirmEndpoint => kubectl.confirm_endpoint(&job.endpoint).await,
-            other => {
-                let message = format!("{other:?} is no call of a custodian");
-                Ended::Failed(Failure::untouched(Cause::PayloadUnreadable, message))
-            }
         }
     }
 }

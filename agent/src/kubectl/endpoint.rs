@@ -20,13 +20,10 @@ impl Kubectl<'_> {
     /// Succeeds if both places name it.
     pub async fn confirm_endpoint(&self, endpoint: &str) -> Ended {
         for (name, namespace, what) in PLACES {
-            let output =
-                match self.run(&["get", "configmap", name, "-n", namespace, "-o", what], None, &mut |_| {}).await {
-                    Ok(output) if output.succeeded() => output,
-                    Ok(output) => return Ended::Failed(self.failure(&output)),
-                    Err(ended) => return ended,
-                };
-            let said = said(&output.stdout.join("\n"));
+            let said = match self.stdout(&["get", "configmap", name, "-n", namespace, "-o", what]).await {
+                Ok(lines) => said(&lines.join("\n")),
+                Err(ended) => return ended,
+            };
             if said.as_deref() != Some(endpoint) {
                 let said = said.map_or_else(|| "no endpoint that can be read".to_owned(), |said| format!("{said:?}"));
                 let message = format!("ConfigMap {name} in {namespace} names {said}, not {endpoint:?}");

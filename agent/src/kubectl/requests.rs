@@ -90,12 +90,7 @@ impl Kubectl<'_> {
 
     async fn is_ready(&self, node: &ObjectName) -> Result<bool, Ended> {
         let look = ["get", "node", &node.name, "--ignore-not-found", "-o", READY];
-        let output = self.run(&look, None, &mut |_| {}).await?;
-        if output.succeeded() {
-            Ok(output.stdout.concat().trim() == "True")
-        } else {
-            Err(Ended::Failed(self.failure(&output)))
-        }
+        Ok(self.stdout(&look).await?.concat().trim() == "True")
     }
 
     /// Says to the cluster what was decided. A request that is another by now, or gone, is left

@@ -1,6 +1,6 @@
 //! What can happen to the agent, and what it can decide to do.
 
-use crate::instruction::{Instruction, Key, StepKind};
+use crate::instruction::{Instruction, JobKind, Key};
 use crate::phase::Evidence;
 use crate::report::{Ended, Progress, Report};
 
@@ -56,7 +56,7 @@ pub enum Action {
         /// Name of the call.
         key: Key,
         /// The work of the step.
-        kind: StepKind,
+        kind: JobKind,
         /// Not the first look.
         again: bool,
     },
@@ -67,7 +67,7 @@ pub enum Action {
         /// Name of the call.
         key: Key,
         /// The work of the step.
-        kind: StepKind,
+        kind: JobKind,
         /// Whether it is run as it stands, after a reset, or only to its end.
         mode: Mode,
     },

@@ -1,7 +1,7 @@
 //! What to do with a call that an earlier life of the agent began and did not end: decided by
 //! evidence, never by hope.
 
-use crate::instruction::StepKind;
+use crate::instruction::JobKind;
 use crate::report::EtcdMembers;
 
 /// An answer that may be lacking.
@@ -70,24 +70,17 @@ pub enum Verdict {
 
 /// The verdict on an interrupted `kind`. With `patient`, an answer that is lacking is waited for;
 /// without, it counts as no.
-pub fn judge(kind: StepKind, evidence: &Evidence, patient: bool) -> Verdict {
+pub fn judge(kind: JobKind, evidence: &Evidence, patient: bool) -> Verdict {
     match kind {
-        StepKind::Init => judge_init(evidence, patient),
-        StepKind::JoinPrepare => unless_traces(evidence, Verdict::ResetThenAgain),
-        StepKind::JoinEtcd => judge_etcd(evidence),
-        StepKind::JoinFinish if evidence.admin_conf => Verdict::Again,
-        StepKind::JoinFinish => Verdict::GiveUp,
-        StepKind::JoinWhole => judge_whole(evidence, patient),
-        StepKind::JoinWorker => judge_worker(evidence, patient),
-        StepKind::WaitReady
-        | StepKind::Reset
-        | StepKind::Apply
-        | StepKind::Delete
-        | StepKind::UploadCerts
-        | StepKind::ListEtcdMembers
-        | StepKind::ObserveRequests
-        | StepKind::ConcludeRequests
-        | StepKind::ConfirmEndpoint => Verdict::Again,
+        JobKind::Init => judge_init(evidence, patient),
+        JobKind::JoinPrepare => unless_traces(evidence, Verdict::ResetThenAgain),
+        JobKind::JoinEtcd => judge_etcd(evidence),
+        JobKind::JoinFinish if evidence.admin_conf => Verdict::Again,
+        JobKind::JoinFinish => Verdict::GiveUp,
+        JobKind::JoinWhole => judge_whole(evidence, patient),
+        JobKind::JoinWorker => judge_worker(evidence, patient),
+        // Every other kind is safe to repeat.
+        _ => Verdict::Again,
     }
 }
 
@@ -181,36 +174,36 @@ mod tests {
         let no_node = Evidence { node: Tristate::No, ..answering() };
         // kind, evidence, verdict with patience, verdict without
         let table = [
-            (StepKind::Init, none(), Again, Again),
-            (StepKind::Init, traces(), ResetThenAgain, ResetThenAgain),
-            (StepKind::Init, control_plane(), Unclear, ResetThenAgain),
-            (StepKind::Init, no_config, ResetThenAgain, ResetThenAgain),
-            (StepKind::Init, no_node, ResetThenAgain, ResetThenAgain),
-            (StepKind::Init, answering(), Remainder, Remainder),
-            (StepKind::JoinPrepare, none(), Again, Again),
-            (StepKind::JoinPrepare, traces(), ResetThenAgain, ResetThenAgain),
-            (StepKind::JoinPrepare, control_plane(), ResetThenAgain, ResetThenAgain),
-            (StepKind::JoinEtcd, none(), GiveUp, GiveUp),
-            (StepKind::JoinEtcd, control_plane(), Again, Again),
-            (StepKind::JoinEtcd, learner, Again, Again),
-            (StepKind::JoinEtcd, voter(), Completed, Completed),
-            (StepKind::JoinFinish, voter(), Again, Again),
-            (StepKind::JoinFinish, traces(), GiveUp, GiveUp),
-            (StepKind::JoinWhole, none(), Again, Again),
-            (StepKind::JoinWhole, control_plane(), ResetThenAgain, ResetThenAgain),
-            (StepKind::JoinWhole, voter(), Unclear, ResetThenAgain),
-            (StepKind::JoinWhole, Evidence { node: Tristate::Yes, ..voter() }, Remainder, Remainder),
-            (StepKind::JoinWorker, none(), Again, Again),
-            (StepKind::JoinWorker, traces(), ResetThenAgain, ResetThenAgain),
-            (StepKind::JoinWorker, worker(Tristate::Yes), Completed, Completed),
-            (StepKind::JoinWorker, worker(Tristate::Unknown), Unclear, ResetThenAgain),
-            (StepKind::JoinWorker, worker(Tristate::No), ResetThenAgain, ResetThenAgain),
-            (StepKind::WaitReady, none(), Again, Again),
-            (StepKind::Reset, traces(), Again, Again),
-            (StepKind::Apply, none(), Again, Again),
-            (StepKind::Delete, none(), Again, Again),
-            (StepKind::UploadCerts, none(), Again, Again),
-            (StepKind::ListEtcdMembers, none(), Again, Again),
+            (JobKind::Init, none(), Again, Again),
+            (JobKind::Init, traces(), ResetThenAgain, ResetThenAgain),
+            (JobKind::Init, control_plane(), Unclear, ResetThenAgain),
+            (JobKind::Init, no_config, ResetThenAgain, ResetThenAgain),
+            (JobKind::Init, no_node, ResetThenAgain, ResetThenAgain),
+            (JobKind::Init, answering(), Remainder, Remainder),
+            (JobKind::JoinPrepare, none(), Again, Again),
+            (JobKind::JoinPrepare, traces(), ResetThenAgain, ResetThenAgain),
+            (JobKind::JoinPrepare, control_plane(), ResetThenAgain, ResetThenAgain),
+            (JobKind::JoinEtcd, none(), GiveUp, GiveUp),
+            (JobKind::JoinEtcd, control_plane(), Again, Again),
+            (JobKind::JoinEtcd, learner, Again, Again),
+            (JobKind::JoinEtcd, voter(), Completed, Completed),
+            (JobKind::JoinFinish, voter(), Again, Again),
+            (JobKind::JoinFinish, traces(), GiveUp, GiveUp),
+            (JobKind::JoinWhole, none(), Again, Again),
+            (JobKind::JoinWhole, control_plane(), ResetThenAgain, ResetThenAgain),
+            (JobKind::JoinWhole, voter(), Unclear, ResetThenAgain),
+            (JobKind::JoinWhole, Evidence { node: Tristate::Yes, ..voter() }, Remainder, Remainder),
+            (JobKind::JoinWorker, none(), Again, Again),
+            (JobKind::JoinWorker, traces(), ResetThenAgain, ResetThenAgain),
+            (JobKind::JoinWorker, worker(Tristate::Yes), Completed, Completed),
+            (JobKind::JoinWorker, worker(Tristate::Unknown), Unclear, ResetThenAgain),
+            (JobKind::JoinWorker, worker(Tristate::No), ResetThenAgain, ResetThenAgain),
+            (JobKind::WaitReady, none(), Again, Again),
+            (JobKind::Reset, traces(), Again, Again),
+            (JobKind::ApplyTokens, none(), Again, Again),
+            (JobKind::DeleteTokens, none(), Again, Again),
+            (JobKind::UploadCertificates, none(), Again, Again),
+            (JobKind::ListEtcdMembers, none(), Again, Again),
         ];
         for (kind, evidence, patient, impatient) in table {
             assert_eq!(judge(kind, &evidence, true), patient, "{kind:?} {evidence:?}");
@@ -221,7 +214,7 @@ mod tests {
     #[test]
     fn without_patience_there_is_always_a_verdict() {
         let answers = [Tristate::Yes, Tristate::No, Tristate::Unknown];
-        for kind in StepKind::ALL.iter().copied() {
+        for kind in JobKind::ALL.iter().copied() {
             for bits in 0..16_u8 {
                 for node in answers {
                     for api_ready in answers {

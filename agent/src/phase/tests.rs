@@ -6,9 +6,10 @@ use crate::kubeadm::Cause;
 use crate::report::{EtcdMember, EtcdMembers, NodeObservation};
 
 mod life;
+mod orders;
 mod telling;
 
-fn mk_step(id: &str, kind: StepKind) -> Step {
+fn mk_step(id: &str, kind: JobKind) -> Step {
     Step {
         id: id.to_owned(),
         kind,
@@ -16,14 +17,9 @@ fn mk_step(id: &str, kind: StepKind) -> Step {
         done: false,
         payload: None,
         limit: Some(Duration::from_secs(60)),
-        task: false,
         requests: RequestsTask::default(),
-        endpoint: String::new(),
+        argument: String::new(),
     }
-}
-
-fn mk_task(id: &str, kind: StepKind) -> Step {
-    Step { task: true, ..mk_step(id, kind) }
 }
 
 fn mk_instruction(attempt: u32, steps: Vec<Step>) -> Instruction {
@@ -102,7 +98,7 @@ impl Driver {
 }
 
 /// A journal as an agent leaves it that dies in the middle of `kind`.
-fn interrupted(attempt: u32, step: &str, kind: StepKind) -> Journal {
+fn interrupted(attempt: u32, step: &str, kind: JobKind) -> Journal {
     let mut driver = Driver::instructed(Journal::default(), mk_instruction(attempt, vec![mk_step(step, kind)]));
     driver.opened();
     driver.phase.journal().clone()
@@ -111,7 +107,7 @@ fn interrupted(attempt: u32, step: &str, kind: StepKind) -> Journal {
 #[test]
 fn a_step_is_opened_written_down_and_only_then_run() {
     let mut driver =
-        Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("join", StepKind::JoinWorker)]));
+        Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]));
     assert_eq!(driver.actions.last(), Some(&Action::Open(key(1, "join"))));
     driver.opened();
     let [Action::Save, Action::Send(started), Action::Run { mode: Mode::Fresh, .. }] = &driver.actions[..] else {
@@ -126,7 +122,7 @@ fn a_step_is_opened_written_down_and_only_then_run() {
 
 #[test]
 fn steps_wait_for_those_before_them_to_be_recorded() {
-    let steps = vec![mk_step("prepare", StepKind::JoinPrepare), mk_step("etcd-join", StepKind::JoinEtcd)];
+    let steps = vec![mk_step("prepare", JobKind::JoinPrepare), mk_step("etcd-join", JobKind::JoinEtcd)];
     let mut instruction = mk_instruction(1, steps);
     let mut driver = Driver::instructed(Journal::default(), instruction.clone());
     driver.opened();
@@ -139,9 +135,9 @@ fn steps_wait_for_those_before_them_to_be_recorded() {
 
 #[test]
 fn a_gated_or_held_step_is_not_run() {
-    let gated = Step { open: false, ..mk_step("etcd-join", StepKind::JoinEtcd) };
+    let gated = Step { open: false, ..mk_step("etcd-join", JobKind::JoinEtcd) };
     assert!(!has_open(&Driver::instructed(Journal::default(), mk_instruction(1, vec![gated])).actions));
-    let held = Instruction { hold: true, ..mk_instruction(1, vec![mk_step("join", StepKind::JoinWorker)]) };
+    let held = Instruction { hold: true, ..mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]) };
     let mut driver = Driver::instructed(Journal::default(), held.clone());
     assert!(!has_open(&driver.actions));
     driver.on(Input::Instruction(Instruction { hold: false, ..held }));
@@ -154,7 +150,7 @@ fn has_open(actions: &[Action]) -> bool {
 
 #[test]
 fn a_failed_step_runs_again_only_in_a_new_attempt() {
-    let instruction = mk_instruction(1, vec![mk_step("join", StepKind::JoinWorker)]);
+    let instruction = mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]);
     let mut driver = Driver::instructed(Journal::default(), instruction.clone());
     driver.opened();
     driver.fail(&key(1, "join"), true);
@@ -162,15 +158,15 @@ fn a_failed_step_runs_again_only_in_a_new_attempt() {
     assert!(matches!(driver.outcomes()[..], [Outcome::Failed(_)]));
     driver.on(Input::Instruction(instruction));
     assert!(!has_open(&driver.actions));
-    driver.on(Input::Instruction(mk_instruction(2, vec![mk_step("join", StepKind::JoinWorker)])));
+    driver.on(Input::Instruction(mk_instruction(2, vec![mk_step("join", JobKind::JoinWorker)])));
     driver.opened();
     assert_eq!(driver.ran(), [("join".to_owned(), Mode::Fresh)]);
 }
 
 #[test]
 fn a_new_attempt_on_a_machine_left_half_done_begins_with_a_reset() {
-    let journal = interrupted(1, "prepare", StepKind::JoinPrepare);
-    let mut driver = Driver::instructed(journal, mk_instruction(2, vec![mk_step("prepare", StepKind::JoinPrepare)]));
+    let journal = interrupted(1, "prepare", JobKind::JoinPrepare);
+    let mut driver = Driver::instructed(journal, mk_instruction(2, vec![mk_step("prepare", JobKind::JoinPrepare)]));
     assert!(driver.actions.contains(&Action::Sweep(vec!["/k.yaml".to_owned()])), "{:?}", driver.actions);
     driver.opened();
     assert_eq!(driver.ran(), [("prepare".to_owned(), Mode::ResetFirst)]);
@@ -178,8 +174,8 @@ fn a_new_attempt_on_a_machine_left_half_done_begins_with_a_reset() {
 
 #[test]
 fn after_a_reset_on_demand_a_new_join_begins_fresh() {
-    let journal = interrupted(1, "prepare", StepKind::JoinPrepare);
-    let mut steps = vec![mk_step("reset", StepKind::Reset), mk_step("prepare", StepKind::JoinPrepare)];
+    let journal = interrupted(1, "prepare", JobKind::JoinPrepare);
+    let mut steps = vec![mk_step("reset", JobKind::Reset), mk_step("prepare", JobKind::JoinPrepare)];
     let mut driver = Driver::instructed(journal, mk_instruction(2, steps.clone()));
     driver.on(Input::Opened { config_path: None, transient: Vec::new() });
     driver.succeed(&key(2, "reset"));
@@ -191,7 +187,7 @@ fn after_a_reset_on_demand_a_new_join_begins_fresh() {
 
 #[test]
 fn a_member_is_not_reset_because_a_new_attempt_says_join() {
-    let instruction = |attempt| mk_instruction(attempt, vec![mk_step("join", StepKind::JoinWorker)]);
+    let instruction = |attempt| mk_instruction(attempt, vec![mk_step("join", JobKind::JoinWorker)]);
     let mut driver = Driver::instructed(Journal::default(), instruction(1));
     driver.opened();
     driver.succeed(&key(1, "join"));
@@ -204,14 +200,14 @@ fn a_member_is_not_reset_because_a_new_attempt_says_join() {
 #[test]
 fn an_instruction_of_an_attempt_that_is_over_is_not_followed() {
     let mut driver = Driver::instructed(Journal::default(), mk_instruction(3, Vec::new()));
-    assert_eq!(driver.on(Input::Instruction(mk_instruction(2, vec![mk_step("join", StepKind::JoinWorker)]))), []);
+    assert_eq!(driver.on(Input::Instruction(mk_instruction(2, vec![mk_step("join", JobKind::JoinWorker)]))), []);
 }
 
 #[test]
 fn an_interrupted_step_is_looked_into_before_anything_else() {
-    let journal = interrupted(1, "join", StepKind::JoinWorker);
-    let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("join", StepKind::JoinWorker)]));
-    let probe = Action::Probe { key: key(1, "join"), kind: StepKind::JoinWorker, again: false };
+    let journal = interrupted(1, "join", JobKind::JoinWorker);
+    let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]));
+    let probe = Action::Probe { key: key(1, "join"), kind: JobKind::JoinWorker, again: false };
     assert_eq!(driver.actions, [probe]);
     let evidence = Evidence { traces: true, kubelet_conf: true, node: Tristate::Yes, ..Evidence::default() };
     driver.on(Input::Probed(evidence));
@@ -221,8 +217,8 @@ fn an_interrupted_step_is_looked_into_before_anything_else() {
 
 #[test]
 fn evidence_of_etcd_goes_with_the_report_of_an_interrupted_join() {
-    let journal = interrupted(1, "etcd-join", StepKind::JoinEtcd);
-    let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("etcd-join", StepKind::JoinEtcd)]));
+    let journal = interrupted(1, "etcd-join", JobKind::JoinEtcd);
+    let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("etcd-join", JobKind::JoinEtcd)]));
     let own = EtcdMember { id: "a".to_owned(), name: "n1".to_owned(), peer_urls: Vec::new(), learner: false };
     let members = EtcdMembers { members: vec![own], self_id: "a".to_owned() };
     let evidence = Evidence { membership: Membership::Voter, members: Some(members.clone()), ..Evidence::default() };
@@ -232,8 +228,8 @@ fn evidence_of_etcd_goes_with_the_report_of_an_interrupted_join() {
 
 #[test]
 fn an_interrupted_step_whose_state_stays_unclear_is_reset_in_the_end() {
-    let journal = interrupted(1, "join", StepKind::JoinWorker);
-    let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("join", StepKind::JoinWorker)]));
+    let journal = interrupted(1, "join", JobKind::JoinWorker);
+    let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]));
     let unclear = Evidence { traces: true, kubelet_conf: true, ..Evidence::default() };
     for _ in 1..PROBES_MAX {
         driver.on(Input::Probed(unclear.clone()));
@@ -246,9 +242,9 @@ fn an_interrupted_step_whose_state_stays_unclear_is_reset_in_the_end() {
 
 #[test]
 fn a_step_that_was_withdrawn_while_it_was_looked_into_is_not_run() {
-    let journal = interrupted(1, "join", StepKind::JoinWorker);
-    let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("join", StepKind::JoinWorker)]));
-    let held = Instruction { hold: true, ..mk_instruction(1, vec![mk_step("join", StepKind::JoinWorker)]) };
+    let journal = interrupted(1, "join", JobKind::JoinWorker);
+    let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]));
+    let held = Instruction { hold: true, ..mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]) };
     driver.on(Input::Instruction(held));
     assert_eq!(driver.on(Input::Probed(Evidence::default())), []);
     assert!(driver.phase.is_idle());
@@ -256,7 +252,7 @@ fn a_step_that_was_withdrawn_while_it_was_looked_into_is_not_run() {
 
 #[test]
 fn an_agent_that_is_to_end_begins_nothing_and_still_tells_what_ended() {
-    let steps = vec![mk_step("join", StepKind::JoinWorker), mk_task("task-1", StepKind::Apply)];
+    let steps = vec![mk_step("join", JobKind::JoinWorker), mk_step("job-1", JobKind::ApplyTokens)];
     let mut driver = Driver::instructed(Journal::default(), mk_instruction(1, steps));
     driver.opened();
     driver.on(Input::Stopping);
@@ -268,16 +264,16 @@ fn an_agent_that_is_to_end_begins_nothing_and_still_tells_what_ended() {
 #[test]
 fn a_watch_does_not_keep_a_custodian_from_its_tasks() {
     let steps = vec![
-        mk_step("ready", StepKind::WaitReady),
-        mk_task("task-1", StepKind::Apply),
-        mk_task("task-2", StepKind::Delete),
+        mk_step("ready", JobKind::WaitReady),
+        mk_step("job-1", JobKind::ApplyTokens),
+        mk_step("job-2", JobKind::DeleteTokens),
     ];
     let mut driver = Driver::instructed(Journal::default(), mk_instruction(1, steps));
     assert_eq!(driver.ran(), [("ready".to_owned(), Mode::Fresh)]);
-    assert_eq!(driver.actions.last(), Some(&Action::Open(key(1, "task-1"))));
+    assert_eq!(driver.actions.last(), Some(&Action::Open(key(1, "job-1"))));
     driver.opened();
-    driver.succeed(&key(1, "task-1"));
-    assert_eq!(driver.actions.last(), Some(&Action::Open(key(1, "task-2"))));
+    driver.succeed(&key(1, "job-1"));
+    assert_eq!(driver.actions.last(), Some(&Action::Open(key(1, "job-2"))));
     let node = NodeObservation { found: true, ..NodeObservation::default() };
     driver.on(Input::Progress(key(1, "ready"), Progress::Node(node.clone()), 7));
     assert_eq!(driver.outcomes(), [Outcome::Progress(Progress::Node(node))]);
@@ -285,7 +281,7 @@ fn a_watch_does_not_keep_a_custodian_from_its_tasks() {
 
 #[test]
 fn the_join_comes_before_tasks() {
-    let steps = vec![mk_task("task-1", StepKind::Apply), mk_step("join", StepKind::JoinWorker)];
+    let steps = vec![mk_step("job-1", JobKind::ApplyTokens), mk_step("join", JobKind::JoinWorker)];
     let driver = Driver::instructed(Journal::default(), mk_instruction(1, steps));
     assert_eq!(driver.actions.last(), Some(&Action::Open(key(1, "join"))));
 }
@@ -293,8 +289,8 @@ fn the_join_comes_before_tasks() {
 #[test]
 fn a_watch_of_an_attempt_that_is_over_is_ended() {
     let mut driver =
-        Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("ready", StepKind::WaitReady)]));
-    driver.on(Input::Instruction(mk_instruction(2, vec![mk_step("ready", StepKind::WaitReady)])));
+        Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("ready", JobKind::WaitReady)]));
+    driver.on(Input::Instruction(mk_instruction(2, vec![mk_step("ready", JobKind::WaitReady)])));
     assert!(driver.actions.contains(&Action::Cancel(key(1, "ready"))));
     assert_eq!(driver.ran(), [("ready".to_owned(), Mode::Fresh)]);
     driver.on(Input::Ended(key(1, "ready"), Ended::Stopped, 1));
@@ -304,7 +300,7 @@ fn a_watch_of_an_attempt_that_is_over_is_ended() {
 #[test]
 fn a_running_step_is_told_again_on_a_new_stream_with_its_latest_phase() {
     let mut driver =
-        Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("join", StepKind::JoinWorker)]));
+        Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]));
     driver.opened();
     let phase = Progress::Phase("kubelet-start".to_owned());
     driver.on(Input::Progress(key(1, "join"), phase.clone(), 7));
@@ -317,7 +313,7 @@ fn a_running_step_is_told_again_on_a_new_stream_with_its_latest_phase() {
 #[test]
 fn a_payload_that_does_not_open_fails_the_step_and_changes_nothing() {
     let mut driver =
-        Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("join", StepKind::JoinWorker)]));
+        Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]));
     let failure = Failure::untouched(Cause::PayloadUnreadable, "x");
     driver.on(Input::Ended(key(1, "join"), Ended::Failed(failure.clone()), 0));
     assert_eq!(driver.outcomes(), [Outcome::Failed(failure)]);
@@ -327,9 +323,9 @@ fn a_payload_that_does_not_open_fails_the_step_and_changes_nothing() {
 #[test]
 fn credentials_are_swept_once_the_join_is_recorded_and_not_between_its_parts() {
     let steps = vec![
-        mk_step("prepare", StepKind::JoinPrepare),
-        mk_step("etcd-join", StepKind::JoinEtcd),
-        mk_task("task-1", StepKind::Apply),
+        mk_step("prepare", JobKind::JoinPrepare),
+        mk_step("etcd-join", JobKind::JoinEtcd),
+        mk_step("job-1", JobKind::ApplyTokens),
     ];
     let mut instruction = mk_instruction(1, steps);
     instruction.steps[1].open = false;
@@ -337,7 +333,7 @@ fn credentials_are_swept_once_the_join_is_recorded_and_not_between_its_parts() {
     driver.opened();
     driver.succeed(&key(1, "prepare"));
     driver.on(Input::Opened { config_path: None, transient: vec!["/task".to_owned()] });
-    driver.succeed(&key(1, "task-1"));
+    driver.succeed(&key(1, "job-1"));
     assert_eq!(driver.phase.journal().litter, ["/k.yaml", "/task"]);
     instruction.steps.iter_mut().for_each(|step| step.done = true);
     driver.on(Input::Instruction(instruction));
@@ -348,9 +344,9 @@ fn credentials_are_swept_once_the_join_is_recorded_and_not_between_its_parts() {
 #[test]
 fn a_task_that_is_recorded_and_gone_is_forgotten() {
     let mut driver =
-        Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_task("task-1", StepKind::Apply)]));
+        Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("job-1", JobKind::ApplyTokens)]));
     driver.opened();
-    driver.succeed(&key(1, "task-1"));
+    driver.succeed(&key(1, "job-1"));
     driver.on(Input::Acknowledged(2));
     driver.on(Input::Instruction(mk_instruction(1, Vec::new())));
     assert!(driver.phase.journal().entries.is_empty());
@@ -358,11 +354,11 @@ fn a_task_that_is_recorded_and_gone_is_forgotten() {
 
 #[test]
 fn complete_means_recorded_and_nothing_left_to_tell() {
-    let complete = Instruction { complete: true, ..mk_instruction(1, vec![mk_task("task-1", StepKind::Apply)]) };
+    let complete = Instruction { complete: true, ..mk_instruction(1, vec![mk_step("job-1", JobKind::ApplyTokens)]) };
     let mut driver = Driver::instructed(Journal::default(), complete);
     assert!(!driver.phase.is_complete());
     driver.opened();
-    driver.succeed(&key(1, "task-1"));
+    driver.succeed(&key(1, "job-1"));
     assert!(!driver.phase.is_complete());
     driver.on(Input::Acknowledged(2));
     assert!(driver.phase.is_complete());

@@ -6,7 +6,7 @@ use crate::executor::News;
 use crate::instruction::{Payload, RequestsTask};
 use crate::phase::{Verdict, judge};
 
-fn mk_job(dir: &Path, attempt: u32, step: &str, kind: StepKind, mode: Mode) -> Job {
+fn mk_job(dir: &Path, attempt: u32, step: &str, kind: JobKind, mode: Mode) -> Job {
     Job {
         key: Key { attempt, step: step.to_owned() },
         kind,
@@ -14,7 +14,7 @@ fn mk_job(dir: &Path, attempt: u32, step: &str, kind: StepKind, mode: Mode) -> J
         node_name: "n1".to_owned(),
         payload: Payload::default(),
         requests: RequestsTask::default(),
-        endpoint: String::new(),
+        argument: String::new(),
         config_path: None,
         limit: None,
         state_dir: dir.to_owned(),
@@ -44,8 +44,8 @@ fn logged(dir: &Path) -> String {
 #[tokio::test]
 async fn every_verb_succeeds_and_leaves_one_line() {
     // About what a cluster alone can say there is nothing to play.
-    let silent = [StepKind::ObserveRequests, StepKind::ConcludeRequests, StepKind::ConfirmEndpoint];
-    for kind in StepKind::ALL.iter().copied().filter(|kind| !silent.contains(kind)) {
+    let silent = [JobKind::ObserveRequests, JobKind::ConcludeRequests, JobKind::ConfirmEndpoint];
+    for kind in JobKind::ALL.iter().copied().filter(|kind| !silent.contains(kind)) {
         let dir = tempfile::tempdir().unwrap();
         let (ended, progress) = play(Options::default(), mk_job(dir.path(), 1, "step", kind, Mode::Fresh)).await;
         assert!(matches!(ended, Ended::Succeeded(_)), "{kind:?}: {ended:?}");
@@ -58,10 +58,10 @@ async fn every_verb_succeeds_and_leaves_one_line() {
 async fn a_join_of_etcd_shows_itself_as_a_voter_and_a_watch_shows_not_ready_first() {
     let dir = tempfile::tempdir().unwrap();
     let options = Options { seed: "n1".to_owned(), ..Options::default() };
-    let (ended, _) = play(options.clone(), mk_job(dir.path(), 1, "etcd-join", StepKind::JoinEtcd, Mode::Fresh)).await;
+    let (ended, _) = play(options.clone(), mk_job(dir.path(), 1, "etcd-join", JobKind::JoinEtcd, Mode::Fresh)).await;
     let Ended::Succeeded(Seen { members: Some(members), .. }) = ended else { panic!("{ended:?}") };
     assert!(members.self_votes());
-    let (ended, progress) = play(options, mk_job(dir.path(), 1, "ready", StepKind::WaitReady, Mode::Fresh)).await;
+    let (ended, progress) = play(options, mk_job(dir.path(), 1, "ready", JobKind::WaitReady, Mode::Fresh)).await;
     assert!(matches!(&progress[0], Progress::Node(node) if node.found && !node.ready));
     assert!(matches!(ended, Ended::Succeeded(Seen { node: Some(node), .. }) if node.ready));
 }
@@ -71,10 +71,10 @@ async fn an_injected_failure_comes_at_its_step_and_attempt_only_and_leaves_no_li
     let dir = tempfile::tempdir().unwrap();
     let failure = Injection { attempt: 1, step: "join".to_owned(), cause: Cause::TokenExpired, clean: true };
     let options = Options { failures: vec![failure], ..Options::default() };
-    let (ended, _) = play(options.clone(), mk_job(dir.path(), 1, "join", StepKind::JoinWorker, Mode::Fresh)).await;
+    let (ended, _) = play(options.clone(), mk_job(dir.path(), 1, "join", JobKind::JoinWorker, Mode::Fresh)).await;
     assert!(matches!(ended, Ended::Failed(Failure { cause: Cause::TokenExpired, clean: true, .. })));
     assert_eq!(logged(dir.path()), "");
-    let (ended, _) = play(options, mk_job(dir.path(), 2, "join", StepKind::JoinWorker, Mode::Fresh)).await;
+    let (ended, _) = play(options, mk_job(dir.path(), 2, "join", JobKind::JoinWorker, Mode::Fresh)).await;
     assert!(matches!(ended, Ended::Succeeded(_)));
 }
 
@@ -84,17 +84,17 @@ async fn an_interrupted_call_that_had_ended_is_seen_as_done_and_one_that_had_not
     let rehearsal = Rehearsal::new(Options::default());
     let key = Key { attempt: 1, step: "join".to_owned() };
     assert_eq!(
-        judge(StepKind::JoinWorker, &rehearsal.evidence(&key, StepKind::JoinWorker, dir.path()), false),
+        judge(JobKind::JoinWorker, &rehearsal.evidence(&key, JobKind::JoinWorker, dir.path()), false),
         Verdict::Again
     );
-    play(Options::default(), mk_job(dir.path(), 1, "join", StepKind::JoinWorker, Mode::Fresh)).await;
+    play(Options::default(), mk_job(dir.path(), 1, "join", JobKind::JoinWorker, Mode::Fresh)).await;
     assert_eq!(
-        judge(StepKind::JoinWorker, &rehearsal.evidence(&key, StepKind::JoinWorker, dir.path()), false),
+        judge(JobKind::JoinWorker, &rehearsal.evidence(&key, JobKind::JoinWorker, dir.path()), false),
         Verdict::Completed
     );
     let etcd = Key { attempt: 1, step: "etcd-join".to_owned() };
     assert_eq!(
-        judge(StepKind::JoinEtcd, &rehearsal.evidence(&etcd, StepKind::JoinEtcd, dir.path()), false),
+        judge(JobKind::JoinEtcd, &rehearsal.evidence(&etcd, JobKind::JoinEtcd, dir.path()), false),
         Verdict::Again
     );
 }
@@ -102,9 +102,9 @@ async fn an_interrupted_call_that_had_ended_is_seen_as_done_and_one_that_had_not
 #[tokio::test]
 async fn what_is_done_twice_is_seen_and_a_reset_between_too() {
     let dir = tempfile::tempdir().unwrap();
-    play(Options::default(), mk_job(dir.path(), 1, "join", StepKind::JoinWorker, Mode::Fresh)).await;
-    play(Options::default(), mk_job(dir.path(), 1, "join", StepKind::JoinWorker, Mode::ResetFirst)).await;
-    play(Options::default(), mk_job(dir.path(), 1, "join", StepKind::JoinWorker, Mode::Remainder)).await;
+    play(Options::default(), mk_job(dir.path(), 1, "join", JobKind::JoinWorker, Mode::Fresh)).await;
+    play(Options::default(), mk_job(dir.path(), 1, "join", JobKind::JoinWorker, Mode::ResetFirst)).await;
+    play(Options::default(), mk_job(dir.path(), 1, "join", JobKind::JoinWorker, Mode::Remainder)).await;
     assert_eq!(logged(dir.path()), "1 join\n1 join reset\n1 join\n");
 }
 

@@ -8,7 +8,7 @@ use tracing::Instrument;
 
 use crate::error::Error;
 use crate::executor::{Feed, Job, News};
-use crate::instruction::{Key, Payload, StepKind};
+use crate::instruction::{JobKind, Key, Payload};
 use crate::kubeadm::Cause;
 use crate::phase::{Action, Input, Mode};
 use crate::report::{Ended, Failure, Report};
@@ -58,7 +58,7 @@ impl Session {
         self.phase.instruction().map(|instruction| instruction.node_name.clone()).unwrap_or_default()
     }
 
-    fn probe(&self, key: Key, kind: StepKind, again: bool) {
+    fn probe(&self, key: Key, kind: JobKind, again: bool) {
         tracing::info!(step = %key, "finding out what became of a call that was interrupted");
         let (executor, news, node_name) = (self.agent.executor.clone(), self.news.0.clone(), self.node_name());
         let state_dir = self.agent.settings.state_dir.clone();
@@ -96,11 +96,11 @@ impl Session {
         }
     }
 
-    fn call(&mut self, key: Key, kind: StepKind, mode: Mode) {
+    fn call(&mut self, key: Key, kind: JobKind, mode: Mode) {
         let payload = self.opened.take_if(|(opened, _)| *opened == key).map(|(_, payload)| payload).unwrap_or_default();
         let step = self.phase.instruction().and_then(|instruction| instruction.step(&key));
-        let asked = step.map(|step| (step.limit, step.requests.clone(), step.endpoint.clone()));
-        let (limit, requests, endpoint) = asked.unwrap_or_default();
+        let asked = step.map(|step| (step.limit, step.requests.clone(), step.argument.clone()));
+        let (limit, requests, argument) = asked.unwrap_or_default();
         let stop = CancellationToken::new();
         self.stops.insert(key.clone(), stop.clone());
         tracing::info!(step = %key, ?kind, ?mode, "step begins");
@@ -111,7 +111,7 @@ impl Session {
             node_name: self.node_name(),
             payload,
             requests,
-            endpoint,
+            argument,
             config_path: self.phase.journal().config_path.clone(),
             limit,
             state_dir: self.agent.settings.state_dir.clone(),

@@ -329,6 +329,7 @@ fn hello(facts: &Facts, preflight: &Preflight, generation: u64, rehearsed: bool,
         generation,
         rehearsed,
         instance,
+        job_kinds: muster_cluster::JobKind::ALL.iter().map(ToString::to_string).collect(),
         ..proto::Hello::default()
     }
 }

@@ -77,25 +77,24 @@ fn names_of_objects_cannot_become_options_of_kubectl() {
 }
 
 #[test]
-fn an_instruction_with_an_unknown_verb_is_refused_whole() {
-    let step = |kind| join::Step { id: "x".to_owned(), kind, limit_ms: 1500, ..join::Step::default() };
-    let message = |kind| join::Instruction {
+fn every_kind_is_read_and_an_instruction_with_an_unknown_one_is_refused_whole() {
+    let step =
+        |kind: &str| join::Step { id: "x".to_owned(), kind: kind.to_owned(), limit_ms: 1500, ..join::Step::default() };
+    let message = |kind: &str| join::Instruction {
         attempt: 1,
-        steps: vec![step(join::StepKind::Init as i32), step(kind)],
+        steps: vec![step("init"), step(kind)],
         ..join::Instruction::default()
     };
-    assert_eq!(instruction(message(99)), Err(WireError::StepKind { step: "x".to_owned(), kind: 99 }));
-    assert_eq!(instruction(message(0)), Err(WireError::StepKind { step: "x".to_owned(), kind: 0 }));
-    let read = instruction(message(join::StepKind::WaitReady as i32)).unwrap();
-    assert_eq!(read.steps[1].kind, StepKind::WaitReady);
-    assert_eq!(read.steps[1].limit, Some(Duration::from_millis(1500)));
-}
-
-#[test]
-fn every_verb_of_the_wire_is_known() {
-    let known: Vec<StepKind> = (1..=15).map(|number| kind(number).unwrap()).collect();
-    assert_eq!(known, StepKind::ALL);
-    assert_eq!(kind(16), None);
+    for kind in ["of-later", ""] {
+        assert_eq!(
+            instruction(message(kind)),
+            Err(WireError::UnknownKind { step: "x".to_owned(), kind: kind.to_owned() })
+        );
+    }
+    for kind in crate::instruction::JobKind::ALL {
+        let read = instruction(message(&kind.to_string())).unwrap();
+        assert_eq!((read.steps[1].kind, read.steps[1].limit), (*kind, Some(Duration::from_millis(1500))));
+    }
 }
 
 #[test]

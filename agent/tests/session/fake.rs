@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use muster_agent::host::SharedHost;
 use muster_agent::{Error, Executor, FactSource, Injection, Outcome, Rehearsal, RehearsalOptions, Settings, Token};
+use muster_cluster::JobKind;
 use muster_proto::enrolment::v1::enrolment_service_server::EnrolmentServiceServer;
 use muster_proto::join::v1 as join;
 use muster_proto::join::v1::join_service_server::JoinServiceServer;
@@ -52,7 +53,7 @@ pub(crate) struct World {
     pub(crate) tokens_seen: usize,
     pub(crate) nodes: BTreeMap<String, Known>,
     pub(crate) attempt: u32,
-    pub(crate) steps: Vec<(&'static str, join::StepKind, bool)>,
+    pub(crate) steps: Vec<(&'static str, JobKind, bool)>,
     pub(crate) hold: bool,
     pub(crate) recorded: BTreeSet<(String, u32, String)>,
     pub(crate) reports: Vec<(String, join::Report)>,
@@ -134,7 +135,7 @@ impl Fleet {
             tokens_seen: 0,
             nodes: BTreeMap::new(),
             attempt: 1,
-            steps: vec![("join", join::StepKind::JoinWorker, true), ("ready", join::StepKind::WaitReady, true)],
+            steps: vec![("join", JobKind::JoinWorker, true), ("ready", JobKind::WaitReady, true)],
             hold: false,
             recorded: BTreeSet::new(),
             reports: Vec::new(),

@@ -8,17 +8,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_agent::{Cause, Error, Injection, Outcome, Settings};
+use muster_cluster::JobKind;
 use muster_proto::join::v1 as join;
 
 use machine::MachineInMemory;
 
 use fake::{Fleet, SECRET, endless, failing, log, must_be_ready, pin_of_another_fleet, quick};
 
-const CONTROL_PLANE: [(&str, join::StepKind, bool); 4] = [
-    ("prepare", join::StepKind::JoinPrepare, true),
-    ("etcd-join", join::StepKind::JoinEtcd, true),
-    ("finish", join::StepKind::JoinFinish, true),
-    ("ready", join::StepKind::WaitReady, true),
+const CONTROL_PLANE: [(&str, JobKind, bool); 4] = [
+    ("prepare", JobKind::JoinPrepare, true),
+    ("etcd-join", JobKind::JoinEtcd, true),
+    ("finish", JobKind::JoinFinish, true),
+    ("ready", JobKind::WaitReady, true),
 ];
 
 #[tokio::test]
@@ -263,13 +264,13 @@ async fn a_machine_whose_certificate_no_listener_accepts_proves_itself_anew() {
 async fn a_custodians_tasks_are_done_while_its_own_node_is_not_ready() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     fleet.change(|world| {
-        world.steps.push(("task-1", join::StepKind::Apply, true));
-        world.steps.push(("task-2", join::StepKind::ListEtcdMembers, true));
+        world.steps.push(("job-1", JobKind::ApplyTokens, true));
+        world.steps.push(("job-2", JobKind::ListEtcdMembers, true));
     });
     must_be_ready(fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1")).end().await);
     let mut log = log(dir.path(), "n1");
     log.sort();
-    assert_eq!(log, ["1 join", "1 ready", "1 task-1", "1 task-2"]);
+    assert_eq!(log, ["1 join", "1 ready", "1 job-1", "1 job-2"]);
 }
 
 #[tokio::test]

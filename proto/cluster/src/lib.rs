@@ -3,7 +3,8 @@
 //!
 //! Reading order: [`ClusterSpec`], [`words`] (closed lists of words), [`names`] (what Kubernetes
 //! takes for a name), [`selector`] (which machine), [`check`](ClusterSpec::faults) (what can't be),
-//! [`changes`](ClusterSpec::changes) (what differs), [`cause`] (why a machine does not get in).
+//! [`changes`](ClusterSpec::changes) (what differs), [`cause`] (why a machine does not get in),
+//! [`job`] (what an agent can be asked to do), [`labelling`] (labels and taints of Nodes).
 //! What machines tell about themselves has one form too: [`facts`].
 //!
 //! Absent on purpose: what depends on a version of Kubernetes or of kubeadm, and what depends on
@@ -14,7 +15,9 @@ mod changes;
 pub mod check;
 pub mod claim;
 pub mod facts;
+pub mod job;
 pub mod json;
+pub mod labelling;
 pub mod names;
 pub mod selector;
 pub mod words;
@@ -27,6 +30,8 @@ use serde_json::Value;
 pub use cause::Cause;
 pub use check::Fault;
 pub use facts::{Facts, Preflight};
+pub use job::{JobKind, JobKinds, PermitKind};
+pub use labelling::{Labelling, Relabel};
 pub use names::NodeName;
 pub use selector::Selector;
 pub use words::{Access, Admission, Certificates, ClusterInfo, CsrApproval, Discovery, KeyAlgorithm, ProviderId, Role};
@@ -102,11 +107,11 @@ pub struct Pool {
     /// Which machines it is for.
     #[serde(rename = "match", default, skip_serializing_if = "is_default")]
     pub selector: Selector,
-    /// Labels of its Nodes. The kubelet sets those that it may; the leader sets the others, through
-    /// its link.
+    /// Labels of its Nodes. The kubelet sets those that it may; the leader or a custodian sets the
+    /// others, and what changes later.
     #[serde(default, skip_serializing_if = "is_default")]
     pub labels: BTreeMap<String, String>,
-    /// Taints that its Nodes register with, `key=value:Effect`; on control planes besides kubeadm's
+    /// Taints of its Nodes, `key=value:Effect`; on control planes besides kubeadm's
     /// own.
     #[serde(default, skip_serializing_if = "is_default")]
     pub taints: Vec<String>,

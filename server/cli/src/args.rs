@@ -5,6 +5,7 @@ mod backup;
 mod cluster;
 mod context;
 mod doctor;
+mod job;
 mod local;
 mod node;
 mod read;
@@ -28,6 +29,7 @@ pub use cluster::{
 };
 pub use context::ContextCommand;
 pub use doctor::{DoctorArgs, SupportArgs};
+pub use job::{FreePermitArgs, JobCommand, PermitCommand};
 pub use local::{
     CompletionArgs, DashboardArgs, Fault, HelpArgs, LeadAloneArgs, ManualArgs, PinArgs, RehearseArgs, ServeArgs,
     SnippetArgs, SnippetKind, StoppedArgs, StoppedBackupArgs, StorageCommand, VersionArgs,
@@ -196,6 +198,12 @@ pub enum Command {
     /// Approve, deny, retry, remove, lock and unlock nodes
     #[command(subcommand)]
     Node(NodeCommand),
+    /// Give a joined node a job; list jobs, and cancel one
+    #[command(subcommand)]
+    Job(JobCommand),
+    /// Free a permit whose holder is gone
+    #[command(subcommand)]
+    Permit(PermitCommand),
     /// Lines to paste into what boots the machines
     Snippet(SnippetArgs),
     /// Completion script of a shell
@@ -222,6 +230,7 @@ impl Command {
                 | Self::Version(_)
                 | Self::Cluster(ClusterCommand::List | ClusterCommand::Describe { .. })
                 | Self::Etcd(EtcdCommand::List(_))
+                | Self::Job(JobCommand::List { .. })
                 | Self::Operator(OperatorCommand::List)
                 | Self::Server(ServerCommand::List(_) | ServerCommand::Snapshot)
                 | Self::Token(TokenCommand::List)

@@ -13,9 +13,11 @@ mod etcd;
 mod events;
 mod get;
 mod help;
+mod job;
 mod join_command;
 mod node;
 mod operator;
+mod permit;
 mod phase;
 mod pin;
 mod seal;
@@ -35,7 +37,9 @@ mod tests;
 
 use muster_trust::Pin;
 
-use crate::args::{AuditCommand, BackupArgs, BackupCommand, ClusterCommand, Command, Globals, ImportArgs};
+use crate::args::{
+    AuditCommand, BackupArgs, BackupCommand, ClusterCommand, Command, Globals, ImportArgs, PermitCommand,
+};
 use crate::client::{Accept, Session, renewal};
 use crate::console::Console;
 use crate::context;
@@ -153,6 +157,8 @@ async fn call(command: Command, session: &Session, globals: &Globals, console: &
         Command::Authority(command) => authority::run(&command, session, console).await,
         Command::Server(command) => server::run(command, session, console).await,
         Command::Etcd(command) => etcd::run(command, session, cluster, console).await,
+        Command::Job(command) => job::run(command, session, cluster, console).await,
+        Command::Permit(PermitCommand::Free(args)) => permit::free(&args, session, cluster, console).await,
         Command::Seal(command) => seal::run(command, session, console).await,
         Command::Snippet(args) => snippet::run(&args, session, console).await,
         Command::Dashboard(_) => dashboard_link::run(session, console).await,

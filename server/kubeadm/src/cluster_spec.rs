@@ -63,11 +63,6 @@ fn check_pool(spec: &ClusterSpec, pool: &Pool, field: &str, faults: &mut Faults)
         // would be several.
         if !labels::is_key(key) || !labels::is_value(value) {
             faults.add(&format!("{field}.labels"), format!("{key:?}: {value:?} is no Kubernetes label"));
-        } else if !spec.is_linked() && !labels::kubelet_may_set(key) {
-            let problem = format!(
-                "a kubelet may not set {key} on its own Node; the leader sets it where the cluster is linked (access: linked)"
-            );
-            faults.add(&format!("{field}.labels"), problem);
         }
     }
     let needs_files = pool.role == Role::ControlPlane && external_etcd_files(&spec.kubeadm).is_some();
@@ -106,14 +101,10 @@ mod tests {
             let spec = ClusterSpec::from_json(&spec.to_string()).unwrap();
             faults(&spec).iter().map(ToString::to_string).collect::<Vec<_>>().join("\n")
         };
-        assert_eq!(said(json!({ "labels": { "rack": "7" } }), json!({})), "");
+        assert_eq!(said(json!({ "labels": { "rack": "7", "node-role.kubernetes.io/worker": "" } }), json!({})), "");
         for (pool, field) in [
             (json!({ "labels": { "a": "b,c=d" } }), "spec.pools[0].labels: "),
             (json!({ "labels": { "a=b": "c" } }), "spec.pools[0].labels: "),
-            (
-                json!({ "labels": { "node-role.kubernetes.io/worker": "" } }),
-                "spec.pools[0].labels: a kubelet may not set",
-            ),
             (json!({ "taints": ["x"] }), "spec.pools[0].taints: "),
         ] {
             let said = said(pool, json!({}));

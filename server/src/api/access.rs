@@ -45,6 +45,10 @@ const TABLE: &[(&str, Listener)] = &[
     ("/muster.admin.v1.AdminService/RenewToken", Listener::Operators),
     ("/muster.admin.v1.AdminService/CreateJoinCommand", Listener::Operators),
     ("/muster.admin.v1.AdminService/ListPermits", Listener::Operators),
+    ("/muster.admin.v1.AdminService/FreePermit", Listener::Operators),
+    ("/muster.admin.v1.AdminService/OrderJob", Listener::Operators),
+    ("/muster.admin.v1.AdminService/ListJobs", Listener::Operators),
+    ("/muster.admin.v1.AdminService/CancelJob", Listener::Operators),
     ("/muster.admin.v1.AdminService/ListEvents", Listener::Operators),
     ("/muster.admin.v1.AdminService/WatchEvents", Listener::Operators),
     ("/muster.admin.v1.AdminService/FollowLogs", Listener::Operators),
@@ -83,6 +87,7 @@ const ROLES: &[(OperatorRole, &[&str])] = &[
             "Watch",
             "ListTokens",
             "ListPermits",
+            "ListJobs",
             "ListEvents",
             "WatchEvents",
             "FollowLogs",
@@ -96,7 +101,11 @@ const ROLES: &[(OperatorRole, &[&str])] = &[
             "CreateDashboardLink",
         ],
     ),
-    (OperatorRole::Approve, &["ApproveNode", "DenyNode", "RetryNode", "LockNode", "UnlockNode"]),
+    // The kind of a job may ask for more.
+    (
+        OperatorRole::Approve,
+        &["OrderJob", "CancelJob", "ApproveNode", "DenyNode", "RetryNode", "LockNode", "UnlockNode"],
+    ),
 ];
 
 /// What an operator must be to call this path.
@@ -152,7 +161,9 @@ mod tests {
         }
         let role = |call: &str| role_for(&format!("/muster.admin.v1.AdminService/{call}"));
         assert_eq!((role("ListNodes"), role("ApproveNode")), (OperatorRole::Look, OperatorRole::Approve));
-        for call in ["CreateToken", "CreateJoinCommand", "TakeBackup", "RemoveNode", "AddOperator", "Anything"] {
+        for call in
+            ["CreateToken", "CreateJoinCommand", "TakeBackup", "RemoveNode", "AddOperator", "FreePermit", "Anything"]
+        {
             assert_eq!(role(call), OperatorRole::Administer, "{call}");
         }
     }

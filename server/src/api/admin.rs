@@ -8,6 +8,7 @@ mod call;
 mod clusters;
 mod events;
 mod import;
+mod jobs;
 mod logs;
 mod nodes;
 mod operators;
@@ -22,17 +23,18 @@ mod watch_events;
 
 use muster_proto::admin::v1::{
     AddOperatorRequest, ApplyClusterRequest, ApplyClusterResponse, ApproveNodeRequest, ApproveServerRequest, AuditLine,
-    Authorities, BackupPart, Cluster, ClusterList, CreateClusterRequest, CreateDashboardLinkRequest,
+    Authorities, BackupPart, CancelJobRequest, Cluster, ClusterList, CreateClusterRequest, CreateDashboardLinkRequest,
     CreateJoinCommandRequest, CreateServerTokenRequest, CreateTokenRequest, DashboardLink, DeleteClusterRequest, Event,
-    EventList, ExportAuditRequest, FinishRotationRequest, FinishUpgradeRequest, FollowLogsRequest,
-    GetAuthoritiesRequest, GetSealRequest, GetStatusRequest, ImportClusterRequest, JoinCommand, ListClustersRequest,
-    ListEventsRequest, ListNodesRequest, ListOperatorsRequest, ListPermitsRequest, ListServersRequest,
-    ListTokensRequest, LogLine, Node, NodeList, NodeRequest, Operator, OperatorCertificate, OperatorList, PermitList,
-    RemoveEtcdMemberRequest, RemoveServerRequest, RemoveWaitingRequest, RemoveWaitingResponse, RenewOperatorRequest,
-    RenewTokenRequest, RevokeOperatorRequest, RevokeTokenRequest, RotateAuthoritiesRequest, RotateDataKeyRequest, Seal,
-    Server as ServerView, ServerList, ServerRequest, SetClusterCredentialsRequest, Status as Overview,
-    TakeBackupRequest, TakeSnapshotRequest, TakeSnapshotResponse, Token, TokenList, TransferLeaderRequest,
-    TransferLeaderResponse, WatchRequest, WatchResponse, admin_service_server::AdminService,
+    EventList, ExportAuditRequest, FinishRotationRequest, FinishUpgradeRequest, FollowLogsRequest, FreePermitRequest,
+    FreePermitResponse, GetAuthoritiesRequest, GetSealRequest, GetStatusRequest, ImportClusterRequest, Job, JobList,
+    JoinCommand, ListClustersRequest, ListEventsRequest, ListJobsRequest, ListNodesRequest, ListOperatorsRequest,
+    ListPermitsRequest, ListServersRequest, ListTokensRequest, LogLine, Node, NodeList, NodeRequest, Operator,
+    OperatorCertificate, OperatorList, OrderJobRequest, PermitList, RemoveEtcdMemberRequest, RemoveServerRequest,
+    RemoveWaitingRequest, RemoveWaitingResponse, RenewOperatorRequest, RenewTokenRequest, RevokeOperatorRequest,
+    RevokeTokenRequest, RotateAuthoritiesRequest, RotateDataKeyRequest, Seal, Server as ServerView, ServerList,
+    ServerRequest, SetClusterCredentialsRequest, Status as Overview, TakeBackupRequest, TakeSnapshotRequest,
+    TakeSnapshotResponse, Token, TokenList, TransferLeaderRequest, TransferLeaderResponse, WatchRequest, WatchResponse,
+    admin_service_server::AdminService,
 };
 use tonic::{Request, Response, Status};
 
@@ -146,6 +148,22 @@ impl AdminService for Admin {
 
     async fn list_permits(&self, request: Request<ListPermitsRequest>) -> RpcResult<PermitList> {
         clusters::list_permits(&self.server, request)
+    }
+
+    async fn free_permit(&self, request: Request<FreePermitRequest>) -> RpcResult<FreePermitResponse> {
+        jobs::free_permit(&self.server, request).await
+    }
+
+    async fn order_job(&self, request: Request<OrderJobRequest>) -> RpcResult<Job> {
+        jobs::order(&self.server, request).await
+    }
+
+    async fn list_jobs(&self, request: Request<ListJobsRequest>) -> RpcResult<JobList> {
+        jobs::list(&self.server, request)
+    }
+
+    async fn cancel_job(&self, request: Request<CancelJobRequest>) -> RpcResult<Job> {
+        jobs::cancel(&self.server, request).await
     }
 
     async fn list_events(&self, request: Request<ListEventsRequest>) -> RpcResult<EventList> {

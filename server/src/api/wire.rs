@@ -4,6 +4,7 @@ pub mod cluster;
 pub mod etcd;
 pub mod event;
 pub mod instruction;
+pub mod job;
 pub mod node;
 pub mod permit;
 pub mod report;

@@ -11,29 +11,15 @@ mod tasks;
 use std::collections::BTreeSet;
 
 use muster_state::{
-    ClusterId, NodeId, State,
-    command::{CompleteTask, DropEtcdLearner, GrantPermit, Instruct, JudgePreflight, OpenTask, RetryNode, Sweep},
+    ClusterId, Command, NodeId, State,
+    command::{RetryNode, Sweep},
 };
 
 /// One thing to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Planned {
-    /// Pass judgement on a preflight report.
-    Judge(JudgePreflight),
-    /// Pass a permit on.
-    Grant(GrantPermit),
-    /// Take out what a failed join left in etcd.
-    DropLearner(DropEtcdLearner),
-    /// Start a node's attempt.
-    Instruct(Instruct),
-    /// Let a failed node try again.
-    Retry(RetryNode),
-    /// Give a custodian something to do.
-    CustodianTask(OpenTask),
-    /// Take a task from a custodian whose agent is away.
-    EndTask(CompleteTask),
-    /// End what time has ended.
-    Sweep(Sweep),
+    /// Propose a command.
+    Propose(Box<Command>),
     /// Mint a bootstrap token for a node. Minting needs randomness and the sealer, so it is not a
     /// command.
     Mint {
@@ -42,6 +28,12 @@ pub enum Planned {
         /// For whom.
         node: NodeId,
     },
+}
+
+impl Planned {
+    fn propose(command: impl Into<Command>) -> Self {
+        Self::Propose(Box::new(command.into()))
+    }
 }
 
 /// What the planner may look at.
@@ -53,7 +45,8 @@ pub struct View<'a> {
     pub now_ms: u64,
     /// Nodes with a stream to this server.
     pub attached: &'a BTreeSet<NodeId>,
-    /// Whether to look for what time has ended too, which is a look at every token.
+    /// Whether to look for what time has ended too, which is a look at every token, and for Nodes
+    /// that lack labels.
     pub sweeps: bool,
 }
 
@@ -61,7 +54,7 @@ pub struct View<'a> {
 pub fn plan(view: View<'_>) -> Vec<Planned> {
     let mut planned = Vec::new();
     if view.sweeps && Sweep::is_due(view.state, view.now_ms) {
-        planned.push(Planned::Sweep(Sweep {}));
+        planned.push(Planned::propose(Sweep {}));
     }
     planned.extend(retries(view));
     planned.extend(preflight::plan(view));
@@ -79,7 +72,7 @@ fn retries(view: View<'_>) -> impl Iterator<Item = Planned> {
         let due =
             node.failure.as_ref().is_some_and(|failure| failure.retry_at_ms != 0 && view.now_ms >= failure.retry_at_ms);
         let ready = due && node.locked.is_none() && node.is_proven() && node.has_stopped();
-        ready.then(|| Planned::Retry(RetryNode { node: node.id.clone(), automatic: true }))
+        ready.then(|| Planned::propose(RetryNode { node: node.id.clone(), automatic: true }))
     })
 }
 

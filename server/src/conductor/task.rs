@@ -84,16 +84,8 @@ fn attached(state: &State, live: &BTreeSet<u64>) -> BTreeSet<NodeId> {
 }
 
 async fn carry_out(server: &Server, planned: Planned) {
-    let ledger = &server.ledger;
     let result = match planned {
-        Planned::Judge(command) => ledger.propose(command).await,
-        Planned::Grant(command) => ledger.propose(command).await,
-        Planned::DropLearner(command) => ledger.propose(command).await,
-        Planned::Instruct(command) => ledger.propose(command).await.map(|_attempt| ()),
-        Planned::Retry(command) => ledger.propose(command).await,
-        Planned::CustodianTask(command) => ledger.propose(command).await.map(|_number| ()),
-        Planned::EndTask(command) => ledger.propose(command).await,
-        Planned::Sweep(command) => ledger.propose(command).await,
+        Planned::Propose(command) => server.ledger.propose(*command).await.map(drop),
         Planned::Mint { cluster, node } => mint(server, cluster, node).await,
     };
     match result {

@@ -81,6 +81,7 @@ async fn session(server: &Server, id: &ClusterId) -> Result<Infallible, Trouble>
     let work = async {
         tokio::try_join!(
             nodes::watch(client.clone(), &server.ledger, id, &listed),
+            nodes::relabel(client.clone(), &server.ledger, id),
             only_if(approves, requests::watch(client.clone(), &server.ledger, id, &listed)),
             only_if(makes_secrets, tokens::keep(client.clone(), server, id)),
             only_if(makes_secrets, certificates::keep(client.clone(), server, id)),

@@ -1,19 +1,19 @@
 //! What Nodes say, into the log: only what Muster's own nodes are concerned by, and only what is
-//! new. And labels that no kubelet may set on itself.
+//! new. And the labels and taints of their pools.
 
-use std::{collections::BTreeMap, convert::Infallible};
+use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
 use k8s_openapi::api::core::v1::Node;
 use kube::{
     Api, Client, ResourceExt as _,
     api::{Patch, PatchParams},
 };
-use muster_kubeadm::labels;
+use muster_cluster::labelling::kubelet_may_set;
 use muster_state::{
     ClusterId, NodeId, NodeName,
-    command::ObserveNodes,
+    command::{ObserveNodes, RecordLabels},
     limits,
-    record::{ApiNode, Node as Record},
+    record::{ApiNode, Node as Record, Relabel},
 };
 
 use super::{
@@ -22,6 +22,9 @@ use super::{
     trouble::Trouble,
 };
 use crate::ledger::Ledger;
+
+/// How often it is looked whether Nodes lack a change of their pool.
+const RELABEL_TICK: Duration = Duration::from_secs(2);
 
 type ApiNodes = BTreeMap<NodeName, Option<ApiNode>>;
 
@@ -60,7 +63,7 @@ impl Follower<Node> for Nodes<'_> {
         };
         note(self.ledger, self.cluster, seen, all).await?;
         for (node, labels) in bare {
-            set(self.api, &node, &labels).await?;
+            patch(self.api, &node, serde_json::json!({ "metadata": { "labels": labels } })).await?;
         }
         Ok(())
     }
@@ -78,19 +81,49 @@ impl Nodes<'_> {
             Some(cluster.spec.pool(&record.placement()?.pool)?.labels.clone())
         })?;
         let is_set = |key: &str, value: &str| node.labels().get(key).is_some_and(|is| is == value);
-        let lacks = wanted.into_iter().filter(|(key, value)| !labels::kubelet_may_set(key) && !is_set(key, value));
+        let lacks = wanted.into_iter().filter(|(key, value)| !kubelet_may_set(key) && !is_set(key, value));
         let lacks: BTreeMap<String, String> = lacks.collect();
         (!lacks.is_empty()).then(|| (node.name_any(), lacks))
     }
 }
 
-async fn set(api: &Api<Node>, name: &str, labels: &BTreeMap<String, String>) -> Result<(), Trouble> {
-    let patch = Patch::Merge(serde_json::json!({ "metadata": { "labels": labels } }));
-    match answer("labels of a Node", api.patch(name, &PatchParams::default(), &patch)).await {
-        Ok(_) | Err(Trouble::Absent | Trouble::Conflict) => Ok(()),
+/// Brings changes of pools' labels and taints to Nodes that exist, until something goes wrong.
+pub(super) async fn relabel(client: Client, ledger: &Ledger, cluster: &ClusterId) -> Result<Infallible, Trouble> {
+    let api = Api::all(client);
+    loop {
+        match ledger.read(|state| state.relabel_due(state.clusters.get(cluster)?)) {
+            Some(relabel) if relabel_all(&api, &relabel).await? => {
+                ledger.propose(RecordLabels { cluster: cluster.clone(), relabel }).await?;
+            }
+            Some(_) | None => tokio::time::sleep(RELABEL_TICK).await,
+        }
+    }
+}
+
+/// False if it must be done again. A Node that is not there needs nothing.
+async fn relabel_all(api: &Api<Node>, relabel: &Relabel) -> Result<bool, Trouble> {
+    for name in &relabel.nodes {
+        let node = match answer("a Node", api.get(name.as_str())).await {
+            Err(Trouble::Absent) => continue,
+            found => serde_json::json!(found?),
+        };
+        if let Some(change) = relabel.patch(&node)
+            && !patch(api, name.as_str(), change).await?
+        {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// False if the API server did not take it.
+async fn patch(api: &Api<Node>, name: &str, change: serde_json::Value) -> Result<bool, Trouble> {
+    match answer("labels of a Node", api.patch(name, &PatchParams::default(), &Patch::Merge(change))).await {
+        Ok(_) | Err(Trouble::Absent) => Ok(true),
+        Err(Trouble::Conflict) => Ok(false),
         Err(Trouble::Rejected(why)) => {
-            tracing::warn!(node = %name, err = %why, "the API server does not take labels of a Node");
-            Ok(())
+            tracing::warn!(node = %name, err = %why, "the API server does not take labels or taints of a Node");
+            Ok(false)
         }
         Err(other) => Err(other),
     }

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use muster_state::{
-    ClusterId,
+    ClusterId, JobId,
     command::OpenTask,
-    record::{TaskKind, TaskState},
+    record::{JobState, Task},
 };
 use tokio::time::timeout;
 
@@ -18,7 +18,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(25);
 ///
 /// # Errors
 /// A sentence: why it failed, or why nobody could be asked.
-pub async fn run(server: &Server, cluster: &ClusterId, kind: TaskKind) -> Result<(), String> {
+pub async fn run(server: &Server, cluster: &ClusterId, task: Task) -> Result<(), String> {
     let custodian = server.ledger.read(|state| {
         let attached = state.custodians(cluster).filter(|node| node.attached.is_some());
         attached.min_by_key(|node| node.missed_tasks).map(|node| node.id.clone())
@@ -26,16 +26,15 @@ pub async fn run(server: &Server, cluster: &ClusterId, kind: TaskKind) -> Result
     let custodian =
         custodian.ok_or("no joined control plane's agent is attached, and nobody else can ask the cluster")?;
     let mut watch = server.ledger.watch(|_| true);
-    let task = OpenTask { cluster: cluster.clone(), kind, custodian };
-    let number = server.ledger.propose(task).await.map_err(|err| err.to_string())?;
+    let task = OpenTask { cluster: cluster.clone(), task, custodian: custodian.clone() };
+    let id = JobId::numbered(server.ledger.propose(task).await.map_err(|err| err.to_string())?);
     let answered = timeout(ANSWER_WITHIN, async {
         loop {
-            let task =
-                server.ledger.read(|state| state.tasks.get(&number).map(|task| (task.state, task.problem.clone())));
-            match task {
-                Some((TaskState::Done, _)) => return Ok(()),
-                Some((TaskState::Failed, problem)) => return Err(problem),
-                Some((TaskState::Open, _)) => {}
+            let job = server.ledger.read(|state| state.nodes.get(&custodian)?.job(&id).cloned());
+            match job.map(|job| (job.state, job.evidence.message)) {
+                Some((JobState::Done, _)) => return Ok(()),
+                Some((JobState::Failed | JobState::Cancelled, problem)) => return Err(problem),
+                Some((JobState::Waiting | JobState::Running, _)) => {}
                 None => return Err("its custodian was taken away meanwhile; try again".to_owned()),
             }
             watch.changed().await.map_err(|stopped| stopped.to_string())?;

@@ -105,7 +105,7 @@ mod tests {
     use muster_state::fixture::{self, CLUSTER, mk_state};
     use muster_state::{
         facts::Preflight,
-        record::{Step, StepKind, StepState},
+        record::{Job, JobKind, JobState},
     };
 
     use super::*;
@@ -113,18 +113,18 @@ mod tests {
     /// A cluster whose control planes and workers run these versions.
     fn mk_running(control_planes: &[&str], workers: &[&str]) -> State {
         let mut state = mk_state();
-        let joined = |state: &mut State, id: muster_state::NodeId, version: &str, kind: StepKind| {
+        let joined = |state: &mut State, id: muster_state::NodeId, version: &str, kind: JobKind| {
             let node = state.nodes.get_mut(&id).unwrap();
-            node.steps = vec![Step { state: StepState::Done, ..Step::waiting(kind) }];
+            node.steps = vec![Job { state: JobState::Done, ..Job::steps(&id, &[kind], 0).remove(0) }];
             node.preflight = Some(Preflight { kubelet_version: version.into(), ..Preflight::default() });
         };
         for (number, version) in control_planes.iter().enumerate() {
             let id = fixture::control_plane(&mut state, &format!("c{number}"), &format!("cp{number}"));
-            joined(&mut state, id, version, StepKind::Init);
+            joined(&mut state, id, version, JobKind::Init);
         }
         for (number, version) in workers.iter().enumerate() {
             let id = fixture::worker(&mut state, &format!("w{number}"));
-            joined(&mut state, id, version, StepKind::JoinWorker);
+            joined(&mut state, id, version, JobKind::JoinWorker);
         }
         state.clusters.get_mut(&CLUSTER.into()).unwrap().initialised = true;
         state

@@ -1,6 +1,6 @@
 //! Muster leaves a cluster, and the cluster stays well.
 
-use muster_state::{Refusal, Request, command::DeleteCluster, record::TaskKind};
+use muster_state::{Refusal, Request, command::DeleteCluster, record::Task};
 
 use super::{Server, ask_custodian};
 use crate::ledger::ProposeError;
@@ -18,7 +18,7 @@ pub async fn run(server: &Server, request: Request, command: DeleteCluster) -> R
     });
     let mut is_restored = false;
     if is_due == Ok(true) {
-        match ask_custodian::run(server, &command.id, TaskKind::RestoreRenewals).await {
+        match ask_custodian::run(server, &command.id, Task::RestoreRenewals).await {
             Ok(()) => is_restored = true,
             Err(why) => {
                 tracing::warn!(cluster = %command.id, why, "a cluster is left that approves no renewals of kubelets")

@@ -10,8 +10,8 @@ mod task;
 use anyhow::{Context as _, anyhow};
 use muster_kubeadm::{certificate_key::CertificateKey, endpoint::Endpoint, token, version::KubernetesVersion};
 use muster_state::{
-    ClusterId, NodeId, TokenId,
-    record::{BootstrapToken, Cluster, CustodianTask, Node, Placement, StepKind},
+    ClusterId, JobId, NodeId, TokenId,
+    record::{BootstrapToken, Cluster, Job, JobKind, Node, Placement, Task},
 };
 use zeroize::Zeroizing;
 
@@ -62,43 +62,41 @@ struct Records {
     node: Node,
     place: Placement,
     tokens: Vec<BootstrapToken>,
-    task: Option<CustodianTask>,
+    job: Job,
 }
 
-/// The payload of one step of a node (a task's step id included).
-pub fn render(server: &Server, node: &NodeId, step: &str) -> anyhow::Result<Payload> {
-    let records = records(server, node, step)?;
-    if let Some(task) = &records.task {
-        return task::render(server, &records, task);
-    }
-    let kind =
-        records.node.step(step).map(|step| step.kind).with_context(|| format!("node {node} has no step {step}"))?;
-    match kind {
-        StepKind::Init => init::render(server, &records),
-        StepKind::Custodian => task::custodian(&records),
-        StepKind::JoinPrepare
-        | StepKind::JoinEtcd
-        | StepKind::JoinFinish
-        | StepKind::JoinWhole
-        | StepKind::JoinWorker => join::render(server, &records, kind),
-        StepKind::WaitReady | StepKind::Reset => Ok(Payload::default()),
+/// Whether a job of that kind has a payload.
+pub(super) fn is_needed(kind: JobKind) -> bool {
+    use JobKind::{ApplyTokens, Custodian, DeleteTokens, RestoreRenewals, UploadCertificates};
+    kind.is_join_call() || matches!(kind, Custodian | ApplyTokens | DeleteTokens | UploadCertificates | RestoreRenewals)
+}
+
+/// The payload of one job of a node.
+pub fn render(server: &Server, node: &NodeId, job: &JobId) -> anyhow::Result<Payload> {
+    let records = records(server, node, job)?;
+    match (records.job.task(), records.job.kind) {
+        (Some(task), _) => task::render(server, &records, task),
+        (None, JobKind::Init) => init::render(server, &records),
+        (None, JobKind::Custodian) => task::custodian(&records),
+        (None, kind) if kind.is_join_call() => join::render(server, &records, kind),
+        (None, _) => Ok(Payload::default()),
     }
 }
 
-fn records(server: &Server, id: &NodeId, step: &str) -> anyhow::Result<Records> {
+fn records(server: &Server, id: &NodeId, job: &JobId) -> anyhow::Result<Records> {
     server.ledger.read(|state| {
         let node = state.node(id)?.clone();
         let place = node.placement().cloned().ok_or_else(|| anyhow!("node {id} has not been admitted"))?;
         let cluster = state.cluster(&place.cluster)?.clone();
-        let task = CustodianTask::number_of(step).and_then(|number| state.tasks.get(&number)).cloned();
+        let job = node.job(job).cloned().ok_or_else(|| anyhow!("node {id} has no job {job}"))?;
         let of_node = node.bootstrap_token.iter();
-        let wanted: Vec<&TokenId> = match task.as_ref().map(|task| &task.kind) {
-            Some(muster_state::record::TaskKind::ApplyTokens(tokens)) => tokens.iter().collect(),
+        let wanted: Vec<&TokenId> = match job.task() {
+            Some(Task::ApplyTokens(tokens)) => tokens.iter().collect(),
             Some(_) => Vec::new(),
             None => of_node.chain(cluster.first_token.iter()).collect(),
         };
         let tokens = wanted.into_iter().filter_map(|id| state.bootstrap_tokens.get(id)).cloned().collect();
-        Ok(Records { cluster, node, place, tokens, task })
+        Ok(Records { cluster, node, place, tokens, job })
     })
 }
 

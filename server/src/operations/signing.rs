@@ -9,9 +9,9 @@ use muster_cluster::Cause;
 use muster_proto::join::v1::{File as WireFile, SealContext, StepPayload};
 use muster_secrets::pki::{CertificateRequest, LeafTerms};
 use muster_state::{
-    Bytes, Digest, NodeId, Refusal,
-    command::{CompleteTask, IssueCertificate, RenewIdentity, Report, StepOutcome, TaskOutcome},
-    record::{Certificate, CustodianTask, StepKind},
+    Bytes, Digest, JobId, NodeId, Refusal,
+    command::{IssueCertificate, JobOutcome, RenewIdentity, Report},
+    record::{Certificate, JobKind},
 };
 use muster_trust::{
     Role, SpiffeId,
@@ -24,7 +24,7 @@ use zeroize::Zeroizing;
 
 use super::{
     NotAVoter, Server,
-    instruction::{StepOf, Task},
+    instruction::JobOf,
     payload::{self, File, Payload},
 };
 use crate::{
@@ -113,7 +113,7 @@ async fn bind_next(server: &Server, node: &NodeId, renewal: Renewal) -> Result<(
 pub async fn payload(
     server: &Server,
     node: &NodeId,
-    (attempt, step): (u32, &StepOf),
+    (attempt, step): (u32, &JobOf),
     sealing_key: &Bytes,
 ) -> Result<Option<SealedToNode>, SignError> {
     server.keys()?;
@@ -121,29 +121,23 @@ pub async fn payload(
         Ok(sealed) => return Ok(Some(sealed)),
         Err(err) => format!("what this step needs can't be made: {err:#}"),
     };
-    tracing::error!(%node, step = step.id, %why, "a step has failed");
-    let recorded = if let Some(number) = CustodianTask::number_of(&step.id) {
-        let outcome = TaskOutcome::Failed(why);
-        server.ledger.propose(CompleteTask { number, node: node.clone(), outcome }).await
-    } else {
-        // The machine has got nothing, and is as its earlier steps have left it.
-        let clean = !matches!(step.task, Task::Own(StepKind::JoinEtcd | StepKind::JoinFinish));
-        let outcome = StepOutcome::Failed { cause: Cause::InvalidConfiguration.to_string(), message: why, clean };
-        let report = Report { node: node.clone(), attempt, step: step.id.clone(), outcome, elapsed_ms: 0 };
-        server.ledger.propose(report).await
-    };
-    recorded.map(|()| None).map_err(SignError::from)
+    tracing::error!(%node, step = %step.id, %why, "a step has failed");
+    // The machine has got nothing, and is as its earlier steps have left it.
+    let clean = !matches!(step.kind, JobKind::JoinEtcd | JobKind::JoinFinish);
+    let outcome = JobOutcome::Failed { cause: Cause::InvalidConfiguration.to_string(), message: why, clean };
+    server.ledger.propose(Report { attempt, ..Report::new(node.clone(), step.id.clone(), outcome) }).await?;
+    Ok(None)
 }
 
 fn sealed(
     server: &Server,
     node: &NodeId,
-    (attempt, step): (u32, &str),
+    (attempt, step): (u32, &JobId),
     sealing_key: &Bytes,
 ) -> anyhow::Result<SealedToNode> {
     let payload = encode(payload::render(server, node, step)?);
     let (fleet, node_id) = (server.fleet.to_string(), node.to_string());
-    let context = SealContext { fleet, node_id, attempt, step: step.to_owned() };
+    let context = SealContext { fleet, node_id, attempt, step: step.to_string() };
     let key = SealingPublicKey::from_bytes(&sealing_key.0)?;
     seal_to(&key, &context.encode_to_vec(), &payload).context("sealing a payload")
 }

@@ -40,7 +40,6 @@ pub fn may_forward(from: ServerId, votes: bool, command: &Command) -> Right {
             Right::For(hello.node.clone())
         }
         Command::Report(report) => Right::For(report.node.clone()),
-        Command::CompleteTask(done) => Right::For(done.node.clone()),
         _ => Right::No,
     }
 }

@@ -54,15 +54,14 @@ impl Action {
             Command::RecordRollback(it) => format!("a forgotten certificate of {} for key {}", node(&it.node), it.key),
             Command::LockNode(it) => node(&it.node),
             Command::UnlockNode(it) => node(&it.node),
+            Command::OrderJob(it) => format!("job {} {:?} for {}", it.kind, it.argument, node(&it.node)),
+            Command::CancelJob(it) => it.job.to_string(),
+            Command::FreePermit(it) => {
+                format!("permit {} of cluster {}, held by {}", it.kind, cluster(&it.cluster), node(&it.holder))
+            }
             Command::Release(it) => {
                 by.clone_from(&it.caller);
-                format!(
-                    "secrets of step {} (attempt {}) to {} with key {}",
-                    it.step,
-                    it.attempt,
-                    node(&it.node),
-                    it.key
-                )
+                format!("secrets of step {} (attempt {}) to {} with key {}", it.job, it.attempt, node(&it.node), it.key)
             }
             Command::ReleaseJoinCommand(it) => {
                 by.clone_from(&it.caller);
@@ -89,7 +88,6 @@ impl Action {
             Command::FinishUpgrade(_) => "the version of the state".to_owned(),
             Command::RetryNode(_)
             | Command::IssueCertificate(_)
-            | Command::ConfirmIdentity(_)
             | Command::RenewIdentity(_)
             | Command::RecordHello(_)
             | Command::RecordDetached(_)
@@ -99,9 +97,8 @@ impl Action {
             | Command::MintBootstrapToken(_)
             | Command::OpenTask(_)
             | Command::Report(_)
-            | Command::CompleteTask(_)
+            | Command::RecordLabels(_)
             | Command::ReplaceCertificateKey(_)
-            | Command::FreePermit(_)
             | Command::RecordTokenMisuse(_)
             | Command::Sweep(_)
             | Command::RequestServer(_)

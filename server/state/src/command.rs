@@ -12,10 +12,9 @@ use crate::{Digest, Refusal, State, limits, state::Context, weight::Effect};
 mod add_operator;
 mod approve_node;
 mod approve_server;
+mod cancel_job;
 mod compare_state;
 mod compare_tokens;
-mod complete_task;
-mod confirm_identity;
 mod create_cluster;
 mod create_enrolment_token;
 mod create_server_token;
@@ -43,10 +42,12 @@ mod move_tokens;
 mod observe_etcd;
 mod observe_nodes;
 mod open_task;
+mod order_job;
 mod promote_server;
 mod record_copy;
 mod record_detached;
 mod record_hello;
+mod record_labels;
 mod record_link;
 mod record_rollback;
 mod record_server;
@@ -128,12 +129,32 @@ pub trait TypedCommand: Into<Command> + Clone + Send + 'static {
     /// What the proposer gets.
     type Reply: Send + 'static;
 
+    /// Its name, for logs and traces.
+    fn name(&self) -> &'static str;
+
     /// Carries it out.
     fn apply(self, state: &mut State, context: Context) -> Result<Self::Reply, Refusal>;
 
     /// Takes the typed reply out of the one that travelled through the log; `None` for another
     /// command's.
     fn reply(reply: Reply) -> Option<Self::Reply>;
+}
+
+/// Any command, for whoever does not look into the reply.
+impl TypedCommand for Command {
+    type Reply = Reply;
+
+    fn name(&self) -> &'static str {
+        Command::name(self)
+    }
+
+    fn apply(self, state: &mut State, context: Context) -> Result<Reply, Refusal> {
+        Command::apply(self, state, context)
+    }
+
+    fn reply(reply: Reply) -> Option<Reply> {
+        Some(reply)
+    }
 }
 
 macro_rules! commands {
@@ -182,6 +203,7 @@ macro_rules! commands {
 
         impl TypedCommand for $command {
             type Reply = $reply;
+            fn name(&self) -> &'static str { stringify!($command) }
             fn apply(self, state: &mut State, context: Context) -> Result<$reply, Refusal> {
                 $command::apply(self, state, context)
             }
@@ -201,7 +223,6 @@ commands! {
     renew_enrolment_token::RenewEnrolmentToken: Changes -> u64,
     enrol::Enrol: Adds -> enrol::Enrolled,
     issue_certificate::IssueCertificate: Changes -> crate::record::Certificate,
-    confirm_identity::ConfirmIdentity: Changes -> crate::NodeId,
     renew_identity::RenewIdentity: Changes -> u64,
     approve_node::ApproveNode: Changes -> (),
     deny_node::DenyNode: Spares -> (),
@@ -223,7 +244,9 @@ commands! {
     revoke_operator::RevokeOperator: Spares -> (),
     renew_operator::RenewOperator: Spares -> (),
     report::Report: Changes -> (),
-    complete_task::CompleteTask: Changes -> (),
+    order_job::OrderJob: Changes -> u64,
+    cancel_job::CancelJob: Spares -> (),
+    record_labels::RecordLabels: Changes -> (),
     replace_certificate_key::ReplaceCertificateKey: Changes -> (),
     free_permit::FreePermit: Spares -> (),
     record_token_misuse::RecordTokenMisuse: Spares -> (),
@@ -262,13 +285,11 @@ commands! {
     record_rollback::RecordRollback: Spares -> (),
 }
 
-pub use complete_task::TaskOutcome;
 pub use enrol::Enrolled;
 pub(crate) use judge_preflight::JUDGED;
 pub use move_certificates::CertificatesStep;
 pub use move_tokens::TokenStep;
 pub use observe_etcd::EtcdSeen;
-pub(crate) use open_task::drop_tasks;
-pub use report::StepOutcome;
+pub use report::JobOutcome;
 pub use request_server::ServerRequested;
 pub use reseal_secrets::Resealed;

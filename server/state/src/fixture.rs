@@ -4,11 +4,14 @@ use std::collections::BTreeMap;
 
 use crate::{
     Bytes, ClusterId, Digest, FleetId, NodeId, NodeName, NodeTokens, Sealed, State, TokenId,
-    command::{ApproveNode, CreateCluster, CreateEnrolmentToken, Enrol, FoundFleet, MintBootstrapToken, RecordHello},
+    command::{
+        ApproveNode, CreateCluster, CreateEnrolmentToken, Enrol, FoundFleet, JobOutcome, MintBootstrapToken,
+        RecordHello,
+    },
     facts::{Facts, Preflight, Selector},
     record::{
-        Admission, Attachment, CaCertificate, ClusterSpec, CsrApproval, KeyAlgorithm, Kubernetes, Origin, Pool,
-        Purpose, Role, SealedSecret,
+        Admission, Attachment, CaCertificate, ClusterSpec, CsrApproval, EtcdMember, JobKinds, KeyAlgorithm, Kubernetes,
+        Origin, Pool, Purpose, Role, SealedSecret,
     },
     version,
 };
@@ -155,12 +158,23 @@ pub fn mk_hello(node: &NodeId, facts: Facts, stream: Option<Attachment>) -> Reco
         facts,
         preflight: Preflight::default(),
         rehearsed: true,
+        job_kinds: JobKinds::EVERY,
         stream,
         key: None,
         instance: 0,
         streams: 0,
         relayed: false,
     }
+}
+
+/// A success as an agent reports it.
+pub fn done(members: Option<Vec<EtcdMember>>) -> JobOutcome {
+    JobOutcome::Succeeded { members, observation: None, summary: String::new() }
+}
+
+/// A failure that has changed nothing.
+pub fn failed(message: &str) -> JobOutcome {
+    JobOutcome::Failed { cause: "Unknown".into(), message: message.into(), clean: true }
 }
 
 /// A machine that waits for an operator.

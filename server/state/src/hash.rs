@@ -14,7 +14,7 @@ pub(crate) const PARTS: u64 = 64;
 impl State {
     /// Adds the records that the changes concern, as they are now: equal states add equal bytes.
     pub fn hash_changed(&self, changes: &BTreeSet<Change>, hash: &mut Sha256) {
-        let counters = (self.version, self.now_ms, self.last_event, self.last_task, self.last_server, self.audit.head);
+        let counters = (self.version, self.now_ms, self.last_event, self.last_job, self.last_server, self.audit.head);
         add(hash, &counters);
         for change in changes {
             match change {
@@ -38,7 +38,6 @@ impl State {
         add_part(hash, part, &self.removed_nodes);
         add_part(hash, part, &self.enrolment_tokens);
         add_part(hash, part, &self.bootstrap_tokens);
-        add_part(hash, part, &self.tasks);
         add_part(hash, part, &self.servers);
         add_part(hash, part, &self.server_tokens);
         add_part(hash, part, &self.operators);

@@ -1,4 +1,4 @@
-//! Identifiers. All are minted by the proposer; the state only compares them.
+//! Identifiers. All but those of jobs are minted by the proposer; the state only compares them.
 
 use std::fmt;
 
@@ -50,6 +50,19 @@ text_id! {
     /// A machine (a UUID, minted at its first enrolment).
     NodeId
 }
+text_id! {
+    /// A job: the name of a step within its attempt, such as `init`, or `job-<n>` for a task or an
+    /// order, which is unique in the fleet for ever. Only compared, never taken apart.
+    JobId
+}
+
+impl JobId {
+    /// The id of the task or order with that number.
+    pub fn numbered(number: u64) -> Self {
+        Self(format!("job-{number}"))
+    }
+}
+
 text_id! {
     /// The public part of an enrolment token or of a bootstrap token. Never holds the secret part.
     TokenId

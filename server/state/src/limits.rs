@@ -75,8 +75,17 @@ pub const REPLIES_MAX: usize = 10_000;
 pub const REPLY_KEPT_MS: u64 = 3600 * 1000;
 /// Phases remembered per node.
 pub const TIMELINE_MAX: usize = 128;
-/// Tasks kept after they are done, per cluster, for `describe`.
-pub const DONE_TASKS_KEPT: usize = 64;
+/// Tasks and orders kept after they have ended, per node, for `muster job list`.
+pub const ENDED_JOBS_KEPT: usize = 16;
+/// Orders of one node that have not ended. Its agent does one at a time.
+pub const OPEN_ORDERS_MAX: usize = 8;
+/// An order that has not begun is cancelled when its machine has been away for this long: 1 hour.
+/// A machine that comes back next week must not do what was meant for today. Permits have no such
+/// limit: silence never passes one on.
+pub const ORDER_PATIENCE_MS: u64 = 3600 * 1000;
+/// Nodes in one change of labels and taints: each takes two runs of kubectl, and the custodian's
+/// other tasks wait meanwhile.
+pub const RELABELLED_MAX: usize = 16;
 /// Tokens in one task: its objects must fit one message to the custodian.
 pub const TASK_TOKENS_MAX: usize = 500;
 /// A task that its custodian has left alone for this long may be given to another: 5 minutes, many

@@ -7,7 +7,7 @@ use crate::{
     ClusterId, Phase, State,
     command::JUDGED,
     limits,
-    record::{Cluster, LinkCondition, Node, Origin, PermitKind, Standing, Step, StepState},
+    record::{Cluster, Job, JobKind, JobState, LinkCondition, Node, Origin, PermitKind, Standing},
 };
 
 /// Names of the findings by which an agent tells that a machine that had joined is no member any
@@ -75,9 +75,9 @@ impl State {
         }
     }
 
-    fn at_step(&self, node: &Node, cluster: &ClusterId, step: &Step) -> (Phase, String) {
+    fn at_step(&self, node: &Node, cluster: &ClusterId, step: &Job) -> (Phase, String) {
         // A step that runs is shown as running, even if an operator gave its permit away meanwhile.
-        if step.state == StepState::Waiting && !self.may_run(node, step.kind) {
+        if step.state == JobState::Waiting && !self.may_run(node, step.kind) {
             return match step.kind.permit() {
                 Some(PermitKind::Init) => (Phase::WaitingForInit, self.permit_holder(cluster, PermitKind::Init)),
                 Some(PermitKind::EtcdJoin) | None => {
@@ -90,14 +90,14 @@ impl State {
             };
         }
         let seen = node.observation.as_ref().map(|seen| seen.message.as_str());
-        let seen = seen.filter(|message| !message.is_empty() && step.kind.phase() == Phase::WaitingForNodeReady);
-        let own = format!("step {}", step.kind.step_id());
+        let seen = seen.filter(|message| !message.is_empty() && step.kind == JobKind::WaitReady);
+        let own = format!("step {}", step.id);
         let message = match seen {
             Some(seen) => claim::quote(&own, seen),
             None if step.phase.is_empty() => own,
             None => format!("{own}: {}", claim::word(&step.phase)),
         };
-        (step.kind.phase(), message)
+        (phase_during(step.kind), message)
     }
 
     fn before_instruction(&self, node: &Node, cluster: &ClusterId) -> (Phase, String) {
@@ -163,6 +163,19 @@ impl State {
             Some(node) => format!("now: {}", node.label()),
             None => format!("first must go what node {id}, which was removed, has left in etcd (docs/machines.md)"),
         })
+    }
+}
+
+/// The phase that a node is in while this step runs.
+#[expect(clippy::wildcard_enum_match_arm, reason = "the other kinds are no steps, and change no phase")]
+fn phase_during(step: JobKind) -> Phase {
+    match step {
+        JobKind::Init | JobKind::Custodian => Phase::Initialising,
+        JobKind::JoinPrepare => Phase::Preparing,
+        JobKind::JoinEtcd => Phase::JoiningEtcd,
+        JobKind::WaitReady => Phase::WaitingForNodeReady,
+        JobKind::Reset => Phase::Failed,
+        _ => Phase::Joining,
     }
 }
 

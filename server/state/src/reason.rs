@@ -50,8 +50,14 @@ pub enum Reason {
     StepDone,
     /// A step failed.
     StepFailed,
-    /// A custodian's task failed.
-    TaskFailed,
+    /// A task or an order failed.
+    JobFailed,
+    /// An operator ordered a job.
+    JobOrdered,
+    /// A job that was ordered is done.
+    JobDone,
+    /// A job that was ordered was cancelled.
+    JobCancelled,
     /// A task went to another custodian.
     TaskTakenOver,
     /// Secrets were given to a machine or for a join line.

@@ -4,32 +4,32 @@ pub mod audit;
 pub mod cluster;
 pub mod comparison;
 pub mod credential;
-pub mod custodian_task;
 pub mod detached_requests;
 pub mod etcd;
 pub mod event;
 pub mod fleet;
+pub mod job;
 pub mod link;
 pub mod node;
 pub mod observation;
 pub mod operator;
 pub mod removed_node;
 pub mod server;
-pub mod step;
+pub mod task;
 
 pub use audit::{AuditLog, AuditRecord};
-pub use cluster::{CaCertificate, Cluster, Credentials, Origin, Permit, PermitKind};
+pub use cluster::{CaCertificate, Cluster, Credentials, Origin, Permit};
 pub use comparison::Comparison;
 pub use credential::{BootstrapToken, BootstrapTokenState, EnrolmentToken, Purpose, TokenDifference, TokenStanding};
-pub use custodian_task::{CustodianTask, TaskKind, TaskState};
 pub use detached_requests::{DetachedRequests, RequestsSeen, RequestsTold, SeenRequest, Verdict};
 pub use etcd::{EtcdProblem, EtcdRemoval, EtcdView, WatchedMember};
 pub use event::Event;
 pub use fleet::{Fleet, FormerAuthorities, Rollback, SealedSecret};
+pub use job::{Evidence, Job, JobInput, JobState};
 pub use link::{Hold, JudgedRequest, LinkCondition, LinkStatus};
 pub use muster_cluster::{
-    Access, Admission, Certificates, ClusterInfo, ClusterSpec, CsrApproval, Discovery, KeyAlgorithm, Kubernetes,
-    NamedNode, Pool, Role,
+    Access, Admission, Certificates, ClusterInfo, ClusterSpec, CsrApproval, Discovery, JobKind, JobKinds, KeyAlgorithm,
+    Kubernetes, Labelling, NamedNode, PermitKind, Pool, Relabel, Role,
 };
 pub use node::{
     Assurance, Attachment, Certificate, EtcdMember, Identity, Instances, LastFailure, NextIdentity, Node, PhaseEntry,
@@ -39,4 +39,4 @@ pub use observation::{ApiNode, Observation, Witnessed};
 pub use operator::{Made, OF_HOSTS, Operator, OperatorRole, operator_of_host};
 pub use removed_node::RemovedNode;
 pub use server::{ServerRecord, ServerStanding, ServerToken, ServerUrls};
-pub use step::{Step, StepKind, StepState};
+pub use task::Task;

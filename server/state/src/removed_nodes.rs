@@ -6,7 +6,7 @@ use crate::{
     ClusterId, Digest, NodeId, NodeName, State,
     facts::Facts,
     limits,
-    record::{Node, Origin, RemovedNode, Standing, StepState},
+    record::{JobState, Node, Origin, RemovedNode, Standing},
     twins::are_two_machines,
 };
 
@@ -92,7 +92,7 @@ impl State {
     /// Its cluster was made by Muster and has no other control plane that has joined: etcd's data
     /// is on this machine alone.
     pub fn is_only_control_plane(&self, node: &Node) -> bool {
-        let runs_api = |node: &Node| node.steps.iter().any(|it| it.kind.makes_member() && it.state == StepState::Done);
+        let runs_api = |node: &Node| node.steps.iter().any(|it| it.kind.ends_join() && it.state == JobState::Done);
         let Some(place) = node.placement().filter(|_| node.is_control_plane() && runs_api(node)) else { return false };
         let others = self.index.control_planes(&place.cluster).filter(|id| **id != node.id);
         self.clusters.get(&place.cluster).is_some_and(|cluster| cluster.origin == Origin::Created)

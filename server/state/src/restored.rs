@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use crate::{
     Bytes, Digest, FleetId, Phase, Reason, State,
     audit::Action,
-    record::{Fleet, Identity, Node, SealedSecret, Standing, TaskState, TokenStanding},
+    record::{Fleet, Identity, Node, SealedSecret, Standing, TokenStanding},
     secrets::SecretName,
 };
 
@@ -130,12 +130,11 @@ impl State {
         for node in self.nodes.values_mut().filter(|node| node.placement().is_some()) {
             node.identity = unproven(&node.identity);
             (node.attached, node.probed_ms) = (None, None);
+            node.withdraw_jobs(|_| true, "the fleet was restored from a backup", self.now_ms);
         }
         // Their keys were the old fleet's.
         self.removed_nodes.values_mut().for_each(|removed| removed.record = None);
         self.rollback = None;
-        // Planned anew for a custodian that has proved itself.
-        self.tasks.retain(|_, task| task.state != TaskState::Open);
     }
 
     fn show_all(&mut self) {

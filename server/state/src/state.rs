@@ -13,8 +13,8 @@ use crate::{
     planted::{Bug, is_planted},
     queue::QueueEvents,
     record::{
-        AuditLog, BootstrapToken, BootstrapTokenState, Cluster, Comparison, CustodianTask, EnrolmentToken, Event,
-        Fleet, Node, Operator, PhaseEntry, RemovedNode, Rollback, ServerRecord, ServerStanding, ServerToken, Standing,
+        AuditLog, BootstrapToken, BootstrapTokenState, Cluster, Comparison, EnrolmentToken, Event, Fleet, Node,
+        Operator, PhaseEntry, RemovedNode, Rollback, ServerRecord, ServerStanding, ServerToken, Standing,
     },
     version::Version,
     weight::Weight,
@@ -98,10 +98,8 @@ pub struct State {
     pub enrolment_tokens: BTreeMap<TokenId, EnrolmentToken>,
     /// Bootstrap tokens by public id.
     pub bootstrap_tokens: BTreeMap<TokenId, BootstrapToken>,
-    /// Work for custodians by number.
-    pub tasks: BTreeMap<u64, CustodianTask>,
-    /// Number of the last task.
-    pub last_task: u64,
+    /// Number of the last task or order. The jobs themselves stand on their nodes.
+    pub last_job: u64,
     /// Muster's own servers by number.
     pub servers: BTreeMap<u64, ServerRecord>,
     /// The highest number that a server ever had; none is used twice.
@@ -279,14 +277,6 @@ impl State {
     pub fn custodians<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = &'a Node> {
         let control_planes = self.index.control_planes(cluster).filter_map(|id| self.nodes.get(id));
         control_planes.filter(|node| node.locked.is_none() && node.is_proven() && node.has_joined())
-    }
-
-    /// The node holds the permit its step needs, or its step needs none.
-    pub fn may_run(&self, node: &Node, command: crate::record::StepKind) -> bool {
-        let Some(kind) = command.permit() else { return true };
-        let Some(cluster) = node.placement().and_then(|place| self.clusters.get(&place.cluster)) else { return false };
-        let permit = cluster.permit(kind);
-        permit.holder.as_ref() == Some(&node.id) && permit.attempt == node.attempt
     }
 
     /// Adds an event.

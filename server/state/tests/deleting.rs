@@ -21,7 +21,7 @@ fn a_cluster_that_is_deleted_takes_all_of_it_along_and_its_name_is_free() {
     let token = world.token("t-late", "workers", None, 3);
     world.done(delete("c1", false));
     let state = &world.state;
-    assert!(state.clusters.keys().all(|id| id.as_str() == "c2") && state.tasks.is_empty());
+    assert!(state.clusters.keys().all(|id| id.as_str() == "c2") && state.tasks(&"c1".into()).next().is_none());
     assert!(state.nodes_of(&"c1".into()).next().is_none() && state.nodes.len() == 1, "one waits for an operator");
     let keys_of = |secret: &str| secret.contains("c1");
     assert!(state.secrets().all(|(name, _)| !keys_of(&name.to_string())), "a key of its authorities is left");
@@ -95,7 +95,7 @@ fn nodes_that_wait_hear_of_a_new_control_plane_once_it_begins_to_join() {
         Some(instruct @ Command::Instruct(_)) => Some(instruct),
         own => {
             let others = friendly::next(&world.state).into_iter();
-            let tasks = others.filter(|command| matches!(command, Command::OpenTask(_) | Command::CompleteTask(_)));
+            let tasks = others.filter(|command| world::friendly::is_of_task(command));
             own.into_iter()
                 .chain(tasks)
                 .for_each(|command| drop(world.command(CommandEnvelope { request: None, command })));

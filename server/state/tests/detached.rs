@@ -4,19 +4,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use muster_state::{
-    ClusterId, NodeId, Reason, TokenId,
+    ClusterId, JobId, NodeId, Reason, TokenId,
     command::{
-        CompleteTask, CreateCluster, LockNode, MintBootstrapToken, OpenTask, RemoveNode, Report, RevokeToken,
-        StepOutcome, TaskOutcome, UpdateCluster,
+        CreateCluster, JobOutcome, LockNode, MintBootstrapToken, OpenTask, RemoveNode, Report, RevokeToken,
+        UpdateCluster,
     },
     csr::CsrClaim,
     limits,
     record::{
-        BootstrapTokenState, CsrApproval, DetachedRequests, Purpose, RequestsSeen, Role, SeenRequest, StepKind,
-        TaskKind, Verdict,
+        BootstrapTokenState, CsrApproval, DetachedRequests, JobKind, Purpose, RequestsSeen, Role, SeenRequest, Task,
+        Verdict,
     },
 };
 
+use crate::world::friendly::done;
+use crate::world::friendly::failed;
 use crate::{
     linking::{attacks, honest, node_name},
     world::{self, HOUR_MS, World, digest, friendly::failure, name, secret},
@@ -39,15 +41,15 @@ fn mk_approving(csr_approval: CsrApproval) -> (World, NodeId, TokenId) {
     spec.kubernetes.csr_approval = Some(csr_approval);
     world.done(CreateCluster { spec, ..world::create("c1") });
     let first = world.control_plane(1, "cp1");
-    world.advance_to(&first, StepKind::WaitReady);
+    world.advance_to(&first, JobKind::WaitReady);
     let id = world.worker(2);
-    world.advance_to(&id, StepKind::JoinWorker);
+    world.advance_to(&id, JobKind::JoinWorker);
     let token = world.node(&id).bootstrap_token.clone().unwrap();
     (world, id, token)
 }
 
-fn observe(nodes: &[&str]) -> TaskKind {
-    TaskKind::ObserveRequests { passed_over: Vec::new(), nodes: nodes.iter().map(|node| name(node)).collect() }
+fn observe(nodes: &[&str]) -> Task {
+    Task::ObserveRequests { passed_over: Vec::new(), nodes: nodes.iter().map(|node| name(node)).collect() }
 }
 
 fn request(uid: &str, claim: &CsrClaim) -> SeenRequest {
@@ -55,21 +57,21 @@ fn request(uid: &str, claim: &CsrClaim) -> SeenRequest {
     SeenRequest { uid, name, version, digest: digest(1), claim: claim.clone() }
 }
 
-fn open(world: &mut World, kind: TaskKind) -> Result<u64, muster_state::Refusal> {
+fn open(world: &mut World, kind: Task) -> Result<u64, muster_state::Refusal> {
     let custodian = world.state.custodian(&c1()).expect("a custodian").id.clone();
-    world.apply(OpenTask { cluster: c1(), kind, custodian })
+    world.apply(OpenTask { cluster: c1(), task: kind, custodian })
 }
 
-fn complete(world: &mut World, number: u64, outcome: TaskOutcome) -> Result<(), muster_state::Refusal> {
-    let node = world.state.tasks[&number].custodian.clone();
-    world.apply(CompleteTask { number, node, outcome })
+fn complete(world: &mut World, number: u64, outcome: JobOutcome) -> Result<(), muster_state::Refusal> {
+    let node = world.job(number).node.clone();
+    world.apply(Report::new(node, JobId::numbered(number), outcome))
 }
 
 /// The custodian looks, and sees these.
 fn see(world: &mut World, requests: Vec<SeenRequest>) {
     let number = open(world, observe(&[])).expect("a look");
     let seen = RequestsSeen { requests, ..RequestsSeen::default() };
-    complete(world, number, TaskOutcome::Requests(seen)).expect("seen");
+    complete(world, number, JobOutcome::Requests(seen)).expect("seen");
 }
 
 fn detached_requests(world: &World) -> &DetachedRequests {
@@ -90,10 +92,10 @@ fn the_request_of_a_joining_nodes_own_kubelet_is_approved_by_the_custodian_at_th
     assert!(world.node(&id).requests.iter().any(|seen| seen.uid == "u1" && seen.approved));
     let verdicts = world.state.verdicts_due(&c1()).to_vec();
     assert_eq!((verdicts[0].name.as_str(), verdicts[0].version.as_str()), ("csr-u1", "7"));
-    let number = open(&mut world, TaskKind::ConcludeRequests(verdicts)).unwrap();
-    complete(&mut world, number, TaskOutcome::Done(None)).unwrap();
+    let number = open(&mut world, Task::ConcludeRequests(verdicts)).unwrap();
+    complete(&mut world, number, done(None)).unwrap();
     assert_eq!(due(&world), []);
-    assert!(world.state.tasks.values().all(|task| !task.kind.is_of_requests()), "looks leave no tasks behind");
+    assert!(world.state.tasks(&c1()).all(|(_, task)| !task.is_of_requests()), "looks leave no tasks behind");
 }
 
 #[test]
@@ -129,11 +131,14 @@ fn an_approval_is_recalled_when_its_node_is_locked_or_removed_or_fails_or_its_to
         let mut world = World { state: world.state.clone(), now_ms: world.now_ms };
         see(&mut world, vec![request("u1", &claim)]);
         let decided = world.state.verdicts_due(&c1()).to_vec();
-        let number = open(&mut world, TaskKind::ConcludeRequests(decided.clone())).unwrap();
+        let number = open(&mut world, Task::ConcludeRequests(decided.clone())).unwrap();
         recall(&mut world);
         assert_eq!(due(&world), []);
-        assert!(!world.state.tasks.contains_key(&number), "nor is it said by a task that nobody has done yet");
-        assert_eq!(open(&mut world, TaskKind::ConcludeRequests(decided)).unwrap_err().word(), "Invalid");
+        assert!(
+            world.state.job(&JobId::numbered(number)).is_none(),
+            "nor is it said by a task that nobody has done yet"
+        );
+        assert_eq!(open(&mut world, Task::ConcludeRequests(decided)).unwrap_err().word(), "Invalid");
         see(&mut world, vec![request("u1", &claim)]);
         assert_eq!(due(&world), [("u1".to_owned(), false)], "the next look decides anew");
     }
@@ -145,10 +150,10 @@ fn an_answer_that_a_cluster_does_not_take_holds_nothing_up() {
     let claim = honest(&node_name(&world, &id), &token);
     see(&mut world, vec![request("u1", &claim)]);
     let decided = world.state.verdicts_due(&c1()).to_vec();
-    let number = open(&mut world, TaskKind::ConcludeRequests(decided)).unwrap();
-    complete(&mut world, number, TaskOutcome::Failed("no answer".into())).unwrap();
+    let number = open(&mut world, Task::ConcludeRequests(decided)).unwrap();
+    complete(&mut world, number, failed("no answer")).unwrap();
     assert_eq!(due(&world), []);
-    world.now_ms = world.state.tasks[&number].retry_at_ms;
+    world.now_ms = world.job(number).retry_at_ms();
     see(&mut world, vec![request("u1", &claim)]);
     assert_eq!(due(&world), [("u1".to_owned(), true)]);
 }
@@ -164,7 +169,7 @@ fn what_there_is_no_room_to_remember_is_neither_told_again_nor_looked_for_at_onc
         let number = open(world, observe(&[])).unwrap();
         let requests = vec![request("new", &claim)];
         let seen = RequestsSeen { requests, passed_over: passed_over.clone(), more, ..RequestsSeen::default() };
-        complete(world, number, TaskOutcome::Requests(seen)).unwrap();
+        complete(world, number, JobOutcome::Requests(seen)).unwrap();
     };
     look(&mut world, &known, true);
     let events = world.state.last_event;
@@ -202,20 +207,20 @@ fn nobody_has_a_custodian_say_what_was_not_decided() {
     let (mut world, _, _) = mk_joining();
     let (uid, version) = ("u".to_owned(), "1".to_owned());
     let forged = Verdict { uid, name: "csr-x".into(), version, approve: true, why: String::new() };
-    assert_eq!(open(&mut world, TaskKind::ConcludeRequests(vec![forged])).unwrap_err().word(), "Invalid");
+    assert_eq!(open(&mut world, Task::ConcludeRequests(vec![forged])).unwrap_err().word(), "Invalid");
 }
 
 #[test]
 fn a_look_is_answered_with_requests_and_nothing_else_is() {
     let (mut world, _, _) = mk_joining();
     let number = open(&mut world, observe(&[])).unwrap();
-    assert_eq!(complete(&mut world, number, TaskOutcome::Done(None)).unwrap_err().word(), "Invalid");
+    assert_eq!(complete(&mut world, number, done(None)).unwrap_err().word(), "Invalid");
     let crowd = (0..=limits::REQUESTS_SEEN_MAX).map(|at| request(&at.to_string(), &honest("x", &"nobody".into())));
     let seen = RequestsSeen { requests: crowd.collect(), ..RequestsSeen::default() };
-    assert_eq!(complete(&mut world, number, TaskOutcome::Requests(seen)).unwrap_err().word(), "Invalid");
-    complete(&mut world, number, TaskOutcome::Requests(RequestsSeen::default())).unwrap();
-    let upload = open(&mut world, TaskKind::UploadCertificates).unwrap();
-    let outcome = TaskOutcome::Requests(RequestsSeen::default());
+    assert_eq!(complete(&mut world, number, JobOutcome::Requests(seen)).unwrap_err().word(), "Invalid");
+    complete(&mut world, number, JobOutcome::Requests(RequestsSeen::default())).unwrap();
+    let upload = open(&mut world, Task::UploadCertificates).unwrap();
+    let outcome = JobOutcome::Requests(RequestsSeen::default());
     assert_eq!(complete(&mut world, upload, outcome).unwrap_err().word(), "Invalid");
 }
 
@@ -223,7 +228,7 @@ fn a_look_is_answered_with_requests_and_nothing_else_is() {
 fn a_cluster_that_approves_by_itself_or_is_linked_is_not_looked_at_by_custodians() {
     for mut world in [World::new(), World::linked()] {
         let first = world.control_plane(1, "cp1");
-        world.advance_to(&first, StepKind::WaitReady);
+        world.advance_to(&first, JobKind::WaitReady);
         assert_eq!(open(&mut world, observe(&[])).unwrap_err().word(), "Invalid");
     }
 }
@@ -259,7 +264,7 @@ fn a_request_of_a_line_for_one_name_waits_until_that_node_was_looked_at() {
         let number = open(&mut world, observe(&["w9"])).unwrap();
         let nodes = BTreeMap::from([(name("w9"), ready)]);
         let seen = RequestsSeen { requests: vec![asked.clone()], nodes, ..RequestsSeen::default() };
-        complete(&mut world, number, TaskOutcome::Requests(seen)).unwrap();
+        complete(&mut world, number, JobOutcome::Requests(seen)).unwrap();
         assert_eq!(due(&world), [("u1".to_owned(), approve)], "a Node of that name is Ready: {ready}");
     }
 }
@@ -268,11 +273,10 @@ fn a_request_of_a_line_for_one_name_waits_until_that_node_was_looked_at() {
 fn a_custodian_that_is_silent_holds_requests_up_for_less_than_a_minute() {
     let (mut world, _, _) = mk_joining();
     let second = world.control_plane(3, "cp2");
-    world.advance_to(&second, StepKind::WaitReady);
+    world.advance_to(&second, JobKind::WaitReady);
     let number = open(&mut world, observe(&[])).unwrap();
-    let other =
-        if world.state.tasks[&number].custodian == second { world.node(&"01node".into()).id.clone() } else { second };
-    let again = OpenTask { cluster: c1(), kind: observe(&[]), custodian: other };
+    let other = if world.job(number).node == second { world.node(&"01node".into()).id.clone() } else { second };
+    let again = OpenTask { cluster: c1(), task: observe(&[]), custodian: other };
     assert_eq!(world.apply(again.clone()).unwrap_err().word(), "Exists");
     world.now_ms += limits::REQUESTS_PATIENCE_MS;
     world.done(again);
@@ -292,16 +296,16 @@ fn who_approves_is_settled_with_the_first_control_plane() {
 /// A strict one in which the custodian has seen `u1`, and then deleted its token.
 fn mk_held() -> (World, NodeId, CsrClaim) {
     let (mut world, id, token) = mk_approving(CsrApproval::Strict);
-    let outcome = StepOutcome::Running { phase: "kubelet-start".into(), observation: None };
+    let outcome = JobOutcome::Running { phase: "kubelet-start".into(), observation: None };
     let attempt = world.node(&id).attempt;
-    world.done(Report { node: id.clone(), attempt, step: "join".into(), outcome, elapsed_ms: 1 });
+    world.done(Report { node: id.clone(), attempt, job: "join".into(), outcome, elapsed_ms: 1 });
     let claim = honest(&node_name(&world, &id), &token);
     see(&mut world, vec![request("u1", &claim)]);
     assert_eq!((due(&world), detached_requests(&world).passed_over.len()), (Vec::new(), 0));
     world.now_ms += limits::CSR_GRACE_PERIOD_MS;
     see(&mut world, vec![request("u1", &claim)]);
-    let number = open(&mut world, TaskKind::DeleteTokens(vec![token.clone()])).unwrap();
-    complete(&mut world, number, TaskOutcome::Done(None)).unwrap();
+    let number = open(&mut world, Task::DeleteTokens(vec![token.clone()])).unwrap();
+    complete(&mut world, number, done(None)).unwrap();
     assert_eq!(world.state.bootstrap_tokens[&token].deleted_ms, world.now_ms);
     (world, id, claim)
 }
@@ -313,7 +317,7 @@ fn a_strict_detached_cluster_approves_by_a_look_that_was_asked_for_when_nobody_c
     let early = open(&mut world, observe(&[])).unwrap();
     world.now_ms += 1_000;
     let seen = RequestsSeen { requests: vec![request("u1", &claim)], ..RequestsSeen::default() };
-    complete(&mut world, early, TaskOutcome::Requests(seen)).unwrap();
+    complete(&mut world, early, JobOutcome::Requests(seen)).unwrap();
     assert_eq!(due(&world), [], "somebody may have asked between the look and its report");
     see(&mut world, vec![request("u1", &claim)]);
     assert_eq!(due(&world), [("u1".to_owned(), true)]);

@@ -2,19 +2,19 @@
 
 use muster_state::{
     CommandEnvelope, NodeId, TokenId,
-    command::{
-        CompareTokens, CompleteTask, MintBootstrapToken, MoveTokens, RevokeToken, Sweep, TaskOutcome, TokenStep,
-    },
-    record::{BootstrapTokenState, Purpose, Role, StepKind, TokenDifference},
+    command::Report,
+    command::{CompareTokens, MintBootstrapToken, MoveTokens, RevokeToken, Sweep, TokenStep},
+    record::{BootstrapTokenState, JobKind, Purpose, Role, TokenDifference},
 };
 
+use crate::world::friendly::done;
 use crate::world::{HOUR_MS, World, friendly, secret};
 
 /// A worker that waits to be told to join, and its token, in the cluster.
 fn mk_waiting() -> (World, NodeId, TokenId) {
     let mut world = World::linked();
     let first = world.control_plane(1, "cp1");
-    world.advance_to(&first, StepKind::WaitReady);
+    world.advance_to(&first, JobKind::WaitReady);
     let id = world.worker(2);
     for _ in 0..20 {
         let token = world.node(&id).bootstrap_token.clone();
@@ -25,9 +25,9 @@ fn mk_waiting() -> (World, NodeId, TokenId) {
         for command in next.chain(friendly::task_for(&world.state, &"c1".into()).map(Into::into)).collect::<Vec<_>>() {
             let _ = world.command(CommandEnvelope { request: None, command });
         }
-        for task in world.state.open_tasks(&first).cloned().collect::<Vec<_>>() {
-            let outcome = TaskOutcome::Done(None);
-            world.done(CompleteTask { number: task.number, node: first.clone(), outcome });
+        for task in world.node(&first).open_jobs().cloned().collect::<Vec<_>>() {
+            let outcome = done(None);
+            world.done(Report::new(first.clone(), task.id, outcome));
         }
     }
     panic!("it gets no token");
@@ -59,7 +59,7 @@ fn a_node_whose_token_is_gone_from_the_cluster_gets_another_unless_it_joins_with
         see(&mut world, &token, Some(word));
         assert_eq!(state(&world, &token), BootstrapTokenState::Deleted);
         assert_eq!(events(&world, "TokenDiffers"), 1);
-        world.advance_to(&id, StepKind::JoinWorker);
+        world.advance_to(&id, JobKind::JoinWorker);
         let second = world.node(&id).bootstrap_token.clone().unwrap();
         assert_ne!(second, token);
         see(&mut world, &second, Some(word));
@@ -112,7 +112,7 @@ fn a_secret_that_was_left_over_is_told_of_each_time() {
 #[test]
 fn a_token_that_runs_out_differs_no_more_and_when_is_remembered() {
     let (mut world, id, token) = mk_waiting();
-    world.advance_to(&id, StepKind::JoinWorker);
+    world.advance_to(&id, JobKind::JoinWorker);
     see(&mut world, &token, Some(TokenDifference::Missing));
     world.now_ms = world.state.bootstrap_tokens[&token].expires_ms;
     world.done(Sweep {});

@@ -3,8 +3,8 @@
 use muster_state::{
     Bytes, NodeToken, NodeTokens, Reason, Refusal,
     command::{
-        ConfirmIdentity, DenyNode, Enrol, IssueCertificate, LockNode, RecordTokenMisuse, RemoveNode,
-        RenewEnrolmentToken, RevokeToken, UpdateCluster,
+        DenyNode, Enrol, IssueCertificate, LockNode, RecordTokenMisuse, RemoveNode, RenewEnrolmentToken, RevokeToken,
+        UpdateCluster,
     },
     facts::Selector,
     limits,
@@ -302,7 +302,7 @@ fn a_known_key_gets_the_same_certificate_while_that_is_good_and_another_one_afte
     assert_eq!(world.done(IssueCertificate { node: node.clone(), key, certificate: other.clone() }), certificate);
     for _ in 0..2 {
         assert_eq!(world.enrol(1, Some(token.clone())).unwrap().certificate, Some(certificate.clone()));
-        world.done(ConfirmIdentity { node: node.clone(), key });
+        world.done(world.confirmation(&node, key));
     }
     let mut other_seal = enrol(1, None);
     other_seal.sealing_key = Bytes(vec![77]);

@@ -3,14 +3,13 @@
 
 use muster_state::{
     ClusterId, NodeId, Phase, Refusal,
-    command::{
-        DropEtcdLearner, EndEtcdRemoval, EtcdSeen, GrantPermit, ObserveEtcd, RemoveEtcdMember, RemoveNode, StepOutcome,
-    },
+    command::{DropEtcdLearner, EndEtcdRemoval, EtcdSeen, GrantPermit, ObserveEtcd, RemoveEtcdMember, RemoveNode},
     etcd::{check_removal, is_peer_url_of, quorum},
-    record::{EtcdMember, EtcdView, Permit, PermitKind, StepKind, WatchedMember},
+    record::{EtcdMember, EtcdView, JobKind, Permit, PermitKind, WatchedMember},
 };
 use proptest::prelude::*;
 
+use crate::world::friendly::done;
 use crate::world::{World, friendly::failure};
 
 mod histories;
@@ -86,9 +85,9 @@ fn machine(world: &mut World, number: u8) -> NodeId {
 fn one_at_etcd() -> (World, NodeId) {
     let mut world = World::linked();
     let first = machine(&mut world, 1);
-    world.advance_to(&first, StepKind::WaitReady);
+    world.advance_to(&first, JobKind::WaitReady);
     let holder = machine(&mut world, 2);
-    world.advance_to(&holder, StepKind::JoinEtcd);
+    world.advance_to(&holder, JobKind::JoinEtcd);
     (world, holder)
 }
 
@@ -108,7 +107,7 @@ fn where_etcd_is_outside_of_the_cluster_nobody_waits_for_a_member() {
     };
     let (mut world, holder) = one_at_etcd();
     external(&mut world);
-    world.report(&holder, StepOutcome::Succeeded { members: None, observation: None });
+    world.report(&holder, done(None));
     assert_eq!((permit(&world).holder, permit(&world).evidence_wanted), (None, false));
     let (mut world, holder) = one_at_etcd();
     external(&mut world);
@@ -322,7 +321,7 @@ fn a_declared_address_counts_and_not_what_the_machine_claims() {
     let new = muster_state::record::NamedNode::new(crate::world::name("cp2"));
     let named = muster_state::record::NamedNode { address: "192.0.2.77,2001:db8::77".into(), ..new };
     cluster.spec.pools[0].nodes.push(named);
-    world.advance_to(&holder, StepKind::JoinEtcd);
+    world.advance_to(&holder, JobKind::JoinEtcd);
     assert_eq!(permit(&world).addresses, ["192.0.2.77", "2001:db8::77"]);
     world.report(&holder, failure("Timeout", true));
     observe(&mut world, &[voter("a", 1), unstarted("e", 2), unstarted("f", 77)]);
@@ -359,12 +358,12 @@ fn a_member_that_changed_since_it_was_decided_is_kept() {
 fn a_machine_whose_old_voter_is_listed_waits_with_the_command_to_run_and_holds_up_nobody() {
     let (mut world, holder) = one_at_etcd();
     let members = Some(vec![EtcdMember { learner: false, ..voter("b", 2).member }]);
-    world.report(&holder, StepOutcome::Succeeded { members, observation: None });
+    world.report(&holder, done(members));
     // Machine 3 was a control plane once, and is new again; machine 4 is new.
     observe(&mut world, &[voter("a", 1), voter("b", 2), watched("c", 3, true, false, false)]);
     let (old, new) = (machine(&mut world, 3), machine(&mut world, 4));
     for node in [&old, &new] {
-        while world.node(node).current_step().is_none_or(|step| step.kind != StepKind::JoinEtcd) {
+        while world.node(node).current_step().is_none_or(|step| step.kind != JobKind::JoinEtcd) {
             for command in crate::world::friendly::next(&world.state) {
                 if !matches!(&command, muster_state::Command::GrantPermit(_)) {
                     let _ = world.command(muster_state::CommandEnvelope { request: None, command });
@@ -389,7 +388,7 @@ fn a_machine_whose_old_voter_is_listed_waits_with_the_command_to_run_and_holds_u
 fn a_learner_that_never_started_is_no_hindrance_to_its_own_machine() {
     let (mut world, holder) = failed(true);
     observe(&mut world, &[voter("a", 1), unstarted("f", 2)]);
-    world.advance_to(&holder, StepKind::JoinEtcd);
+    world.advance_to(&holder, JobKind::JoinEtcd);
     assert_eq!(permit(&world).holder, Some(holder));
     assert!(!permit(&world).abandoned && !permit(&world).evidence_wanted);
 }

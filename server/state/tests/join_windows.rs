@@ -9,7 +9,7 @@ use muster_state::{
         CertificatesStep, Instruct, MintBootstrapToken, MoveCertificates, MoveTokens, ObserveNodes, RecordLink,
         ReplaceCertificateKey, TokenStep, UpdateCluster,
     },
-    record::{ApiNode, Certificates, CsrApproval, Discovery, LinkCondition, Purpose, Role, StepKind},
+    record::{ApiNode, Certificates, CsrApproval, Discovery, JobKind, LinkCondition, Purpose, Role},
 };
 
 use crate::world::{self, HOUR_MS, World};
@@ -34,7 +34,7 @@ fn replace() -> ReplaceCertificateKey {
 fn mk_linked() -> World {
     let mut world = World::linked();
     let first = world.control_plane(1, "cp1");
-    world.advance_to(&first, StepKind::WaitReady);
+    world.advance_to(&first, JobKind::WaitReady);
     world
 }
 
@@ -44,12 +44,12 @@ fn a_window_is_open_while_a_control_plane_joins_and_its_key_stays_until_then() {
     assert!(!is_open(&world), "the first one reads nothing, and kubeadm has uploaded nothing");
     assert_eq!(uploaded_ms(&world.state), 0);
     let second = world.control_plane(2, "cp2");
-    world.advance_to(&second, StepKind::JoinEtcd);
+    world.advance_to(&second, JobKind::JoinEtcd);
     assert!(is_open(&world));
     world.done(moved(CertificatesStep::Uploaded));
     assert_eq!(uploaded_ms(&world.state), world.state.now_ms);
     assert!(world.apply(replace()).is_err(), "it would leave a control plane that joins with the wrong key");
-    world.advance_to(&second, StepKind::WaitReady);
+    world.advance_to(&second, JobKind::WaitReady);
     assert!(!is_open(&world));
     world.done(replace());
     let cluster = &world.state.clusters[&"c1".into()];
@@ -66,11 +66,11 @@ fn a_window_is_open_while_a_control_plane_joins_and_its_key_stays_until_then() {
 fn workers_and_control_planes_that_get_their_files_directly_open_no_window() {
     let mut world = mk_linked();
     let worker = world.worker(3);
-    world.advance_to(&worker, StepKind::JoinWorker);
+    world.advance_to(&worker, JobKind::JoinWorker);
     assert!(!is_open(&world));
     world.state.clusters.get_mut(&"c1".into()).unwrap().spec.pools[0].certificates = Certificates::Direct;
     let direct = world.control_plane(2, "cp2");
-    world.advance_to(&direct, StepKind::JoinEtcd);
+    world.advance_to(&direct, JobKind::JoinEtcd);
     assert!(!is_open(&world));
 }
 
@@ -114,13 +114,13 @@ fn a_node_whose_name_a_ready_node_has_is_not_told_to_join_until_that_is_gone() {
         world.done(ObserveNodes { cluster: "c1".into(), nodes: BTreeMap::from([(node.clone(), seen)]) });
     };
     // As if it had not been told yet: its token is in the cluster.
-    world.advance_to(&id, StepKind::JoinWorker);
+    world.advance_to(&id, JobKind::JoinWorker);
     world.state.nodes.get_mut(&id).unwrap().steps.clear();
     see(&mut world, Some(true));
     let seen = world.node(&id);
     assert!(seen.phase == Phase::Preflight && seen.message.contains("name is taken"), "{}", seen.message);
     let token = seen.bootstrap_token.clone();
-    let instruct = Instruct { node: id.clone(), steps: vec![StepKind::JoinWorker, StepKind::WaitReady], token };
+    let instruct = Instruct { node: id.clone(), steps: vec![JobKind::JoinWorker, JobKind::WaitReady], token };
     assert!(world.apply(instruct.clone()).unwrap_err().to_string().contains("Ready Node"));
     see(&mut world, Some(false));
     world.done(instruct);
@@ -137,7 +137,7 @@ fn cluster_info_is_closed_on_request_and_what_needs_it_is_refused() {
     assert!(world.apply(UpdateCluster::new("c1".into(), revision, by_token)).is_err());
     world.done(UpdateCluster::new("c1".into(), revision, closed));
     let first = world.control_plane(1, "cp1");
-    world.advance_to(&first, StepKind::WaitReady);
+    world.advance_to(&first, JobKind::WaitReady);
     let token = &world.state.bootstrap_tokens[&"first-c1".into()];
     assert!(!token.is_live(world.now_ms), "nobody could discover the cluster with it");
     assert!(world.apply(UpdateCluster::new("c1".into(), revision + 1, open)).is_err());

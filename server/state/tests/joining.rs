@@ -1,16 +1,18 @@
 //! Permits, evidence, reports, tasks and bootstrap tokens.
 
 use muster_state::{
-    ClusterId, NodeId, Phase, Reason, Refusal,
+    ClusterId, JobId, NodeId, Phase, Reason, Refusal,
     command::{
-        CompleteTask, FreePermit, GrantPermit, Instruct, JudgePreflight, LockNode, MintBootstrapToken, OpenTask,
-        RemoveNode, ReplaceCertificateKey, Report, RetryNode, RevokeToken, StepOutcome, TaskOutcome,
+        FreePermit, GrantPermit, Instruct, JobOutcome, JudgePreflight, LockNode, MintBootstrapToken, OpenTask,
+        RemoveNode, ReplaceCertificateKey, Report, RetryNode, RevokeToken,
     },
     failure::Rule,
     limits,
-    record::{BootstrapTokenState, EtcdMember, Permit, PermitKind, Purpose, StepKind, StepState, TaskKind, TaskState},
+    record::{BootstrapTokenState, EtcdMember, JobKind, JobState, Permit, PermitKind, Purpose, Task},
 };
 
+use crate::world::friendly::done;
+use crate::world::friendly::failed;
 use crate::world::{
     HOUR_MS, World,
     friendly::{failure, member},
@@ -36,7 +38,7 @@ fn two_at_etcd() -> (World, NodeId, NodeId) {
     world.control_plane(1, "cp1");
     world.settle();
     let (holder, waiting) = (world.control_plane(2, "cp2"), world.control_plane(3, "cp3"));
-    world.advance_to(&holder, StepKind::JoinEtcd);
+    world.advance_to(&holder, JobKind::JoinEtcd);
     while world.node(&waiting).phase != Phase::WaitingForEtcdPermit {
         for command in crate::world::friendly::next(&world.state) {
             if !matches!(&command, muster_state::Command::Report(report) if report.node == holder) {
@@ -48,10 +50,10 @@ fn two_at_etcd() -> (World, NodeId, NodeId) {
 }
 
 fn list(world: &mut World, about: &NodeId, members: Vec<EtcdMember>) {
-    let kind = TaskKind::ListEtcdMembers(about.clone());
-    let number = world.done(OpenTask { cluster: c1(), kind, custodian: "01node".into() });
-    let outcome = TaskOutcome::Done(Some(members));
-    world.done(CompleteTask { number, node: "01node".into(), outcome });
+    let kind = Task::ListEtcdMembers(about.clone());
+    let number = world.done(OpenTask { cluster: c1(), task: kind, custodian: "01node".into() });
+    let outcome = done(Some(members));
+    world.done(Report::new("01node".into(), JobId::numbered(number), outcome));
 }
 
 #[test]
@@ -68,7 +70,7 @@ fn a_permit_is_granted_once() {
 fn a_voter_passes_the_permit_on_at_once() {
     let (mut world, holder, waiting) = two_at_etcd();
     let members = Some(vec![member("cp1", false), member("cp2", false)]);
-    world.report(&holder, StepOutcome::Succeeded { members, observation: None });
+    world.report(&holder, done(members));
     assert_eq!(permit(&world, PermitKind::EtcdJoin).holder, None);
     world.done(grant(PermitKind::EtcdJoin, &waiting));
     assert_eq!(world.node(&waiting).phase, Phase::JoiningEtcd);
@@ -77,8 +79,8 @@ fn a_voter_passes_the_permit_on_at_once() {
 #[test]
 fn success_without_evidence_and_failure_keep_the_permit_until_etcd_shows_no_learner() {
     for outcome in [
-        StepOutcome::Succeeded { members: None, observation: None },
-        StepOutcome::Succeeded { members: Some(vec![member("cp2", true)]), observation: None },
+        done(None),
+        done(Some(vec![member("cp2", true)])),
         failure("LearnerNotInSync", true),
         failure("Timeout", false),
     ] {
@@ -113,11 +115,11 @@ fn the_permit_of_a_removed_holder_waits_for_evidence_about_it() {
 #[test]
 fn a_list_that_was_asked_for_before_the_end_is_no_evidence() {
     let (mut world, holder, _) = two_at_etcd();
-    let kind = TaskKind::ListEtcdMembers(holder.clone());
-    let early = world.done(OpenTask { cluster: c1(), kind, custodian: "01node".into() });
+    let kind = Task::ListEtcdMembers(holder.clone());
+    let early = world.done(OpenTask { cluster: c1(), task: kind, custodian: "01node".into() });
     world.report(&holder, failure("Timeout", false));
-    let outcome = TaskOutcome::Done(Some(vec![member("cp1", false)]));
-    world.done(CompleteTask { number: early, node: "01node".into(), outcome });
+    let outcome = done(Some(vec![member("cp1", false)]));
+    world.done(Report::new("01node".into(), JobId::numbered(early), outcome));
     assert_eq!(permit(&world, PermitKind::EtcdJoin).holder, Some(holder));
 }
 
@@ -137,7 +139,7 @@ fn silence_never_passes_a_permit_on_but_an_operator_may() {
 #[test]
 fn what_ran_under_a_permit_may_still_be_reported_without_it() {
     let (mut world, holder, waiting) = two_at_etcd();
-    world.report(&holder, StepOutcome::Running { phase: "etcd-join".into(), observation: None });
+    world.report(&holder, JobOutcome::Running { phase: "etcd-join".into(), observation: None });
     let reason = "it looked dead".into();
     world.done(FreePermit { cluster: c1(), kind: PermitKind::EtcdJoin, holder: holder.clone(), reason });
     world.done(grant(PermitKind::EtcdJoin, &waiting));
@@ -149,7 +151,7 @@ fn what_ran_under_a_permit_may_still_be_reported_without_it() {
 fn init_moves_on_after_a_reported_reset_only() {
     let mut world = World::new();
     let (one, two) = (world.control_plane(1, "cp1"), world.control_plane(2, "cp2"));
-    world.advance_to(&one, StepKind::Init);
+    world.advance_to(&one, JobKind::Init);
     world.done(hello(&two, crate::world::facts(2)));
     world.done(JudgePreflight { node: two.clone(), revision: 1, problem: String::new() });
     assert_eq!(world.apply(grant(PermitKind::Init, &two)).unwrap_err().word(), "PermitHeld");
@@ -157,7 +159,7 @@ fn init_moves_on_after_a_reported_reset_only() {
     assert_eq!(world.node(&one).failure.as_ref().unwrap().rule, Rule::StopAndAsk);
     assert_eq!(world.apply(grant(PermitKind::Init, &two)).unwrap_err().word(), "PermitHeld");
     // The same machine may try again by an operator's word.
-    world.advance_to(&one, StepKind::Init);
+    world.advance_to(&one, JobKind::Init);
     assert_eq!(world.node(&one).attempt, 2);
     world.report(&one, failure("Timeout", true));
     world.done(grant(PermitKind::Init, &two));
@@ -169,13 +171,13 @@ fn a_step_that_is_not_open_is_not_reported_on() {
     let early = Report {
         node: waiting.clone(),
         attempt: world.node(&waiting).attempt,
-        step: "etcd-join".into(),
-        outcome: StepOutcome::Succeeded { members: None, observation: None },
+        job: "etcd-join".into(),
+        outcome: done(None),
         elapsed_ms: 0,
     };
     assert_eq!(world.apply(early.clone()).unwrap_err().word(), "WrongPhase", "it holds no permit");
     let skips =
-        Report { node: holder.clone(), attempt: world.node(&holder).attempt, step: "finish".into(), ..early.clone() };
+        Report { node: holder.clone(), attempt: world.node(&holder).attempt, job: "finish".into(), ..early.clone() };
     assert_eq!(world.apply(skips.clone()).unwrap_err().word(), "WrongPhase", "etcd comes first");
     let before = world.state.clone();
     world.done(Report { attempt: 0, ..skips });
@@ -191,7 +193,7 @@ fn a_failed_join_is_retried_after_its_pause_and_not_for_ever() {
     world.settle();
     let node = world.worker(2);
     for count in 1..=limits::ATTEMPTS_MAX {
-        world.advance_to(&node, StepKind::JoinWorker);
+        world.advance_to(&node, JobKind::JoinWorker);
         world.report(&node, failure("ApiServerUnreachable", true));
         let noted = world.node(&node).failure.clone().unwrap();
         assert_eq!((noted.count, world.node(&node).phase), (count, Phase::Failed));
@@ -209,7 +211,7 @@ fn a_failed_join_is_retried_after_its_pause_and_not_for_ever() {
 
 #[test]
 fn a_failure_after_the_join_undoes_nothing() {
-    for (step, kind) in [("custodian", StepKind::Custodian), ("ready", StepKind::WaitReady)] {
+    for (step, kind) in [("custodian", JobKind::Custodian), ("ready", JobKind::WaitReady)] {
         let mut world = World::new();
         let node = world.control_plane(1, "cp1");
         world.advance_to(&node, kind);
@@ -217,8 +219,8 @@ fn a_failure_after_the_join_undoes_nothing() {
         let noted = world.node(&node).failure.clone().unwrap();
         assert_eq!((noted.rule, noted.step.as_str()), (Rule::RetryAsIs, step));
         assert_eq!(world.node(&node).phase, Phase::Failed);
-        assert_eq!(world.node(&node).steps[0].state, StepState::Done);
-        assert_eq!(world.state.custodian(&c1()).is_some(), kind == StepKind::WaitReady);
+        assert_eq!(world.node(&node).steps[0].state, JobState::Done);
+        assert_eq!(world.state.custodian(&c1()).is_some(), kind == JobKind::WaitReady);
         assert!(permit(&world, PermitKind::Init).holder.is_some(), "init never moves once it has succeeded");
         world.now_ms = noted.retry_at_ms;
         world.done(RetryNode { node: node.clone(), automatic: true });
@@ -243,7 +245,7 @@ fn a_node_gets_one_token_of_its_own_cluster_and_it_is_deleted_after_the_join() {
     assert_eq!(world.apply(mint.clone()).unwrap_err().word(), "Exists");
     let second = MintBootstrapToken { id: "b2".into(), ..mint };
     assert_eq!(world.apply(second).unwrap_err().word(), "WrongPhase");
-    let early = Instruct { node: node.clone(), steps: vec![StepKind::JoinWorker], token: Some("b1".into()) };
+    let early = Instruct { node: node.clone(), steps: vec![JobKind::JoinWorker], token: Some("b1".into()) };
     assert_eq!(world.apply(early).unwrap_err().word(), "WrongPhase");
     world.settle();
     assert!(world.node(&node).has_joined());
@@ -256,16 +258,16 @@ fn steps_that_do_not_fit_are_not_instructed() {
     world.control_plane(1, "cp1");
     world.settle();
     let node = world.worker(2);
-    world.advance_to(&node, StepKind::JoinWorker);
+    world.advance_to(&node, JobKind::JoinWorker);
     world.report(&node, failure("Timeout", true));
     world.done(RetryNode { node: node.clone(), automatic: false });
     for steps in [
         vec![],
-        vec![StepKind::WaitReady],
-        vec![StepKind::Reset],
-        vec![StepKind::Init, StepKind::WaitReady],
-        vec![StepKind::JoinWhole],
-        vec![StepKind::JoinWorker, StepKind::JoinWorker],
+        vec![JobKind::WaitReady],
+        vec![JobKind::Reset],
+        vec![JobKind::Init, JobKind::WaitReady],
+        vec![JobKind::JoinWhole],
+        vec![JobKind::JoinWorker, JobKind::JoinWorker],
     ] {
         let refused = world.apply(Instruct { node: node.clone(), steps, token: None }).unwrap_err();
         assert_eq!(refused.word(), "WrongPhase");
@@ -279,14 +281,14 @@ fn a_token_that_ends_while_it_is_applied_is_deleted_after() {
     world.settle();
     let purpose = Purpose::JoinCommand(muster_state::record::Role::Worker);
     world.done(MintBootstrapToken { id: "b".into(), cluster: c1(), purpose, secret: secret(1), ttl_ms: HOUR_MS });
-    let task = |kind| OpenTask { cluster: c1(), kind, custodian: "01node".into() };
-    let unknown = world.apply(task(TaskKind::ApplyTokens(vec!["x".into()]))).unwrap_err();
+    let task = |kind| OpenTask { cluster: c1(), task: kind, custodian: "01node".into() };
+    let unknown = world.apply(task(Task::ApplyTokens(vec!["x".into()]))).unwrap_err();
     assert_eq!(unknown.word(), "Invalid");
-    let number = world.done(task(TaskKind::ApplyTokens(vec!["b".into()])));
+    let number = world.done(task(Task::ApplyTokens(vec!["b".into()])));
     world.done(RevokeToken { id: "b".into() });
-    let overtakes = world.apply(task(TaskKind::DeleteTokens(vec!["b".into()]))).unwrap_err();
+    let overtakes = world.apply(task(Task::DeleteTokens(vec!["b".into()]))).unwrap_err();
     assert_eq!(overtakes.word(), "Exists");
-    world.done(CompleteTask { number, node: "01node".into(), outcome: TaskOutcome::Done(None) });
+    world.done(Report::new("01node".into(), JobId::numbered(number), done(None)));
     assert_eq!(world.state.bootstrap_tokens[&"b".into()].state, BootstrapTokenState::Ending);
     world.settle();
     assert_eq!(world.state.bootstrap_tokens[&"b".into()].state, BootstrapTokenState::Deleted);
@@ -306,33 +308,33 @@ fn three() -> World {
 fn a_task_that_fails_pauses_and_goes_to_another() {
     let mut world = three();
     let upload =
-        |custodian: &str| OpenTask { cluster: c1(), kind: TaskKind::UploadCertificates, custodian: custodian.into() };
+        |custodian: &str| OpenTask { cluster: c1(), task: Task::UploadCertificates, custodian: custodian.into() };
     let number = world.done(upload("01node"));
     assert_eq!(world.apply(upload("02node")).unwrap_err().word(), "Exists");
-    let outcome = TaskOutcome::Failed("connection refused".into());
-    world.done(CompleteTask { number, node: "01node".into(), outcome });
-    assert_eq!(world.state.tasks[&number].state, TaskState::Failed);
+    let outcome = failed("connection refused");
+    world.done(Report::new("01node".into(), JobId::numbered(number), outcome));
+    assert_eq!(world.job(number).state, JobState::Failed);
     assert_eq!(world.apply(upload("02node")).unwrap_err().word(), "Exists", "not before its pause is over");
     assert_eq!(world.state.custodian(&c1()).unwrap().id, "02node".into());
-    world.now_ms = world.state.tasks[&number].retry_at_ms;
+    world.now_ms = world.job(number).retry_at_ms();
     let next = world.done(upload("02node"));
-    assert_eq!(world.state.tasks[&next].failures, 1);
+    assert_eq!(world.job(next).failures, 1);
 }
 
 #[test]
 fn a_task_of_a_silent_or_locked_custodian_is_taken_over() {
     let mut world = three();
     let upload =
-        |custodian: &str| OpenTask { cluster: c1(), kind: TaskKind::UploadCertificates, custodian: custodian.into() };
+        |custodian: &str| OpenTask { cluster: c1(), task: Task::UploadCertificates, custodian: custodian.into() };
     let uploaded_ms = world.state.clusters[&c1()].certificates_uploaded_ms;
     let silent = world.done(upload("01node"));
     world.now_ms += limits::TASK_PATIENCE_MS;
     assert_eq!(world.apply(upload("01node")).unwrap_err().word(), "Exists");
     let taken = world.done(upload("02node"));
-    world.done(CompleteTask { number: silent, node: "01node".into(), outcome: TaskOutcome::Done(None) });
+    world.done(Report::new("01node".into(), JobId::numbered(silent), done(None)));
     assert_eq!(world.state.clusters[&c1()].certificates_uploaded_ms, uploaded_ms, "a late report says nothing");
     world.done(LockNode { node: "02node".into(), reason: String::new() });
-    assert!(!world.state.tasks.contains_key(&taken));
+    assert!(world.state.job(&JobId::numbered(taken)).is_none());
     assert_eq!(world.apply(upload("02node")).unwrap_err().word(), "WrongPhase");
     world.done(upload("03node"));
 }
@@ -340,10 +342,10 @@ fn a_task_of_a_silent_or_locked_custodian_is_taken_over() {
 #[test]
 fn an_upload_under_the_old_certificate_key_does_not_count_for_the_new_one() {
     let mut world = three();
-    let kind = TaskKind::UploadCertificates;
-    let number = world.done(OpenTask { cluster: c1(), kind, custodian: "01node".into() });
+    let kind = Task::UploadCertificates;
+    let number = world.done(OpenTask { cluster: c1(), task: kind, custodian: "01node".into() });
     world.done(ReplaceCertificateKey { cluster: c1(), certificate_key: secret(9) });
-    world.done(CompleteTask { number, node: "01node".into(), outcome: TaskOutcome::Done(None) });
+    world.done(Report::new("01node".into(), JobId::numbered(number), done(None)));
     assert_eq!(world.state.clusters[&c1()].certificates_uploaded_ms, 0);
 }
 
@@ -351,11 +353,11 @@ fn an_upload_under_the_old_certificate_key_does_not_count_for_the_new_one() {
 fn one_worker_that_gets_further_wakes_no_other() {
     let mut world = three();
     let (one, two) = (world.worker(4), world.worker(5));
-    world.advance_to(&one, StepKind::JoinWorker);
-    world.advance_to(&two, StepKind::JoinWorker);
+    world.advance_to(&one, JobKind::JoinWorker);
+    world.advance_to(&two, JobKind::JoinWorker);
     let revision = world.node(&two).revision;
-    world.report(&one, StepOutcome::Running { phase: "kubelet-start".into(), observation: None });
-    world.report(&one, StepOutcome::Succeeded { members: None, observation: None });
+    world.report(&one, JobOutcome::Running { phase: "kubelet-start".into(), observation: None });
+    world.report(&one, done(None));
     assert_eq!(world.node(&two).revision, revision);
 }
 
@@ -380,7 +382,7 @@ fn what_the_cluster_file_is_to_blame_for_is_told_once_for_a_pool_and_stands_in_e
     let (mut world, _, _) = two_at_etcd();
     let workers = [world.worker(7), world.worker(8)];
     for worker in &workers {
-        world.advance_to(worker, StepKind::JoinWorker);
+        world.advance_to(worker, JobKind::JoinWorker);
         world.report(worker, failure("InvalidConfiguration", true));
     }
     let told = world.state.events.iter().filter(|event| event.reason == Reason::StepFailed).count();

@@ -7,7 +7,7 @@ use muster_state::{
     Refusal, TokenId,
     command::{DecideCsr, MintBootstrapToken, ReleaseJoinCommand, RevokeToken, Sweep},
     csr::{CLIENT_SIGNER, CsrClaim, CsrContent, CsrDecision, SERVING_SIGNER},
-    record::{BootstrapTokenState, Purpose, Role, StepKind},
+    record::{BootstrapTokenState, JobKind, Purpose, Role},
 };
 
 use crate::world::{HOUR_MS, World, digest, name, secret};
@@ -25,7 +25,7 @@ fn mint(id: &str, role: Role, node: &str) -> MintBootstrapToken {
 fn mk_printed() -> World {
     let mut world = World::linked();
     let first = world.control_plane(1, "cp1");
-    world.advance_to(&first, StepKind::WaitReady);
+    world.advance_to(&first, JobKind::WaitReady);
     world.done(mint("line", Role::Worker, "w9"));
     world.state.bootstrap_tokens.get_mut(&TokenId::from("line")).unwrap().state = BootstrapTokenState::Present;
     world.done(ReleaseJoinCommand { token: "line".into(), role: Role::Worker, caller: "anna".into() });

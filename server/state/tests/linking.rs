@@ -7,7 +7,7 @@ use muster_state::{
     NodeId, Phase, Reason, TokenId,
     command::{DecideCsr, LockNode, MoveTokens, ObserveNodes, RecordLink, TokenStep, UpdateCluster},
     csr::{CLIENT_SIGNER, CsrClaim, CsrContent, CsrDecision, SERVING_SIGNER},
-    record::{ApiNode, BootstrapTokenState, LinkCondition, Purpose, StepKind},
+    record::{ApiNode, BootstrapTokenState, JobKind, LinkCondition, Purpose},
 };
 use proptest::prelude::*;
 
@@ -21,9 +21,9 @@ pub(crate) fn set(texts: &[&str]) -> BTreeSet<String> {
 pub(crate) fn mk_joining() -> (World, NodeId, TokenId) {
     let mut world = World::linked();
     let first = world.control_plane(1, "cp1");
-    world.advance_to(&first, StepKind::WaitReady);
+    world.advance_to(&first, JobKind::WaitReady);
     let id = world.worker(2);
-    world.advance_to(&id, StepKind::JoinWorker);
+    world.advance_to(&id, JobKind::JoinWorker);
     let token = world.node(&id).bootstrap_token.clone().unwrap();
     (world, id, token)
 }
@@ -139,7 +139,7 @@ fn whatever_else_is_asked_for_with_a_nodes_token_is_denied_and_told() {
 fn a_token_of_one_node_is_of_no_use_for_another() {
     let (mut world, a, token_a) = mk_joining();
     let b = world.worker(3);
-    world.advance_to(&b, StepKind::JoinWorker);
+    world.advance_to(&b, JobKind::JoinWorker);
     let name_b = node_name(&world, &b);
     assert!(is_denied(&ask(&mut world, "u", &honest(&name_b, &token_a))));
     assert!(world.node(&b).locked.is_none() && world.node(&b).requests.is_empty(), "{a}'s token is not {b}'s matter");

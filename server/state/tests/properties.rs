@@ -4,16 +4,16 @@
 use muster_state::{
     Bytes, ClusterId, Command, CommandEnvelope, Digest, NodeId, Stamp, State, TokenId,
     command::{
-        ApproveNode, ApproveServer, CompleteTask, ConfirmIdentity, DenyNode, EndEpoch, FreePermit, GrantPermit,
-        Instruct, IssueCertificate, IssueServerCertificate, JudgePreflight, LockNode, MintBootstrapToken, OpenTask,
-        PromoteServer, RecordHello, RecordTokenMisuse, Release, RemoveNode, RemoveServer, RenewEnrolmentToken,
-        RenewIdentity, ReplaceCertificateKey, ReplaceDataKeyCopies, Request, RetryNode, RevokeToken, StepOutcome,
-        Sweep, TaskOutcome, UnlockNode, UpdateCluster,
+        ApproveNode, ApproveServer, DenyNode, EndEpoch, FreePermit, GrantPermit, Instruct, IssueCertificate,
+        IssueServerCertificate, JobOutcome, JudgePreflight, LockNode, MintBootstrapToken, PromoteServer, RecordHello,
+        RecordTokenMisuse, Release, RemoveNode, RemoveServer, RenewEnrolmentToken, RenewIdentity,
+        ReplaceCertificateKey, ReplaceDataKeyCopies, Request, RetryNode, RevokeToken, Sweep, UnlockNode, UpdateCluster,
     },
-    record::{Admission, Certificate, Node, PermitKind, Purpose, Role, ServerStanding, StepKind, StepState, TaskKind},
+    record::{Admission, Certificate, JobKind, JobState, Node, PermitKind, Purpose, Role, ServerStanding},
 };
 use proptest::{collection::vec, prelude::*, test_runner::Config};
 
+use crate::world::friendly::done;
 use crate::world::{self, DAY_MS, HOUR_MS, World, friendly, invariants};
 
 /// One random choice: what, and three numbers that pick from what there is.
@@ -45,12 +45,12 @@ fn choices(most: usize) -> impl Strategy<Value = Vec<Choice>> {
     vec(choice(), 1..most)
 }
 
-fn pick<T>(from: impl IntoIterator<Item = T>, by: u8) -> Option<T> {
+pub(crate) fn pick<T>(from: impl IntoIterator<Item = T>, by: u8) -> Option<T> {
     let mut all: Vec<T> = from.into_iter().collect();
     if all.is_empty() { None } else { Some(all.swap_remove(usize::from(by) % all.len())) }
 }
 
-fn node(state: &State, by: u8) -> NodeId {
+pub(crate) fn node(state: &State, by: u8) -> NodeId {
     pick(state.nodes.keys().cloned(), by).unwrap_or_else(|| "nobody".into())
 }
 
@@ -157,7 +157,7 @@ fn machines(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
             let shown = (c % 3 != 0).then(|| pick(keys(state), b).unwrap_or(key));
             RecordHello { key: shown, ..world::hello(&id, world::facts(c % 12)) }.into()
         }
-        28 => ConfirmIdentity { node: id, key: pick(keys(state), b).unwrap_or(key) }.into(),
+        28 => world::confirmation(state, &id, pick(keys(state), b).unwrap_or(key)).into(),
         29 => {
             let generation = known.map_or(1, |node| node.identity.generation) + u64::from(c % 8 == 0);
             let new_key = if c % 4 == 1 { pick(keys(state), b).unwrap_or(key) } else { world::digest(100 + b % 20) };
@@ -178,12 +178,12 @@ fn machines(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
 /// Some report of a node: on any of its steps, of this attempt or the one before, good or bad.
 fn reported(node: Option<&Node>, b: u8, c: u8) -> Option<Command> {
     let node = node?;
-    let step = pick(&node.steps, b).map(|step| step.kind).or(Some(StepKind::JoinEtcd))?;
+    let step = pick(&node.steps, b).map(|step| step.kind).or(Some(JobKind::JoinEtcd))?;
     let outcome = match c % 6 {
-        0 => StepOutcome::Running { phase: "etcd-join".into(), observation: None },
+        0 => JobOutcome::Running { phase: "etcd-join".into(), observation: None },
         1 | 2 => friendly::failure("ApiServerUnreachable", c % 6 == 1),
-        3 => StepOutcome::Succeeded { members: None, observation: None },
-        4 => StepOutcome::Succeeded { members: Some(vec![friendly::member("other", true)]), observation: None },
+        3 => done(None),
+        4 => done(Some(vec![friendly::member("other", true)])),
         _ => friendly::failure("PinMismatch", true),
     };
     let mut report = friendly::report(node, step, outcome);
@@ -269,9 +269,9 @@ fn conductors(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
         40 => GrantPermit { cluster, kind, node: id }.into(),
         41 => {
             let steps = match c % 3 {
-                0 => vec![StepKind::Init, StepKind::Custodian, StepKind::WaitReady],
-                1 => vec![StepKind::JoinWhole, StepKind::WaitReady],
-                _ => vec![StepKind::JoinWorker, StepKind::WaitReady],
+                0 => vec![JobKind::Init, JobKind::Custodian, JobKind::WaitReady],
+                1 => vec![JobKind::JoinWhole, JobKind::WaitReady],
+                _ => vec![JobKind::JoinWorker, JobKind::WaitReady],
             };
             Instruct { node: id, steps, token: pick(state.bootstrap_tokens.keys().cloned(), b) }.into()
         }
@@ -280,31 +280,11 @@ fn conductors(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
             let token = TokenId(format!("m{}", state.last_event));
             MintBootstrapToken { id: token, cluster, purpose, secret: world::secret(b), ttl_ms: HOUR_MS }.into()
         }
-        43 => {
-            let token = pick(state.bootstrap_tokens.keys().cloned(), b).into_iter().collect();
-            let kind = match c % 4 {
-                0 => TaskKind::ApplyTokens(token),
-                1 => TaskKind::DeleteTokens(token),
-                2 => TaskKind::UploadCertificates,
-                _ => TaskKind::ListEtcdMembers(node(state, b)),
-            };
-            OpenTask { cluster, kind, custodian: id }.into()
-        }
-        44 => {
-            let task = pick(state.tasks.values(), b);
-            let outcome = match c % 4 {
-                0 => TaskOutcome::Failed("kubectl: connection refused".into()),
-                1 => TaskOutcome::Done(None),
-                2 => TaskOutcome::Done(Some(vec![friendly::member("x", true)])),
-                _ => TaskOutcome::Done(Some(Vec::new())),
-            };
-            let custodian = task.map_or(id, |task| task.custodian.clone());
-            CompleteTask { number: task.map_or(0, |task| task.number), node: custodian, outcome }.into()
-        }
+        43 | 44 => crate::jobs::random(state, (cluster, id), what == 43, [a, b, c]),
         45 => {
-            let step = known.and_then(|node| pick(&node.steps, b)).map_or("task-1", |step| step.kind.step_id());
+            let step = known.and_then(|node| pick(&node.steps, b)).map_or("job-1", |step| step.kind.step_id());
             let (attempt, key) = known.map_or((0, world::digest(a)), |node| (node.attempt, node.identity.key));
-            Release { node: id, attempt, step: step.into(), key, caller: "spiffe://fleet/server/1".into() }.into()
+            Release { node: id, attempt, job: step.into(), key, caller: "spiffe://fleet/server/1".into() }.into()
         }
         46 => match c % 4 {
             3 => world::bring(state, cluster, b),
@@ -387,7 +367,7 @@ proptest! {
                 let begun = !node.steps.is_empty();
                 let can_go_on = if cluster.initialised { helped || begun } else { control_plane };
                 prop_assert!(!can_go_on || node.has_joined(), "{} rests at {}: {}", node.id, node.phase, node.message);
-                prop_assert!(node.steps.iter().all(|step| !can_go_on || step.state == StepState::Done));
+                prop_assert!(node.steps.iter().all(|step| !can_go_on || step.state == JobState::Done));
             }
         }
         // The leader's work on the servers came to its end too.

@@ -1,21 +1,24 @@
 //! Bootstrap tokens that somebody still needs when they run out.
 
 use muster_state::{
-    NodeId, TokenId,
-    command::{CompleteTask, MoveTokens, OpenTask, RevokeToken, TaskOutcome, TokenStep},
+    JobId, NodeId, TokenId,
+    command::Report,
+    command::{MoveTokens, OpenTask, RevokeToken, TokenStep},
     limits,
-    record::{BootstrapToken, BootstrapTokenState, StepKind, TaskKind},
+    record::{BootstrapToken, BootstrapTokenState, JobKind, Task},
 };
 
+use crate::world::friendly::done;
+use crate::world::friendly::failed;
 use crate::world::{HOUR_MS, World};
 
 /// A worker in the middle of its join, with a token that lives for an hour.
 fn mk_joining(linked: bool) -> (World, NodeId, TokenId) {
     let mut world = if linked { World::linked() } else { World::new() };
     let first = world.control_plane(1, "cp1");
-    world.advance_to(&first, StepKind::WaitReady);
+    world.advance_to(&first, JobKind::WaitReady);
     let id = world.worker(2);
-    world.advance_to(&id, StepKind::JoinWorker);
+    world.advance_to(&id, JobKind::JoinWorker);
     let token = world.node(&id).bootstrap_token.clone().unwrap();
     let (now_ms, record) = (world.now_ms, world.state.bootstrap_tokens.get_mut(&token).unwrap());
     (record.ttl_ms, record.expires_ms) = (HOUR_MS, now_ms + HOUR_MS);
@@ -76,10 +79,10 @@ fn a_token_that_has_ended_or_whose_node_has_joined_or_rests_is_not_renewed() {
         .unwrap()
         .steps
         .iter_mut()
-        .for_each(|step| step.state = muster_state::record::StepState::Done);
+        .for_each(|step| step.state = muster_state::record::JobState::Done);
     assert_eq!(due(&done, true), []);
     let mut failed = World { state: world.state.clone(), now_ms: world.now_ms };
-    failed.state.nodes.get_mut(&id).unwrap().steps[0].state = muster_state::record::StepState::Failed;
+    failed.state.nodes.get_mut(&id).unwrap().steps[0].state = muster_state::record::JobState::Failed;
     assert_eq!(due(&failed, true), []);
     world.done(RevokeToken { id: token.clone() });
     assert_eq!(due(&world, true), []);
@@ -94,18 +97,15 @@ fn a_custodian_renews_by_applying_the_token_again_and_a_failure_promises_nothing
     let first_ms = record(&world, &token).expires_ms;
     world.now_ms = first_ms - 600_000;
     let custodian = world.state.custodian(&"c1".into()).unwrap().id.clone();
-    let open = OpenTask {
-        cluster: "c1".into(),
-        kind: TaskKind::ApplyTokens(vec![token.clone()]),
-        custodian: custodian.clone(),
-    };
+    let open =
+        OpenTask { cluster: "c1".into(), task: Task::ApplyTokens(vec![token.clone()]), custodian: custodian.clone() };
     let number = world.done(open.clone());
-    let failed = TaskOutcome::Failed("connection refused".into());
-    world.done(CompleteTask { number, node: custodian.clone(), outcome: failed });
+    let failed = failed("connection refused");
+    world.done(Report::new(custodian.clone(), JobId::numbered(number), failed));
     assert_eq!(record(&world, &token).expires_ms, first_ms);
     assert_eq!(due(&world, true), std::slice::from_ref(&token));
     world.now_ms += 300_000;
     let number = world.done(open);
-    world.done(CompleteTask { number, node: custodian, outcome: TaskOutcome::Done(None) });
+    world.done(Report::new(custodian, JobId::numbered(number), done(None)));
     assert_eq!(record(&world, &token).expires_ms, world.now_ms + HOUR_MS);
 }

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use muster_state::{
     Bytes, Digest, NewFleet, NodeId, Phase, Reason, Refusal, RestoreError, Sealed, SecretName, State,
-    command::{ApproveNode, ConfirmIdentity, DenyNode, IssueCertificate, LockNode, OpenTask, ReleaseBackup},
+    command::{ApproveNode, DenyNode, IssueCertificate, LockNode, OpenTask, ReleaseBackup},
     facts::Facts,
-    record::{Certificate, SealedSecret, Standing, TaskKind, TaskState, TokenStanding},
+    record::{Certificate, SealedSecret, Standing, Task, TokenStanding},
 };
 
 use crate::golden::samples;
@@ -133,7 +133,7 @@ fn no_key_of_the_backup_is_accepted() {
     restore(&mut world);
     let certificate = Certificate { chain: Vec::new(), not_after_ms: world.now_ms + DAY_MS };
     for key in [digest(4), Digest([0; 32])] {
-        assert!(world.apply(ConfirmIdentity { node: node.clone(), key }).is_err());
+        assert!(world.apply(world.confirmation(&node, key)).is_err());
     }
     let issue = IssueCertificate { node: node.clone(), key: digest(4), certificate };
     assert_eq!(world.apply(issue).unwrap_err().word(), "SeenDiffers");
@@ -289,15 +289,15 @@ fn a_token_of_its_pool_suggests_the_name_that_the_machine_had() {
 #[test]
 fn open_tasks_and_stored_replies_are_of_the_old_fleet() {
     let state = samples::rich();
-    assert!(state.tasks.values().any(|task| task.state == TaskState::Open));
+    assert!(state.tasks(&"c1".into()).any(|(job, _)| job.is_open()));
     assert!(serde_json::to_value(&state).unwrap()["replies"].as_object().is_some_and(|replies| !replies.is_empty()));
     let restored = restore_as_new(state);
-    assert!(restored.tasks.values().all(|task| task.state != TaskState::Open));
+    assert!(restored.tasks(&"c1".into()).all(|(job, _)| !job.is_open()));
     assert_eq!(serde_json::to_value(&restored).unwrap()["replies"], serde_json::json!({}));
     let last = restored.events.iter().find(|event| event.reason == Reason::FleetRestored).expect("it is told");
     assert!(last.warning && last.message.contains("fleet-2"));
     let mut world = World { now_ms: restored.now_ms, state: restored };
-    let task = OpenTask { cluster: "c1".into(), kind: TaskKind::UploadCertificates, custodian: "02node".into() };
+    let task = OpenTask { cluster: "c1".into(), task: Task::UploadCertificates, custodian: "02node".into() };
     assert_eq!(world.apply(task).unwrap_err().word(), "WrongPhase");
 }
 

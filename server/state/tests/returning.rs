@@ -2,15 +2,14 @@
 //! by one word of an operator or by a token of their own, control planes one by one.
 
 use muster_state::{
-    Command, CommandEnvelope, NodeId, Refusal,
-    command::{
-        ApproveNode, CompleteTask, Enrol, LockNode, OpenTask, RecordDetached, RecordHello, RemoveNode, RevokeToken,
-        Sweep, TaskOutcome,
-    },
+    Command, CommandEnvelope, JobId, NodeId, Refusal,
+    command::Report,
+    command::{ApproveNode, Enrol, LockNode, OpenTask, RecordDetached, RecordHello, RemoveNode, RevokeToken, Sweep},
     limits,
-    record::{Attachment, EtcdMember, Node, PermitKind, StepKind, TaskKind},
+    record::{Attachment, EtcdMember, JobKind, Node, PermitKind, Task},
 };
 
+use crate::world::friendly::done;
 use crate::world::{
     self, World, enrol,
     friendly::{self, member},
@@ -169,7 +168,7 @@ fn a_control_plane_that_lost_power_before_its_turn_at_etcd_is_back_by_one_word()
     world.control_plane(1, "cp1");
     world.settle();
     let old = world.control_plane(2, "cp2");
-    world.advance_to(&old, StepKind::JoinPrepare);
+    world.advance_to(&old, JobKind::JoinPrepare);
     let node = world.done(back(2, 20, None)).node;
     world.done(replacing(&world, &node));
     assert!(!world.state.nodes.contains_key(&old));
@@ -184,7 +183,7 @@ fn one_that_lost_power_while_it_joined_etcd_goes_on_with_the_learner_that_it_lef
         world.settle();
         let old = world.control_plane(2, "cp2");
         world.state.nodes.get_mut(&old).expect("it is there").facts.addresses = vec!["192.0.2.2".into()];
-        world.advance_to(&old, StepKind::JoinEtcd);
+        world.advance_to(&old, JobKind::JoinEtcd);
         let node = world.done(back(2, 20, None)).node;
         let refused = world.apply(replacing(&world, &node)).unwrap_err().to_string();
         assert!(refused.contains("`muster node remove cp2`"), "{refused}");
@@ -195,10 +194,11 @@ fn one_that_lost_power_while_it_joined_etcd_goes_on_with_the_learner_that_it_lef
             ..replacing(&world, &node)
         });
         // The look at etcd ends when the machine is there again.
-        let (cluster, kind) = ("c1".into(), TaskKind::ListEtcdMembers(old));
-        let number = world.done(OpenTask { cluster, kind, custodian: "01node".into() });
+        let (cluster, kind) = ("c1".into(), Task::ListEtcdMembers(old));
+        let number = world.done(OpenTask { cluster, task: kind, custodian: "01node".into() });
         for _ in 0..20 {
-            let ends_look = |command: &Command| matches!(command, Command::CompleteTask(task) if task.number == number);
+            let ends_look =
+                |command: &Command| matches!(command, Command::Report(report) if report.job == JobId::numbered(number));
             for command in friendly::next(&world.state).into_iter().filter(|command| !ends_look(command)) {
                 let _ = world.command(CommandEnvelope { request: None, command });
             }
@@ -207,8 +207,8 @@ fn one_that_lost_power_while_it_joined_etcd_goes_on_with_the_learner_that_it_lef
         assert!(world.node(&node).message.contains("was removed"), "{}", world.node(&node).message);
 
         let learner = EtcdMember { peer_urls: vec![format!("https://{address}:2380")], ..member(name, true) };
-        let outcome = TaskOutcome::Done(Some(vec![member("cp1", false), learner]));
-        world.done(CompleteTask { number, node: "01node".into(), outcome });
+        let outcome = done(Some(vec![member("cp1", false), learner]));
+        world.done(Report::new("01node".into(), JobId::numbered(number), outcome));
         let permit = world.state.clusters[&"c1".into()].permit(PermitKind::EtcdJoin);
         assert_eq!(permit.holder.is_none(), is_free, "{name:?} at {address}");
     }

@@ -3,7 +3,7 @@
 
 use muster_state::{
     Phase, Reason,
-    command::{ConfirmIdentity, Enrol, RecordDetached, RecordHello, RemoveNode, UnlockNode},
+    command::{Enrol, RecordDetached, RecordHello, RemoveNode, UnlockNode},
     facts::{Facts, Finding},
     record::Attachment,
 };
@@ -18,7 +18,7 @@ fn whoever_proves_an_earlier_key_to_enrol_gets_nothing_and_locks_the_node() {
     let mut world = World::new();
     let node = world.worker(1);
     world.done(renewal(&node, 1, 1, 101));
-    world.done(ConfirmIdentity { node: node.clone(), key: digest(101) });
+    world.done(world.confirmation(&node, digest(101)));
     world.now_ms += 2 * DAY_MS;
     let answer = world.enrol(1, None).unwrap();
     assert_eq!((answer.node, answer.certificate), (node.clone(), None));

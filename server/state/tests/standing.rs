@@ -3,12 +3,12 @@
 use muster_state::{
     Bytes, NodeId, Phase, Reason, Refusal,
     command::{
-        ApproveNode, ConfirmIdentity, DenyNode, Enrol, Instruct, IssueCertificate, JudgePreflight, LockNode,
-        RecordHello, Release, RenewIdentity, Sweep, UnlockNode, UpdateCluster,
+        ApproveNode, DenyNode, Enrol, Instruct, IssueCertificate, JudgePreflight, LockNode, RecordHello, Release,
+        RenewIdentity, Sweep, UnlockNode, UpdateCluster,
     },
     facts::Selector,
     limits,
-    record::{Assurance, BootstrapTokenState, Certificate, NamedNode, Placement, StepKind},
+    record::{Assurance, BootstrapTokenState, Certificate, JobKind, NamedNode, Placement},
 };
 
 use crate::world::{self, DAY_MS, World, digest, enrol, facts, friendly, hello, name};
@@ -215,11 +215,11 @@ pub(crate) fn renewal(node: &NodeId, key: u8, generation: u64, new_key: u8) -> R
 fn a_renewal_takes_effect_when_the_new_key_is_first_used() {
     let mut world = World::new();
     let node = world.worker(1);
-    world.done(ConfirmIdentity { node: node.clone(), key: digest(1) });
+    world.done(world.confirmation(&node, digest(1)));
     assert_eq!(world.done(renewal(&node, 1, 1, 101)), 2);
     assert_eq!(world.done(renewal(&node, 1, 1, 101)), 2, "the answer was lost and asked for again");
-    world.done(ConfirmIdentity { node: node.clone(), key: digest(1) });
-    world.done(ConfirmIdentity { node: node.clone(), key: digest(101) });
+    world.done(world.confirmation(&node, digest(1)));
+    world.done(world.confirmation(&node, digest(101)));
     assert_eq!(world.node(&node).identity.generation, 2);
     assert_eq!(world.apply(renewal(&node, 1, 1, 102)).unwrap_err().word(), "SeenDiffers");
     assert_eq!(world.apply(renewal(&node, 101, 1, 102)).unwrap_err().word(), "WrongGeneration");
@@ -235,7 +235,7 @@ fn two_keys_that_ask_to_succeed_one_generation_lock_the_node() {
     assert_eq!(world.node(&node).phase, Phase::Locked);
     for refused in [
         world.apply(renewal(&node, 1, 1, 101)).err(),
-        world.apply(ConfirmIdentity { node: node.clone(), key: digest(101) }).err(),
+        world.apply(world.confirmation(&node, digest(101))).err(),
         world.apply(hello(&node, facts(1))).err(),
     ] {
         assert_eq!(refused.unwrap().word(), "Locked");
@@ -251,10 +251,10 @@ fn an_earlier_key_that_is_used_again_locks_the_node_and_ends_its_token() {
     world.control_plane(1, "cp1");
     world.settle();
     let node = world.worker(2);
-    world.advance_to(&node, StepKind::JoinWorker);
+    world.advance_to(&node, JobKind::JoinWorker);
     world.done(renewal(&node, 2, 1, 101));
-    world.done(ConfirmIdentity { node: node.clone(), key: digest(101) });
-    world.done(ConfirmIdentity { node: node.clone(), key: digest(2) });
+    world.done(world.confirmation(&node, digest(101)));
+    world.done(world.confirmation(&node, digest(2)));
     assert!(world.node(&node).locked.as_ref().unwrap().contains("earlier generation"));
     let token = world.node(&node).bootstrap_token.clone().unwrap();
     assert_eq!(world.state.bootstrap_tokens[&token].state, BootstrapTokenState::Ending);
@@ -300,13 +300,13 @@ fn the_first_reason_of_a_lock_stays() {
 fn secrets_are_released_to_the_current_key_of_an_open_step_only() {
     let mut world = World::new();
     let node = world.control_plane(1, "cp1");
-    world.advance_to(&node, StepKind::Init);
-    let release = Release { node: node.clone(), attempt: 1, step: "init".into(), key: digest(1), caller: "s".into() };
+    world.advance_to(&node, JobKind::Init);
+    let release = Release { node: node.clone(), attempt: 1, job: "init".into(), key: digest(1), caller: "s".into() };
     for (word, wrong) in [
         ("SeenDiffers", Release { key: digest(2), ..release.clone() }),
         ("WrongPhase", Release { attempt: 2, ..release.clone() }),
-        ("WrongPhase", Release { step: "join".into(), ..release.clone() }),
-        ("WrongPhase", Release { step: "task-1".into(), ..release.clone() }),
+        ("WrongPhase", Release { job: "join".into(), ..release.clone() }),
+        ("WrongPhase", Release { job: "job-1".into(), ..release.clone() }),
         ("NotFound", Release { node: "nobody".into(), ..release.clone() }),
     ] {
         assert_eq!(world.apply(wrong).unwrap_err().word(), word);
@@ -327,11 +327,11 @@ fn a_machine_that_was_not_let_in_is_told_nothing() {
     let certificate = Certificate { chain: Vec::new(), not_after_ms: u64::MAX };
     let refused = [
         world.apply(IssueCertificate { node: node.clone(), key, certificate }).err(),
-        world.apply(ConfirmIdentity { node: node.clone(), key }).err(),
+        world.apply(world.confirmation(&node, key)).err(),
         world.apply(renewal(&node, 1, 1, 101)).err(),
         world.apply(hello(&node, facts(1))).err(),
-        world.apply(Instruct { node: node.clone(), steps: vec![StepKind::JoinWorker], token: None }).err(),
-        world.apply(Release { node, attempt: 0, step: "join".into(), key, caller: "s".into() }).err(),
+        world.apply(Instruct { node: node.clone(), steps: vec![JobKind::JoinWorker], token: None }).err(),
+        world.apply(Release { node, attempt: 0, job: "join".into(), key, caller: "s".into() }).err(),
     ];
     for refusal in refused {
         assert_eq!(refusal.unwrap().word(), "WrongPhase");
@@ -353,7 +353,7 @@ fn a_forgotten_queue_entry_goes_by_itself_but_a_locked_one_stays() {
 fn a_rebooted_machine_is_noted_and_a_changed_report_is_judged_again() {
     let mut world = World::new();
     let node = world.control_plane(1, "cp1");
-    world.advance_to(&node, StepKind::Init);
+    world.advance_to(&node, JobKind::Init);
     let mut rebooted: RecordHello = hello(&node, facts(1));
     rebooted.boot_id = "boot-2".into();
     rebooted.preflight.swap_on = true;
@@ -368,7 +368,7 @@ fn a_rebooted_machine_is_noted_and_a_changed_report_is_judged_again() {
 fn a_machine_that_was_held_back_is_judged_again_when_its_clusters_file_changes() {
     let mut world = World::new();
     let node = world.worker(1);
-    world.done(ConfirmIdentity { node: node.clone(), key: digest(1) });
+    world.done(world.confirmation(&node, digest(1)));
     world.done(hello(&node, facts(1)));
     let revision = world.node(&node).preflight_revision;
     world.done(JudgePreflight { node: node.clone(), revision, problem: "its kubelet is newer".into() });

@@ -10,6 +10,7 @@ mod enrolment;
 mod etcd;
 mod golden;
 mod importing;
+mod jobs;
 mod join_windows;
 mod joining;
 mod kubelets;

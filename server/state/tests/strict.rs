@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 use muster_state::{
     NodeId, Reason, TokenId,
     command::{
-        LockNode, MintBootstrapToken, MoveTokens, RemoveNode, Report, RevokeToken, StepOutcome, Sweep, TokenStep,
+        JobOutcome, LockNode, MintBootstrapToken, MoveTokens, RemoveNode, Report, RevokeToken, Sweep, TokenStep,
         UnlockNode, UpdateCluster,
     },
     csr::{CsrClaim, CsrContent, CsrDecision, NextAction},
     limits::{CSR_GRACE_PERIOD_MS, TOKEN_FORGOTTEN_MS},
-    record::{BootstrapTokenState, CsrApproval, Hold, Purpose, Role, StepKind},
+    record::{BootstrapTokenState, CsrApproval, Hold, JobKind, Purpose, Role},
 };
 use proptest::prelude::*;
 
@@ -24,9 +24,9 @@ use crate::{
 fn mk_joining() -> (World, NodeId, TokenId) {
     let mut world = World::approving(CsrApproval::Strict);
     let first = world.control_plane(1, "cp1");
-    world.advance_to(&first, StepKind::WaitReady);
+    world.advance_to(&first, JobKind::WaitReady);
     let id = world.worker(2);
-    world.advance_to(&id, StepKind::JoinWorker);
+    world.advance_to(&id, JobKind::JoinWorker);
     let token = world.node(&id).bootstrap_token.clone().unwrap();
     (world, id, token)
 }
@@ -40,17 +40,17 @@ fn mk_asking() -> (World, NodeId, TokenId, CsrClaim) {
 }
 
 fn says(world: &mut World, id: &NodeId, step: &str, phase: &str) {
-    let outcome = StepOutcome::Running { phase: phase.into(), observation: None };
+    let outcome = JobOutcome::Running { phase: phase.into(), observation: None };
     report(world, id, step, outcome);
 }
 
-fn report(world: &mut World, id: &NodeId, step: &str, outcome: StepOutcome) {
+fn report(world: &mut World, id: &NodeId, step: &str, outcome: JobOutcome) {
     let attempt = world.node(id).attempt;
-    let _ = world.apply(Report { node: id.clone(), attempt, step: step.into(), outcome, elapsed_ms: 1 });
+    let _ = world.apply(Report { node: id.clone(), attempt, job: step.into(), outcome, elapsed_ms: 1 });
 }
 
 fn fails(world: &mut World, id: &NodeId) {
-    let outcome = StepOutcome::Failed { cause: "Timeout".into(), message: String::new(), clean: true };
+    let outcome = JobOutcome::Failed { cause: "Timeout".into(), message: String::new(), clean: true };
     report(world, id, "join", outcome);
 }
 
@@ -165,7 +165,7 @@ fn a_request_that_comes_before_its_machines_kubelet_has_started_leaves_the_token
 fn the_kubelet_of_a_control_plane_asks_when_its_etcd_joins() {
     let (mut world, _, _) = mk_joining();
     let id = world.control_plane(3, "cp2");
-    world.advance_to(&id, StepKind::JoinEtcd);
+    world.advance_to(&id, JobKind::JoinEtcd);
     let token = world.node(&id).bootstrap_token.clone().unwrap();
     let mut claim = honest("cp2", &token);
     claim.groups.remove("system:bootstrappers:muster:c1:worker");
@@ -215,7 +215,7 @@ fn what_becomes_of_the_node_or_its_token_meanwhile_denies_what_is_held() {
     denied("its join begins anew", &|world, id, _| {
         fails(world, id);
         world.now_ms += HOUR_MS / 10;
-        world.advance_to(id, StepKind::JoinWorker);
+        world.advance_to(id, JobKind::JoinWorker);
         says(world, id, "join", "kubelet-start");
     });
     denied("the token is taken back", &|world, _, token| world.done(RevokeToken { id: token.clone() }));

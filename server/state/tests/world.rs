@@ -16,8 +16,8 @@ use muster_state::{
     },
     facts::{Facts, Preflight, Selector},
     record::{
-        Access, Admission, CaCertificate, ClusterInfo, ClusterSpec, Credentials, CsrApproval, Kubernetes, NamedNode,
-        Origin, Pool, Role, SealedSecret,
+        Access, Admission, CaCertificate, ClusterInfo, ClusterSpec, Credentials, CsrApproval, JobKinds, Kubernetes,
+        NamedNode, Origin, Pool, Role, SealedSecret,
     },
     version,
 };
@@ -122,6 +122,11 @@ impl World {
         let enrolled = self.enrol(machine, None).expect("queued");
         assert!(!enrolled.admitted);
         enrolled.node
+    }
+
+    /// The hello by which a node's machine shows that key.
+    pub(crate) fn confirmation(&self, node: &NodeId, key: Digest) -> RecordHello {
+        confirmation(&self.state, node, key)
     }
 
     /// An operator's word for a machine as it is seen now, to go where it is suggested.
@@ -305,6 +310,11 @@ pub(crate) fn enrol(machine: u8, token: Option<(TokenId, Digest)>) -> Enrol {
     }
 }
 
+pub(crate) fn confirmation(state: &State, node: &NodeId, key: Digest) -> RecordHello {
+    let facts = state.nodes.get(node).map(|node| node.facts.clone()).unwrap_or_default();
+    RecordHello { key: Some(key), ..hello(node, facts) }
+}
+
 pub(crate) fn hello(node: &NodeId, facts: Facts) -> RecordHello {
     RecordHello {
         node: node.clone(),
@@ -314,6 +324,7 @@ pub(crate) fn hello(node: &NodeId, facts: Facts) -> RecordHello {
         preflight: Preflight { kubeadm_version: "v1.36.2".into(), ..Preflight::default() },
         stream: None,
         rehearsed: true,
+        job_kinds: JobKinds::EVERY,
         key: None,
         instance: 0,
         streams: 0,

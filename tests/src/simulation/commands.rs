@@ -224,6 +224,7 @@ fn permit(number: u32) -> Vec<Command> {
             facts: facts(&id),
             preflight: Preflight::default(),
             rehearsed: true,
+            job_kinds: muster_state::record::JobKinds::EVERY,
             stream: None,
             key: None,
             instance: 0,

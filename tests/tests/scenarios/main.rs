@@ -13,6 +13,7 @@ mod exit_codes;
 mod fleet;
 mod free_text;
 mod identities;
+mod jobs;
 mod lost_majority;
 mod lying;
 mod machine_life;

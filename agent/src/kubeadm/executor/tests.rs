@@ -19,6 +19,7 @@ const CONFIG: &str = "/etc/muster/kubeadm.yaml";
 const YAML: &str = "kind: JoinConfiguration\nskipPhases: [control-plane-join/mark-control-plane]\n";
 
 mod endpoint;
+mod jobs;
 mod leftovers;
 mod requests;
 mod verdict;
@@ -141,7 +142,7 @@ fn mk_payload() -> Payload {
     }
 }
 
-fn mk_job(kind: StepKind, mode: Mode, payload: Payload) -> Job {
+fn mk_job(kind: JobKind, mode: Mode, payload: Payload) -> Job {
     Job {
         key: Key { attempt: 1, step: "step".to_owned() },
         kind,
@@ -149,7 +150,7 @@ fn mk_job(kind: StepKind, mode: Mode, payload: Payload) -> Job {
         node_name: "n1".to_owned(),
         payload,
         requests: RequestsTask::default(),
-        endpoint: String::new(),
+        argument: String::new(),
         config_path: None,
         limit: None,
         state_dir: PathBuf::from("/nowhere"),
@@ -167,7 +168,7 @@ async fn execute(host: &Arc<FakeHost>, job: Job) -> (Ended, Vec<String>, Vec<Pro
         match news {
             News::Line(_, line) => lines.push(line),
             News::Progress(_, one, _) => progress.push(one),
-            News::Ended(..) | News::Probed(_) => {}
+            News::Ended(..) | News::Probed(_) | News::Inspected(_) => {}
         }
     }
     (ended, lines, progress)
@@ -184,7 +185,7 @@ async fn a_join_lays_files_down_and_tells_phases_and_scrubbed_lines() {
         answers: vec![("kubeadm join", 0, lines.map(str::to_owned).to_vec())],
         ..FakeHost::default()
     });
-    let (ended, lines, progress) = execute(&host, mk_job(StepKind::JoinWorker, Mode::Fresh, mk_payload())).await;
+    let (ended, lines, progress) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
     assert_eq!(ended, Ended::Succeeded(Seen::default()));
     assert_eq!(host.calls(), [format!("kubeadm join --config {CONFIG}")]);
     assert_eq!(*host.synchronised.lock().unwrap(), ["/etc/kubernetes", "/var/lib/kubelet"]);
@@ -196,14 +197,14 @@ async fn a_join_lays_files_down_and_tells_phases_and_scrubbed_lines() {
 #[tokio::test]
 async fn phases_skipped_by_the_configuration_stay_skipped_when_ours_are() {
     let host = Arc::new(FakeHost::default());
-    execute(&host, mk_job(StepKind::JoinFinish, Mode::Fresh, mk_payload())).await;
+    execute(&host, mk_job(JobKind::JoinFinish, Mode::Fresh, mk_payload())).await;
     assert!(host.calls()[0].ends_with("etcd-join,control-plane-join/mark-control-plane"), "{:?}", host.calls());
 }
 
 #[tokio::test]
 async fn a_failure_in_the_checks_is_clean_without_a_reset_and_leaves_no_ca_key() {
     let host = Arc::new(FakeHost { answers: vec![failing("preflight", "connection refused")], ..FakeHost::default() });
-    let (ended, ..) = execute(&host, mk_job(StepKind::JoinWorker, Mode::Fresh, mk_payload())).await;
+    let (ended, ..) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
     let Ended::Failed(failure) = ended else { panic!("{ended:?}") };
     assert_eq!((failure.cause, failure.clean), (Cause::ApiServerUnreachable, true));
     assert_eq!(host.calls().len(), 1);
@@ -217,7 +218,7 @@ async fn a_failure_that_changed_the_machine_is_followed_by_a_reset() {
         leaves: Some("/etc/kubernetes/bootstrap-kubelet.conf"),
         ..FakeHost::default()
     });
-    let (ended, ..) = execute(&host, mk_job(StepKind::JoinWorker, Mode::Fresh, mk_payload())).await;
+    let (ended, ..) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
     let Ended::Failed(failure) = ended else { panic!("{ended:?}") };
     assert_eq!((failure.cause, failure.clean), (Cause::CsrNotApproved, true));
     assert!(!failure.message.contains("hunter2"));
@@ -230,18 +231,18 @@ async fn a_reset_that_fails_or_leaves_traces_is_not_clean() {
         answers: vec![failing("kubelet-start", "x"), ("kubeadm reset", 1, Vec::new())],
         ..FakeHost::default()
     };
-    let (ended, ..) = execute(&Arc::new(host), mk_job(StepKind::JoinWorker, Mode::Fresh, mk_payload())).await;
+    let (ended, ..) = execute(&Arc::new(host), mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
     assert!(matches!(ended, Ended::Failed(Failure { clean: false, .. })), "{ended:?}");
     host = FakeHost { answers: vec![failing("kubelet-start", "x")], ..FakeHost::default() };
     host.files.lock().unwrap().insert("/var/lib/etcd/member".to_owned(), Vec::new());
-    let (ended, ..) = execute(&Arc::new(host), mk_job(StepKind::JoinWorker, Mode::Fresh, mk_payload())).await;
+    let (ended, ..) = execute(&Arc::new(host), mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
     assert!(matches!(ended, Ended::Failed(Failure { clean: false, .. })), "{ended:?}");
 }
 
 #[tokio::test]
 async fn a_failed_part_of_a_control_plane_join_is_reset_even_when_it_failed_in_a_check() {
     let host = Arc::new(FakeHost { answers: vec![failing("preflight", "x")], ..FakeHost::default() });
-    execute(&host, mk_job(StepKind::JoinFinish, Mode::Fresh, mk_payload())).await;
+    execute(&host, mk_job(JobKind::JoinFinish, Mode::Fresh, mk_payload())).await;
     assert_eq!(host.calls().last().unwrap(), "kubeadm reset -f");
 }
 
@@ -252,7 +253,7 @@ async fn joining_etcd_ends_when_the_own_etcd_shows_a_voter() {
         ..FakeHost::default()
     };
     host.files.lock().unwrap().insert("/etc/kubernetes/manifests/etcd.yaml".to_owned(), Vec::new());
-    let (ended, ..) = execute(&Arc::new(host), mk_job(StepKind::JoinEtcd, Mode::Fresh, mk_payload())).await;
+    let (ended, ..) = execute(&Arc::new(host), mk_job(JobKind::JoinEtcd, Mode::Fresh, mk_payload())).await;
     assert_eq!(ended, Ended::Succeeded(seen(mk_members(false))));
 }
 
@@ -261,7 +262,7 @@ async fn a_learner_that_never_votes_fails_the_step_and_is_reset() {
     let host = FakeHost { members: Mutex::new(vec![mk_members(true)]), ..FakeHost::default() };
     host.files.lock().unwrap().insert("/etc/kubernetes/manifests/etcd.yaml".to_owned(), Vec::new());
     let host = Arc::new(host);
-    let (ended, ..) = execute(&host, mk_job(StepKind::JoinEtcd, Mode::Fresh, mk_payload())).await;
+    let (ended, ..) = execute(&host, mk_job(JobKind::JoinEtcd, Mode::Fresh, mk_payload())).await;
     assert!(matches!(ended, Ended::Failed(Failure { cause: Cause::LearnerNotInSync, .. })), "{ended:?}");
     assert_eq!(host.calls().last().unwrap(), "kubeadm reset -f");
 }
@@ -271,9 +272,9 @@ async fn a_later_step_uses_the_configuration_that_an_earlier_one_laid_down() {
     let host = Arc::new(FakeHost::default());
     host.lay(CONFIG, 0o600, YAML.as_bytes()).unwrap();
     let job =
-        Job { config_path: Some(CONFIG.to_owned()), ..mk_job(StepKind::JoinEtcd, Mode::Fresh, Payload::default()) };
+        Job { config_path: Some(CONFIG.to_owned()), ..mk_job(JobKind::JoinEtcd, Mode::Fresh, Payload::default()) };
     assert!(matches!(execute(&host, job).await.0, Ended::Succeeded(_)));
-    let without = mk_job(StepKind::JoinWorker, Mode::Fresh, Payload::default());
+    let without = mk_job(JobKind::JoinWorker, Mode::Fresh, Payload::default());
     let (ended, ..) = execute(&Arc::new(FakeHost::default()), without).await;
     assert!(matches!(ended, Ended::Failed(Failure { cause: Cause::PayloadUnreadable, clean: true, .. })), "{ended:?}");
 }
@@ -285,20 +286,20 @@ async fn modes_after_an_interruption_reset_first_or_make_only_the_rest_or_give_u
         let (ended, ..) = execute(&host, mk_job(kind, mode, mk_payload())).await;
         (ended, host.calls())
     };
-    let (_, first) = calls(StepKind::JoinWorker, Mode::ResetFirst).await;
+    let (_, first) = calls(JobKind::JoinWorker, Mode::ResetFirst).await;
     assert_eq!(first, ["kubeadm reset -f".to_owned(), format!("kubeadm join --config {CONFIG}")]);
-    let (ended, rest) = calls(StepKind::Init, Mode::Remainder).await;
+    let (ended, rest) = calls(JobKind::Init, Mode::Remainder).await;
     assert!(matches!(ended, Ended::Succeeded(_)) && rest.iter().all(|call| call.starts_with("kubeadm init phase ")));
-    let (_, rest) = calls(StepKind::JoinWhole, Mode::Remainder).await;
+    let (_, rest) = calls(JobKind::JoinWhole, Mode::Remainder).await;
     assert!(rest[0].contains("--skip-phases=preflight"), "{rest:?}");
-    let (ended, given_up) = calls(StepKind::JoinEtcd, Mode::GiveUp).await;
+    let (ended, given_up) = calls(JobKind::JoinEtcd, Mode::GiveUp).await;
     assert!(matches!(ended, Ended::Failed(Failure { cause: Cause::Interrupted, clean: true, .. })));
     assert_eq!(given_up, ["kubeadm reset -f"]);
 }
 
 #[tokio::test]
 async fn no_argument_of_any_program_is_a_secret() {
-    for kind in StepKind::ALL.iter().copied().filter(|kind| *kind != StepKind::WaitReady) {
+    for kind in JobKind::ALL.iter().copied().filter(|kind| *kind != JobKind::WaitReady) {
         let host = Arc::new(FakeHost { members: Mutex::new(vec![mk_members(false)]), ..FakeHost::default() });
         let payload = Payload { manifest: Zeroizing::new(b"hunter2-hunter2".to_vec()), ..mk_payload() };
         execute(&host, mk_job(kind, Mode::ResetFirst, payload)).await;
@@ -323,9 +324,9 @@ async fn a_custodian_applies_from_standard_input_closes_cluster_info_and_deletes
         delete: vec![object("clusterrolebinding", "", "b"), object("rolebinding", "kube-public", CLUSTER_INFO)],
         ..Payload::default()
     };
-    execute(&host, mk_job(StepKind::Apply, Mode::Fresh, payload)).await;
+    execute(&host, mk_job(JobKind::ApplyTokens, Mode::Fresh, payload)).await;
     let payload = Payload { delete: vec![object("secret", "kube-system", "a")], ..Payload::default() };
-    execute(&host, mk_job(StepKind::Delete, Mode::Fresh, payload)).await;
+    execute(&host, mk_job(JobKind::DeleteTokens, Mode::Fresh, payload)).await;
     assert_eq!(host.stdin.lock().unwrap().as_slice(), b"objects");
     let start = "kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout=30s";
     assert_eq!(
@@ -344,7 +345,7 @@ async fn a_custodians_failure_has_its_cause_and_no_secret() {
     let words = "Unable to connect to the server: dial tcp 192.0.2.11:6443: connect: no route to host hunter2-hunter2";
     let host = Arc::new(FakeHost { answers: vec![("kubectl", 1, vec![words.to_owned()])], ..FakeHost::default() });
     let payload = Payload { manifest: Zeroizing::new(b"{}".to_vec()), ..mk_payload() };
-    let (ended, lines, _) = execute(&host, mk_job(StepKind::Apply, Mode::Fresh, payload)).await;
+    let (ended, lines, _) = execute(&host, mk_job(JobKind::ApplyTokens, Mode::Fresh, payload)).await;
     let Ended::Failed(failure) = ended else { panic!("{ended:?}") };
     assert_eq!((failure.cause, failure.clean), (Cause::ApiServerUnreachable, true));
     assert!(!failure.message.contains("hunter2") && !lines.concat().contains("hunter2"));
@@ -354,13 +355,13 @@ async fn a_custodians_failure_has_its_cause_and_no_secret() {
 async fn a_watch_tells_each_change_once_and_ends_when_stopped() {
     let json = r#"{"metadata":{"uid":"u"},"status":{"conditions":[{"type":"Ready","status":"False","reason":"KubeletNotReady","message":"cni"}]}}"#;
     let host = Arc::new(FakeHost { answers: vec![("kubectl", 0, vec![json.to_owned()])], ..FakeHost::default() });
-    let job = mk_job(StepKind::WaitReady, Mode::Fresh, Payload::default());
+    let job = mk_job(JobKind::WaitReady, Mode::Fresh, Payload::default());
     let limited = Job { limit: Some(Duration::from_secs(60)), ..job };
     let (ended, _, progress) = execute(&host, limited).await;
     assert!(matches!(ended, Ended::Failed(Failure { cause: Cause::NotReady, .. })));
     assert_eq!(progress.len(), 1);
     assert!(host.calls().len() > 3);
-    let stopped = mk_job(StepKind::WaitReady, Mode::Fresh, Payload::default());
+    let stopped = mk_job(JobKind::WaitReady, Mode::Fresh, Payload::default());
     stopped.stop.cancel();
     assert_eq!(execute(&host, stopped).await.0, Ended::Stopped);
 }
@@ -368,7 +369,7 @@ async fn a_watch_tells_each_change_once_and_ends_when_stopped() {
 #[tokio::test(start_paused = true)]
 async fn a_node_that_nobody_can_see_says_why_and_is_never_reset_for_it() {
     let host = Arc::new(FakeHost { missing: "kubectl", ..FakeHost::default() });
-    let job = mk_job(StepKind::WaitReady, Mode::Fresh, Payload::default());
+    let job = mk_job(JobKind::WaitReady, Mode::Fresh, Payload::default());
     let (ended, _, progress) = execute(&host, Job { limit: Some(Duration::from_secs(60)), ..job }).await;
     assert!(matches!(ended, Ended::Failed(Failure { cause: Cause::KubectlMissing, .. })));
     assert!(matches!(&progress[..], [Progress::Node(node)] if node.message.contains("install it")));

@@ -39,7 +39,7 @@ struct World {
     /// What the agent waits for.
     opening: bool,
     probing: Option<Key>,
-    running: Option<(Key, StepKind)>,
+    running: Option<(Key, JobKind)>,
     watching: Option<Key>,
     /// Calls that were begun and never looked into since.
     begun: BTreeSet<Key>,
@@ -48,11 +48,11 @@ struct World {
     trace: Vec<String>,
 }
 
-const STEPS: [(&str, StepKind); 4] = [
-    ("prepare", StepKind::JoinPrepare),
-    ("etcd-join", StepKind::JoinEtcd),
-    ("finish", StepKind::JoinFinish),
-    ("ready", StepKind::WaitReady),
+const STEPS: [(&str, JobKind); 4] = [
+    ("prepare", JobKind::JoinPrepare),
+    ("etcd-join", JobKind::JoinEtcd),
+    ("finish", JobKind::JoinFinish),
+    ("ready", JobKind::WaitReady),
 ];
 
 impl World {
@@ -61,7 +61,7 @@ impl World {
     }
 
     fn instruction(&self) -> Instruction {
-        let step = |(id, kind): (&str, StepKind)| {
+        let step = |(id, kind): (&str, JobKind)| {
             let done = self.recorded.contains(&key(self.attempt, id));
             Step { done, ..mk_step(id, kind) }
         };
@@ -114,7 +114,7 @@ impl World {
         assert!(!ended, "begun although it has ended\n{trace}");
     }
 
-    fn begin(&mut self, key: Key, kind: StepKind, mode: Mode, saved: bool) {
+    fn begin(&mut self, key: Key, kind: JobKind, mode: Mode, saved: bool) {
         let trace = self.trace.join("\n");
         assert!(saved, "run before it was written down\n{trace}");
         assert!(matches!(self.disk.entries[&key].state, State::Started { .. }), "{trace}");

@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn an_end_is_reported_until_it_is_acknowledged_and_then_never_again() {
-    let instruction = mk_instruction(1, vec![mk_step("join", StepKind::JoinWorker)]);
+    let instruction = mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]);
     let mut driver = Driver::instructed(Journal::default(), instruction.clone());
     driver.opened();
     driver.on(Input::Detached);
@@ -26,8 +26,8 @@ fn an_end_is_reported_until_it_is_acknowledged_and_then_never_again() {
 #[test]
 fn hundreds_of_ends_are_told_a_few_at_a_time_until_the_server_has_all() {
     let state = State::Succeeded { seen: Seen::default(), elapsed_ms: 1, reported: false };
-    let done = Entry { kind: StepKind::Apply, task: true, state };
-    let entries = (0..400).map(|number| (key(1, &format!("task-{number}")), done.clone())).collect();
+    let done = Entry { kind: JobKind::ApplyTokens, state };
+    let entries = (0..400).map(|number| (key(1, &format!("job-{number}")), done.clone())).collect();
     let mut driver = Driver::new(Journal { attempt: 1, entries, ..Journal::default() });
     let mut told = driver.on(Input::Attached).len();
     assert!(told < 100, "{told} at once do not fit into the queue to the server");
@@ -43,7 +43,7 @@ fn hundreds_of_ends_are_told_a_few_at_a_time_until_the_server_has_all() {
 
 #[test]
 fn what_the_server_forgot_is_reported_again_once_per_stream_and_not_run_again() {
-    let instruction = mk_instruction(1, vec![mk_step("join", StepKind::JoinWorker)]);
+    let instruction = mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]);
     let mut driver = Driver::instructed(Journal::default(), instruction.clone());
     driver.opened();
     driver.succeed(&key(1, "join"));

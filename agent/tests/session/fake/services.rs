@@ -3,6 +3,7 @@
 use std::pin::Pin;
 use std::sync::Arc;
 
+use muster_cluster::JobKind;
 use muster_proto::enrolment::v1 as enrolment;
 use muster_proto::enrolment::v1::enrol_request::Message as Said;
 use muster_proto::enrolment::v1::enrol_response::Message as Answer;
@@ -281,13 +282,12 @@ fn record(world: &mut World, id: &str, report: join::Report) -> bool {
 
 fn instruction(world: &World, id: &str, revision: u64) -> join::Instruction {
     let done = |step: &str| world.recorded.contains(&(id.to_owned(), world.attempt, step.to_owned()));
-    let step = |(name, kind, open): &(&'static str, join::StepKind, bool)| join::Step {
+    let step = |(name, kind, open): &(&'static str, JobKind, bool)| join::Step {
         id: (*name).to_owned(),
-        kind: *kind as i32,
+        kind: kind.to_string(),
         open: *open,
         done: done(name),
-        payload: (*open && *kind != join::StepKind::WaitReady).then(|| seal(world, id, name)),
-        custodian_task: name.starts_with("task"),
+        payload: (*open && *kind != JobKind::WaitReady).then(|| seal(world, id, name)),
         ..join::Step::default()
     };
     let steps: Vec<join::Step> = world.steps.iter().map(step).collect();

@@ -11,6 +11,7 @@ use tonic::{Request, Response, Status as Refusal};
 
 use super::Session;
 
+mod answers;
 mod watch;
 mod world;
 
@@ -30,30 +31,6 @@ impl Fake {
 
     pub(crate) fn world(&self) -> MutexGuard<'_, World> {
         self.0.lock().unwrap()
-    }
-
-    /// Everything a handler needs, or the refusal that was ordered.
-    fn asked(&self) -> Result<MutexGuard<'_, World>, Refusal> {
-        let mut world = self.world();
-        world.calls += 1;
-        match &world.refuse {
-            Some(refusal) => Err(refusal.clone()),
-            None => Ok(world),
-        }
-    }
-
-    fn node(&self, action: &str, request: NodeRequest) -> RpcResult<Node> {
-        let mut world = self.asked()?;
-        assert!(!request.request_id.is_empty());
-        world.changes.push(format!("{action} {} {}", request.node, request.reason).trim_end().to_owned());
-        world.node(&request.node)
-    }
-
-    fn server(&self, id: u64, change: String) -> RpcResult<Server> {
-        let mut world = self.asked()?;
-        world.changes.push(change.trim_end().to_owned());
-        let server = world.servers.items.iter().find(|server| server.id == id).cloned();
-        server.map(Response::new).ok_or_else(|| Refusal::not_found(format!("no server {id}")))
     }
 }
 
@@ -241,6 +218,22 @@ impl AdminService for Fake {
 
     async fn list_permits(&self, _: Request<ListPermitsRequest>) -> RpcResult<PermitList> {
         Ok(Response::new(PermitList { items: self.asked()?.permits.clone() }))
+    }
+
+    async fn free_permit(&self, request: Request<FreePermitRequest>) -> RpcResult<FreePermitResponse> {
+        self.asked()?.free_permit(&request.into_inner())
+    }
+
+    async fn order_job(&self, _: Request<OrderJobRequest>) -> RpcResult<Job> {
+        Err(Refusal::unimplemented("tried with a real server"))
+    }
+
+    async fn list_jobs(&self, _: Request<ListJobsRequest>) -> RpcResult<JobList> {
+        Err(Refusal::unimplemented("tried with a real server"))
+    }
+
+    async fn cancel_job(&self, _: Request<CancelJobRequest>) -> RpcResult<Job> {
+        Err(Refusal::unimplemented("tried with a real server"))
     }
 
     async fn list_events(&self, request: Request<ListEventsRequest>) -> RpcResult<EventList> {

@@ -8,7 +8,7 @@ use muster_proto::admin::v1::{
 use muster_state::{
     ClusterId, NodeName, NodeTokens,
     command::{DeleteCluster, RemoveEtcdMember},
-    record::{Cluster as Record, ClusterSpec, TaskKind},
+    record::{Cluster as Record, ClusterSpec, Task},
 };
 use tonic::{Request, Response};
 
@@ -78,7 +78,7 @@ async fn has_moved(server: &Server, spec: &ClusterSpec) -> Result<bool, Operatio
     let confirmed = if cluster.spec.is_linked() {
         kubernetes::confirm_endpoint(server, &cluster, &endpoint).await
     } else {
-        ask_custodian::run(server, &cluster.id, TaskKind::ConfirmEndpoint(endpoint.to_string())).await
+        ask_custodian::run(server, &cluster.id, Task::ConfirmEndpoint(endpoint.to_string())).await
     };
     let was = &cluster.spec.kubernetes.endpoint;
     confirmed.map(|()| true).map_err(|why| {

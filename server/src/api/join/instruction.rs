@@ -10,7 +10,7 @@ use crate::{
     ledger::ProposeError,
     operations::{
         Server,
-        instruction::{self, Instruction, StepOf},
+        instruction::{self, Instruction, JobOf},
         signing,
     },
     peers::backend::SignError,
@@ -44,7 +44,7 @@ pub(in crate::api) async fn finish(
 ) -> Result<WireInstruction, SignError> {
     let Current { instruction: now, revision, sealing_key } = current;
     let mut message: WireInstruction = wire::instruction::render(now, *revision);
-    for (step, wire_step) in now.steps.iter().zip(&mut message.steps) {
+    for (step, wire_step) in now.jobs.iter().zip(&mut message.steps) {
         if step.needs_payload() && !now.hold {
             match released(server, (node, key), (now.attempt, step), sealing_key).await? {
                 Some(SealedToNode { enc, ciphertext }) => wire_step.payload = Some(Sealed { enc, ciphertext }),
@@ -60,14 +60,14 @@ pub(in crate::api) async fn finish(
 async fn released(
     server: &Server,
     (node, key): (&NodeId, Digest),
-    (attempt, step): (u32, &StepOf),
+    (attempt, step): (u32, &JobOf),
     sealing_key: &Bytes,
 ) -> Result<Option<SealedToNode>, SignError> {
-    let release = Release { node: node.clone(), attempt, step: step.id.clone(), key, caller: server.spiffe.clone() };
+    let release = Release { node: node.clone(), attempt, job: step.id.clone(), key, caller: server.spiffe.clone() };
     match server.ledger.propose(release).await {
         Ok(()) => signing::payload(server, node, (attempt, step), sealing_key).await,
         Err(ProposeError::Refused(refusal)) => {
-            tracing::info!(%node, step = step.id, why = %refusal, "nothing was released");
+            tracing::info!(%node, step = %step.id, why = %refusal, "nothing was released");
             Err(SignError::Moved)
         }
         Err(other) => Err(other.into()),

@@ -8,10 +8,10 @@ use muster_proto::join::v1::{
 };
 use muster_state::{
     Bytes, Refusal,
-    command::{CompleteTask, RecordDetached, RecordHello},
+    command::{JobOutcome, RecordDetached, RecordHello},
     facts::{Facts, Preflight},
     limits::{CLAIM_MAX, PROBE_MS, clip_to},
-    record::{Attachment, CustodianTask},
+    record::{Attachment, JobKind},
     version::leave_out_newer,
 };
 use tokio::{
@@ -72,6 +72,8 @@ impl NodeStream {
             facts,
             preflight,
             rehearsed: hello.rehearsed,
+            // A newer agent may know more than this server.
+            job_kinds: hello.job_kinds.iter().filter_map(|word| word.parse::<JobKind>().ok()).collect(),
             stream: Some(self.attachment()),
             key: None,
             instance: 0,
@@ -312,6 +314,7 @@ fn last_hello(stream: &NodeStream) -> Option<RecordHello> {
             facts: node.facts.clone(),
             preflight: node.preflight.clone().unwrap_or_default(),
             rehearsed: node.rehearsed,
+            job_kinds: node.job_kinds,
             stream: Some(stream.attachment()),
             key: None,
             instance: 0,
@@ -325,19 +328,16 @@ fn last_hello(stream: &NodeStream) -> Option<RecordHello> {
 /// change it. Not so for a locked node: the stream ends, and the agent keeps its report until the
 /// node is unlocked.
 async fn record_report(server: &Server, node: &NodeCaller, report: Report) -> Result<(), Status> {
-    let step = report.step.clone();
-    let result = if let Some(number) = CustodianTask::number_of(&report.step) {
-        match wire::report::task_outcome(report) {
-            Some(outcome) => server.ledger.propose(CompleteTask { number, node: node.id.clone(), outcome }).await,
-            None => Ok(()),
-        }
-    } else {
-        let command = wire::report::parse(node.id.clone(), report).map_err(Status::invalid_argument)?;
-        server.ledger.propose(command).await
-    };
-    match result {
+    let report = wire::report::parse(node.id.clone(), report).map_err(Status::invalid_argument)?;
+    let job = report.job.clone();
+    // A custodian does a task every few seconds: only its end is worth an entry of the log.
+    let is_task = || server.ledger.read(|state| state.nodes.get(&node.id)?.job(&job)?.task().map(drop)).is_some();
+    if matches!(report.outcome, JobOutcome::Running { .. }) && is_task() {
+        return Ok(());
+    }
+    match server.ledger.propose(report).await {
         Err(ProposeError::Refused(refusal)) if !matches!(refusal, Refusal::Locked(_)) => {
-            tracing::warn!(node = %node.id, step, why = %refusal, "a report was refused");
+            tracing::warn!(node = %node.id, job = job.as_str(), why = %refusal, "a report was refused");
             Ok(())
         }
         other => other.map_err(status::of_propose),

@@ -1,7 +1,10 @@
 //! What is known of a cluster's etcd.
 
 use muster_proto::admin::v1::{Etcd as Wire, EtcdMember};
-use muster_state::record::{EtcdView, WatchedMember};
+use muster_state::{
+    State,
+    record::{Cluster, EtcdView, WatchedMember},
+};
 
 use super::time::timestamp;
 use crate::operations::OperationError;
@@ -15,6 +18,18 @@ pub fn render(view: &EtcdView) -> Wire {
         problem: problem.map(|problem| problem.message.clone()).unwrap_or_default(),
         problem_since: problem.and_then(|problem| timestamp(problem.since_ms)),
     }
+}
+
+/// The newest list of members: the leader's own, or that in the evidence of a control plane's job.
+/// The latter does not say which members are healthy.
+pub fn last_seen(state: &State, cluster: &Cluster) -> Option<Wire> {
+    let own = cluster.etcd.as_ref().filter(|view| !view.members.is_empty());
+    let jobs = state.nodes_of(&cluster.id).flat_map(|node| node.steps.iter().chain(&node.jobs));
+    let newest = jobs.filter(|job| !job.evidence.members.is_empty()).max_by_key(|job| job.finished_ms);
+    let is_newer = |at_ms| own.is_none_or(|own| own.problem.as_ref().is_some_and(|problem| problem.since_ms < at_ms));
+    let Some(job) = newest.filter(|job| is_newer(job.finished_ms)) else { return own.map(render) };
+    let members = job.evidence.members.iter().map(|member| WatchedMember { member: member.clone(), healthy: false });
+    Some(render(&EtcdView { members: members.collect(), since_ms: job.finished_ms, ..EtcdView::default() }))
 }
 
 fn member(view: &EtcdView, watched: &WatchedMember) -> EtcdMember {
@@ -63,6 +78,28 @@ mod tests {
         assert_eq!((two.role.as_str(), two.started, two.healthy, two.removing), ("learner", false, false, true));
         assert_eq!((shown.problem.as_str(), shown.problem_since.unwrap().seconds), ("refused", 2));
         assert_eq!(render(&EtcdView::default()).since, None, "it was never seen");
+    }
+
+    #[test]
+    fn without_a_look_of_the_leader_the_members_are_those_that_a_control_plane_saw_last() {
+        use muster_state::{
+            fixture,
+            record::{Job, JobKind},
+        };
+        let mut state = fixture::mk_state();
+        let (node, id) =
+            (fixture::control_plane(&mut state, "n1", "cp1"), muster_state::ClusterId::from(fixture::CLUSTER));
+        let first = |state: &State| last_seen(state, &state.clusters[&id]).map(|etcd| etcd.members[0].id.clone());
+        assert_eq!(first(&state), None);
+        let mut jobs = Job::steps(&node, &[JobKind::JoinEtcd, JobKind::ListEtcdMembers], 0);
+        for (job, (member, at_ms)) in jobs.iter_mut().zip([("b", 9), ("a", 5)]) {
+            (job.evidence.members, job.finished_ms) = (vec![mk_member(member, "cp1", false, true).member], at_ms);
+        }
+        state.nodes.get_mut(&node).unwrap().steps = jobs;
+        assert_eq!(first(&state).as_deref(), Some("b"));
+        let own = EtcdView { members: vec![mk_member("c", "cp1", false, true)], ..EtcdView::default() };
+        state.clusters.get_mut(&id).unwrap().etcd = Some(own);
+        assert_eq!(first(&state).as_deref(), Some("c"));
     }
 
     #[test]

@@ -7,7 +7,7 @@ use muster_proto::admin::v1::{JudgedRequest, LastFailure as WireFailure, Node as
 use muster_proto::enrolment::v1::Phase as WirePhase;
 use muster_state::{
     ClusterId, Digest, Phase, State,
-    record::{self, ClusterSpec, LastFailure, Node, Role, Standing, Step, StepState},
+    record::{self, ClusterSpec, Job, JobState, LastFailure, Node, Role, Standing},
 };
 
 use super::time::timestamp;
@@ -140,17 +140,16 @@ pub fn place_of<'a>(state: &'a State, node: &'a Node) -> (&'a str, Option<Role>)
     (pool, role)
 }
 
-fn step(state: &State, node: &Node, step: &Step) -> StepStatus {
-    let is_current = node.current_step().is_some_and(|current| current.kind == step.kind);
+fn step(state: &State, node: &Node, step: &Job) -> StepStatus {
     let word = match step.state {
-        StepState::Waiting if is_current && node.locked.is_none() && state.may_run(node, step.kind) => "Open",
-        StepState::Waiting => "Waiting",
-        StepState::Running => "Running",
-        StepState::Done => "Done",
-        StepState::Failed => "Failed",
+        JobState::Waiting if state.is_due(node, step) => "Open",
+        JobState::Waiting => "Waiting",
+        JobState::Running => "Running",
+        JobState::Done => "Done",
+        JobState::Failed | JobState::Cancelled => "Failed",
     };
     StepStatus {
-        id: step.kind.step_id().into(),
+        id: step.id.to_string(),
         state: word.into(),
         phase: step.phase.clone(),
         elapsed_ms: step.elapsed_ms,

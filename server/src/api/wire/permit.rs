@@ -3,7 +3,7 @@
 use muster_proto::admin::v1::Permit as Wire;
 use muster_state::{
     Phase, State,
-    record::{Cluster, Node, PermitKind, Role, StepState},
+    record::{Cluster, JobState, Node, PermitKind, Role},
 };
 
 use super::time::timestamp;
@@ -44,7 +44,7 @@ fn waits_for_init(node: &Node) -> bool {
 }
 
 fn waits_at_step(state: &State, node: &Node, kind: PermitKind) -> bool {
-    let step = node.current_step().filter(|step| step.state == StepState::Waiting);
+    let step = node.current_step().filter(|step| step.state == JobState::Waiting);
     node.locked.is_none()
         && step.is_some_and(|step| step.kind.permit() == Some(kind) && !state.may_run(node, step.kind))
 }

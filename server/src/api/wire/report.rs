@@ -1,12 +1,12 @@
-//! Reports of steps and tasks, and lines of output.
+//! Reports on jobs, and lines of output.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use muster_proto::join::v1::{
     CertificateRequest, EtcdMembers, Failure, NodeObservation, Outcome, Report as Wire, RequestsSeen as WireRequests,
 };
 use muster_state::{
-    NodeId, NodeName,
-    command::{Report, StepOutcome, TaskOutcome},
+    JobId, NodeId, NodeName,
+    command::{JobOutcome, Report},
     csr::CsrClaim,
     limits::{CLAIM_MAX, clip, clip_to},
     record::{EtcdMember, Observation, RequestsSeen, SeenRequest},
@@ -17,34 +17,32 @@ use crate::operations::kubelet_request;
 /// Members of one etcd cluster: nine is the most anybody runs.
 const MEMBERS_MAX: usize = 64;
 
-/// Parses a report on a node's own step.
+/// Parses a report on one of a node's jobs.
 pub fn parse(node: NodeId, wire: Wire) -> Result<Report, String> {
     let observation = wire.node.map(observed);
     let outcome = match Outcome::try_from(wire.outcome) {
-        Ok(Outcome::Started | Outcome::Progress) => StepOutcome::Running { phase: clip(&wire.phase), observation },
-        Ok(Outcome::Succeeded) => StepOutcome::Succeeded { members: wire.etcd_members.map(members), observation },
+        Ok(Outcome::Started | Outcome::Progress) => JobOutcome::Running { phase: clip(&wire.phase), observation },
+        Ok(Outcome::Succeeded) => match wire.requests {
+            Some(seen) => JobOutcome::Requests(requests(seen)),
+            None => JobOutcome::Succeeded {
+                members: wire.etcd_members.map(members),
+                observation,
+                summary: clip(&wire.summary),
+            },
+        },
         Ok(Outcome::Failed) => {
             let Failure { cause, message, clean } = wire.failure.unwrap_or_default();
-            StepOutcome::Failed { cause: clip(&cause), message: clip(&message), clean }
+            JobOutcome::Failed { cause: clip(&cause), message: clip(&message), clean }
         }
         Ok(Outcome::Unspecified) | Err(_) => return Err("the outcome of a report is not known to this server".into()),
     };
-    Ok(Report { node, attempt: wire.attempt, step: wire.step, outcome, elapsed_ms: wire.elapsed_ms })
-}
-
-/// What a report says of a task; `None` while it runs.
-pub fn task_outcome(wire: Wire) -> Option<TaskOutcome> {
-    match Outcome::try_from(wire.outcome) {
-        Ok(Outcome::Succeeded) => Some(match wire.requests {
-            Some(seen) => TaskOutcome::Requests(requests(seen)),
-            None => TaskOutcome::Done(wire.etcd_members.map(members)),
-        }),
-        Ok(Outcome::Failed) => {
-            let Failure { cause, message, .. } = wire.failure.unwrap_or_default();
-            Some(TaskOutcome::Failed(clip(&format!("{cause}: {message}"))))
-        }
-        Ok(Outcome::Started | Outcome::Progress | Outcome::Unspecified) | Err(_) => None,
-    }
+    Ok(Report {
+        node,
+        attempt: wire.attempt,
+        job: JobId(clip_to(&wire.step, CLAIM_MAX)),
+        outcome,
+        elapsed_ms: wire.elapsed_ms,
+    })
 }
 
 /// How many there may be is for the state to say.

@@ -2,7 +2,7 @@
 
 use muster_state::{
     command::{GrantPermit, Instruct},
-    record::{Cluster, Node, Origin, PermitKind, Role, StepKind},
+    record::{Cluster, JobKind, Node, Origin, PermitKind, Role},
 };
 
 use super::{Planned, View};
@@ -14,16 +14,16 @@ pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Option<Planned> {
     let permit = cluster.permit(PermitKind::Init);
     let Some(holder) = &permit.holder else {
         let node = candidate(view, cluster)?.id.clone();
-        return Some(Planned::Grant(GrantPermit { cluster: cluster.id.clone(), kind: PermitKind::Init, node }));
+        return Some(Planned::propose(GrantPermit { cluster: cluster.id.clone(), kind: PermitKind::Init, node }));
     };
     let node = view.state.nodes.get(holder).filter(|node| node.may_begin())?;
     if permit.attempt != node.attempt + 1 {
         // An operator let it try again: the same holder, a new attempt.
         let node = node.id.clone();
-        return Some(Planned::Grant(GrantPermit { cluster: cluster.id.clone(), kind: PermitKind::Init, node }));
+        return Some(Planned::propose(GrantPermit { cluster: cluster.id.clone(), kind: PermitKind::Init, node }));
     }
-    let steps = vec![StepKind::Init, StepKind::Custodian, StepKind::WaitReady];
-    Some(Planned::Instruct(Instruct { node: node.id.clone(), steps, token: None }))
+    let steps = vec![JobKind::Init, JobKind::Custodian, JobKind::WaitReady];
+    Some(Planned::propose(Instruct { node: node.id.clone(), steps, token: None }))
 }
 
 /// The node that owns the endpoint's address, waited for if the cluster

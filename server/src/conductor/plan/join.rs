@@ -4,7 +4,7 @@
 use muster_state::{
     command::Instruct,
     facts::Preflight,
-    record::{Certificates, Cluster, Node, Role, StepKind},
+    record::{Certificates, Cluster, JobKind, Node, Role},
 };
 
 use super::{Planned, View};
@@ -42,13 +42,13 @@ fn next(view: View<'_>, cluster: &Cluster, node: &Node) -> Option<Planned> {
         return None;
     }
     let steps = match role {
-        Role::Worker => vec![StepKind::JoinWorker, StepKind::WaitReady],
+        Role::Worker => vec![JobKind::JoinWorker, JobKind::WaitReady],
         Role::ControlPlane if joins_etcd_alone(cluster, node) => {
-            vec![StepKind::JoinPrepare, StepKind::JoinEtcd, StepKind::JoinFinish, StepKind::WaitReady]
+            vec![JobKind::JoinPrepare, JobKind::JoinEtcd, JobKind::JoinFinish, JobKind::WaitReady]
         }
-        Role::ControlPlane => vec![StepKind::JoinWhole, StepKind::WaitReady],
+        Role::ControlPlane => vec![JobKind::JoinWhole, JobKind::WaitReady],
     };
-    Some(Planned::Instruct(Instruct { node: node.id.clone(), steps, token: Some(token.id.clone()) }))
+    Some(Planned::propose(Instruct { node: node.id.clone(), steps, token: Some(token.id.clone()) }))
 }
 
 /// `kubeadm-certs` can still be read when the node gets there, or it needs none.

@@ -5,7 +5,7 @@ use muster_state::{
     NodeId,
     command::{DropEtcdLearner, GrantPermit, OpenTask},
     etcd::{comes_after, left_behind},
-    record::{Cluster, Node, Permit, PermitKind, TaskKind},
+    record::{Cluster, Node, Permit, PermitKind, Task},
 };
 
 use super::{Planned, View, tasks::custodian};
@@ -30,7 +30,7 @@ pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Option<Planned> {
     match cluster.etcd.as_ref().filter(|seen| cluster.spec.is_linked() && seen.is_current()) {
         Some(seen) => {
             let left = drop_learner(cluster, &permit).filter(|left| seen.removal(&left.member).is_none());
-            left.map(Planned::DropLearner)
+            left.map(Planned::propose)
         }
         None => list_members(view, cluster, holder),
     }
@@ -45,18 +45,19 @@ fn drop_learner(cluster: &Cluster, permit: &Permit) -> Option<DropEtcdLearner> {
 
 /// Where the leader doesn't see etcd, a custodian looks at it.
 fn list_members(view: View<'_>, cluster: &Cluster, about: NodeId) -> Option<Planned> {
-    let kind = TaskKind::ListEtcdMembers(about);
-    let last = view.state.tasks.values().rev().find(|task| task.cluster == cluster.id && task.kind == kind);
-    if last.is_some_and(|task| view.now_ms.saturating_sub(task.created_ms) < EVIDENCE_PAUSE_MS) {
+    let task = Task::ListEtcdMembers(about);
+    let asked_ms =
+        view.state.tasks(&cluster.id).filter(|(_, other)| **other == task).map(|(job, _)| job.created_ms).max();
+    if asked_ms.is_some_and(|asked_ms| view.now_ms.saturating_sub(asked_ms) < EVIDENCE_PAUSE_MS) {
         return None;
     }
-    let custodian = custodian(view, cluster)?;
-    let free = view.state.task_in_the_way(&cluster.id, &kind, &custodian, view.now_ms).is_none();
-    free.then(|| Planned::CustodianTask(OpenTask { cluster: cluster.id.clone(), kind, custodian }))
+    let custodian = custodian(view, cluster)?.id.clone();
+    let free = view.state.may_open(&cluster.id, &task, &custodian, view.now_ms);
+    free.then(|| Planned::propose(OpenTask { cluster: cluster.id.clone(), task, custodian }))
 }
 
 fn grant(cluster: &Cluster, node: &Node) -> Planned {
-    Planned::Grant(GrantPermit { cluster: cluster.id.clone(), kind: PermitKind::EtcdJoin, node: node.id.clone() })
+    Planned::propose(GrantPermit { cluster: cluster.id.clone(), kind: PermitKind::EtcdJoin, node: node.id.clone() })
 }
 
 /// Etcd can't be joined by it now.

@@ -12,7 +12,7 @@ pub(super) fn plan(view: View<'_>) -> impl Iterator<Item = Planned> {
         let waits = node.locked.is_none() && node.steps.is_empty() && node.failure.is_none();
         waits.then(|| {
             let problem = problem(&cluster.spec, report);
-            Planned::Judge(JudgePreflight { node: node.id.clone(), revision: node.preflight_revision, problem })
+            Planned::propose(JudgePreflight { node: node.id.clone(), revision: node.preflight_revision, problem })
         })
     })
 }

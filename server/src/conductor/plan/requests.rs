@@ -3,7 +3,7 @@
 
 use muster_state::{
     Phase, limits,
-    record::{BootstrapToken, Cluster, Node, StepState, TaskKind},
+    record::{BootstrapToken, Cluster, JobState, Node, Task},
 };
 
 use super::View;
@@ -19,7 +19,7 @@ const IDLE_MS: u64 = 120_000;
 /// network for ever.
 const COMING_UP_MS: u64 = 15 * 60_000;
 
-pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Option<TaskKind> {
+pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Option<Task> {
     let is_custodians = !cluster.spec.is_linked() && cluster.spec.csr_approval().is_musters();
     if !is_custodians || !cluster.initialised {
         return None;
@@ -27,10 +27,10 @@ pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Option<TaskKind> {
     let verdicts: Vec<_> =
         view.state.verdicts_due(&cluster.id).iter().take(limits::REQUESTS_CONCLUDED_MAX).cloned().collect();
     if !verdicts.is_empty() {
-        return Some(TaskKind::ConcludeRequests(verdicts));
+        return Some(Task::ConcludeRequests(verdicts));
     }
     let known = cluster.detached_requests.iter();
-    look_is_due(view, cluster).then(|| TaskKind::ObserveRequests {
+    look_is_due(view, cluster).then(|| Task::ObserveRequests {
         passed_over: known.clone().flat_map(|requests| &requests.passed_over).cloned().collect(),
         nodes: known.flat_map(|requests| &requests.nodes).cloned().collect(),
     })
@@ -53,7 +53,7 @@ fn look_is_due(view: View<'_>, cluster: &Cluster) -> bool {
 
 /// Not while it waits for a permit or a person: that may last for ever.
 fn runs_its_join(node: &Node) -> bool {
-    node.current_step().is_some_and(|step| step.kind.makes_member() && step.state == StepState::Running)
+    node.current_step().is_some_and(|step| step.kind.ends_join() && step.state == JobState::Running)
 }
 
 /// Its kubelet runs, and asks for the certificate of its server within moments of its registration.

@@ -1,12 +1,14 @@
-//! What custodians have to do: make tokens known, delete them, keep `kubeadm-certs` alive.
+//! What custodians have to do: make tokens known, delete them, keep `kubeadm-certs` alive, label
+//! Nodes.
 
 use std::collections::BTreeSet;
 
+use muster_cluster::Cause;
 use muster_state::{
     NodeId, TokenId,
-    command::{CompleteTask, OpenTask, TaskOutcome},
+    command::{JobOutcome, OpenTask, Report},
     limits,
-    record::{Cluster, CustodianTask, Node, TaskKind, TaskState},
+    record::{Cluster, Job, JobKind, Node, Task},
 };
 
 use super::{Planned, View, requests};
@@ -20,14 +22,12 @@ const AWAY_MS: u64 = 15_000;
 /// for each token would be too many. What comes up meanwhile goes into the next.
 pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Vec<Planned> {
     let Some(custodian) = custodian(view, cluster) else { return Vec::new() };
-    let free = |kind: &TaskKind| view.state.task_in_the_way(&cluster.id, kind, &custodian, view.now_ms).is_none();
     // Collected once: with ten thousand tokens, a search through all tasks for each of them takes
     // seconds.
-    let in_the_way = view.state.tasks_in_the_way(&cluster.id, &custodian, view.now_ms);
-    let taken: BTreeSet<&TokenId> = in_the_way.flat_map(|task| task.kind.tokens()).collect();
-    let open: Vec<&TaskKind> = view.state.open_tasks(&custodian).map(|task| &task.kind).collect();
-    let is_making = open.iter().any(|kind| matches!(kind, TaskKind::ApplyTokens(_)));
-    let is_deleting = open.iter().any(|kind| matches!(kind, TaskKind::DeleteTokens(_)));
+    let in_the_way = view.state.tasks_in_the_way(&cluster.id, &custodian.id, view.now_ms);
+    let taken: BTreeSet<&TokenId> = in_the_way.flat_map(Task::tokens).collect();
+    let is_at = |kind| custodian.open_jobs().any(|job| job.kind == kind);
+    let (is_making, is_deleting) = (is_at(JobKind::ApplyTokens), is_at(JobKind::DeleteTokens));
     let some = |tokens: &mut dyn Iterator<Item = &TokenId>| {
         let free = tokens.filter(|id| !taken.contains(id));
         let tokens: Vec<TokenId> = free.take(limits::TASK_TOKENS_MAX).cloned().collect();
@@ -35,43 +35,43 @@ pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Vec<Planned> {
         Some(tokens).filter(|tokens| !tokens.is_empty() && cluster.secrets_by_custodian())
     };
     let to_make = &mut view.state.tokens_to_make(cluster, view.now_ms).chain(to_renew(view, cluster));
-    let kinds = [
-        if is_making { None } else { some(to_make).map(TaskKind::ApplyTokens) },
-        if is_deleting { None } else { some(&mut view.state.tokens_to_delete(cluster)).map(TaskKind::DeleteTokens) },
-        upload_is_due(view, cluster).then_some(TaskKind::UploadCertificates).filter(free),
-        requests::plan(view, cluster).filter(free),
+    let tasks = [
+        if is_making { None } else { some(to_make).map(Task::ApplyTokens) },
+        if is_deleting { None } else { some(&mut view.state.tokens_to_delete(cluster)).map(Task::DeleteTokens) },
+        upload_is_due(view, cluster).then_some(Task::UploadCertificates),
+        requests::plan(view, cluster),
+        // Through a link the leader does it itself.
+        (view.sweeps && !cluster.spec.is_linked())
+            .then(|| view.state.relabel_due(cluster))
+            .flatten()
+            .map(Task::LabelNodes),
     ];
-    let task =
-        |kind| Planned::CustodianTask(OpenTask { cluster: cluster.id.clone(), kind, custodian: custodian.clone() });
-    let opened = kinds.into_iter().flatten().map(task);
-    opened.chain(left_alone(view, cluster, &custodian).map(give_up)).collect()
+    let is_free = |task: &Task| view.state.may_open(&cluster.id, task, &custodian.id, view.now_ms);
+    let open = |task| Planned::propose(OpenTask { cluster: cluster.id.clone(), task, custodian: custodian.id.clone() });
+    let opened = tasks.into_iter().flatten().filter(is_free).map(open);
+    opened.chain(left_alone(view, cluster, &custodian.id).map(give_up)).collect()
 }
 
 /// What others had to do whose agents are away, while `custodian` is there.
-fn left_alone<'a>(
-    view: View<'a>,
-    cluster: &'a Cluster,
-    custodian: &'a NodeId,
-) -> impl Iterator<Item = &'a CustodianTask> {
+fn left_alone<'a>(view: View<'a>, cluster: &'a Cluster, custodian: &'a NodeId) -> impl Iterator<Item = &'a Job> {
     let is_away = move |id: &NodeId| {
         let node = view.state.nodes.get(id).filter(|node| node.attached.is_none() && !view.attached.contains(id));
         node.is_some_and(|node| view.now_ms.saturating_sub(node.last_seen_ms) >= AWAY_MS)
     };
-    let open = view.state.tasks.values().filter(|task| task.cluster == cluster.id && task.state == TaskState::Open);
-    open.filter(move |task| task.custodian != *custodian && is_away(&task.custodian))
+    let jobs = view.state.tasks(&cluster.id).map(|(job, _)| job);
+    jobs.filter(move |job| job.is_open() && job.node != *custodian && is_away(&job.node))
 }
 
 /// A task that has failed is planned anew.
-fn give_up(task: &CustodianTask) -> Planned {
-    let outcome = TaskOutcome::Failed("its custodian's agent is away".into());
-    Planned::EndTask(CompleteTask { number: task.number, node: task.custodian.clone(), outcome })
+fn give_up(job: &Job) -> Planned {
+    let (cause, message) = (Cause::TimedOut.to_string(), "its custodian's agent is away".into());
+    Planned::propose(Report::new(job.node.clone(), job.id.clone(), JobOutcome::Failed { cause, message, clean: true }))
 }
 
 /// The joined control plane that acts: of those attached, the one that left the fewest tasks
 /// undone.
-pub(super) fn custodian(view: View<'_>, cluster: &Cluster) -> Option<NodeId> {
-    let found = view.state.custodian_among(&cluster.id, |node| view.attached.contains(&node.id));
-    found.map(|node| node.id.clone())
+pub(super) fn custodian<'a>(view: View<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
+    view.state.custodian_among(&cluster.id, |node| view.attached.contains(&node.id))
 }
 
 /// Those that are there and would run out before their node is through: applied again, with a later

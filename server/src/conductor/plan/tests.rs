@@ -4,15 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use muster_state::{
-    Bytes, ClusterId, Digest, NodeId, NodeTokens, Phase, Sealed, State, TokenId,
-    command::{
-        CompleteTask, CreateCluster, CreateEnrolmentToken, Enrol, MintBootstrapToken, RecordHello, Report, StepOutcome,
-        TaskOutcome,
-    },
+    Bytes, ClusterId, Command, Digest, JobId, NodeId, NodeTokens, Phase, Sealed, State, TokenId,
+    command::{CreateCluster, CreateEnrolmentToken, Enrol, JobOutcome, MintBootstrapToken, RecordHello, Report},
     facts::{Facts, Preflight},
+    fixture::done,
     record::{
-        Admission, CaCertificate, ClusterSpec, CsrApproval, EtcdMember, Kubernetes, NamedNode, Observation, Origin,
-        PermitKind, Pool, Purpose, Role, SealedSecret, StepKind, StepState, TaskKind,
+        Admission, CaCertificate, ClusterSpec, CsrApproval, EtcdMember, JobKind, JobState, Kubernetes, NamedNode,
+        Observation, Origin, PermitKind, Pool, Purpose, Role, SealedSecret, Task,
     },
 };
 
@@ -23,6 +21,10 @@ mod imported;
 mod joins;
 mod requests;
 mod tasks;
+
+fn command(planned: &Planned) -> Option<&Command> {
+    if let Planned::Propose(command) = planned { Some(command) } else { None }
+}
 
 fn sealed() -> SealedSecret {
     SealedSecret { revision: 1, sealed: Sealed { epoch: 1, format: 1, bytes: Bytes(vec![0; 40]) } }
@@ -143,6 +145,7 @@ impl World {
             facts,
             preflight,
             rehearsed: true,
+            job_kinds: muster_cluster::JobKinds::EVERY,
             stream: None,
             key: None,
             instance: 0,
@@ -174,14 +177,7 @@ impl World {
         let (state, now_ms) = (&mut self.state, self.now_ms);
         // Refusals are part of the game: the state moves on while a plan is carried out.
         let _ = match planned {
-            Planned::Judge(command) => state.apply_command(now_ms, command).map(|_| ()),
-            Planned::Grant(command) => state.apply_command(now_ms, command).map(|_| ()),
-            Planned::DropLearner(command) => state.apply_command(now_ms, command).map(|_| ()),
-            Planned::Instruct(command) => state.apply_command(now_ms, command).map(|_| ()),
-            Planned::Retry(command) => state.apply_command(now_ms, command).map(|_| ()),
-            Planned::CustodianTask(command) => state.apply_command(now_ms, command).map(|_| ()),
-            Planned::EndTask(command) => state.apply_command(now_ms, command).map(|_| ()),
-            Planned::Sweep(command) => state.apply_command(now_ms, command).map(|_| ()),
+            Planned::Propose(command) => state.apply_command(now_ms, *command).map(|_| ()),
             Planned::Mint { cluster, node } => {
                 self.minted += 1;
                 let id = TokenId(format!("{:06}", self.minted));
@@ -197,14 +193,19 @@ impl World {
         };
     }
 
+    fn tasks_of(&self, id: &NodeId) -> impl Iterator<Item = (&JobId, &Task)> {
+        let jobs = self.state.nodes.get(id).into_iter().flat_map(|node| node.open_jobs());
+        jobs.filter_map(|job| Some((&job.id, job.task()?)))
+    }
+
     /// Every machine does its tasks and its next open step.
     fn machines_act(&mut self) {
         let attached = self.attached.clone();
         for id in &attached {
-            let tasks: Vec<_> = self.state.open_tasks(id).map(|task| (task.number, task.kind.clone())).collect();
-            for (number, kind) in tasks {
+            let tasks: Vec<_> = self.tasks_of(id).map(|(job, task)| (job.clone(), task.clone())).collect();
+            for (job, kind) in tasks {
                 let outcome = self.outcome(kind);
-                let command = CompleteTask { number, node: id.clone(), outcome };
+                let command = Report::new(id.clone(), job, outcome);
                 self.state.apply_command(self.now_ms, command).expect("a task");
             }
             self.step(id);
@@ -218,27 +219,28 @@ impl World {
         let (report, fails) = match self.fails.remove(&(id.clone(), kind.step_id())) {
             Some(clean) => {
                 let (cause, message) = ("ApiServerUnreachable".into(), "no answer".into());
-                (StepOutcome::Failed { cause, message, clean }, true)
+                (JobOutcome::Failed { cause, message, clean }, true)
             }
-            None => (StepOutcome::Succeeded { members: None, observation: None }, false),
+            None => (done(None), false),
         };
-        let joins_etcd = matches!(kind, StepKind::Init | StepKind::JoinEtcd | StepKind::JoinWhole) && !fails;
+        let joins_etcd = matches!(kind, JobKind::Init | JobKind::JoinEtcd | JobKind::JoinWhole) && !fails;
         if joins_etcd {
             self.etcd.push(EtcdMember { id: name.clone(), name, peer_urls: Vec::new(), learner: false });
         }
         let report = match report {
-            StepOutcome::Succeeded { .. } => StepOutcome::Succeeded {
+            JobOutcome::Succeeded { .. } => JobOutcome::Succeeded {
                 members: joins_etcd.then(|| self.etcd.clone()),
-                observation: (kind == StepKind::WaitReady).then(|| Observation {
+                observation: (kind == JobKind::WaitReady).then(|| Observation {
                     found: true,
                     ready: true,
                     ..Observation::default()
                 }),
+                summary: String::new(),
             },
             other => other,
         };
-        let (node, step) = (id.clone(), kind.step_id().to_owned());
-        let command = Report { node, attempt, step, outcome: report, elapsed_ms: 5 };
+        let (node, step) = (id.clone(), kind.step_id().into());
+        let command = Report { node, attempt, job: step, outcome: report, elapsed_ms: 5 };
         self.state.apply_command(self.now_ms, command).expect("a report");
     }
 
@@ -256,7 +258,7 @@ impl World {
         let joining = self.state.nodes.values().filter(|node| node.phase == Phase::JoiningEtcd).count();
         assert!(joining <= 1, "{joining} nodes join etcd at once");
         let inits =
-            self.state.nodes.values().flat_map(|node| &node.steps).filter(|step| step.kind == StepKind::Init).count();
+            self.state.nodes.values().flat_map(|node| &node.steps).filter(|step| step.kind == JobKind::Init).count();
         assert!(inits <= 1, "{inits} nodes were told to init");
     }
 
@@ -299,7 +301,7 @@ fn an_unclean_init_stays_where_it_is_until_an_operator_says_so() {
     world.state.apply_command(world.now_ms, retry).expect("a retry");
     world.run(30);
     assert!(world.all_ready());
-    assert!(world.node("cp0").step("init").is_some(), "init stays with its first holder");
+    assert!(world.node("cp0").job(&"init".into()).is_some(), "init stays with its first holder");
 }
 
 #[test]
@@ -332,7 +334,7 @@ fn without_an_attached_custodian_joins_wait() {
     world.attached.remove(&NodeId::from("id-cp0"));
     world.run(10);
     let waits = matches!(world.node("w0").phase, Phase::WaitingForCustodian | Phase::WaitingForInit);
-    let joined_before = world.node("w0").steps.iter().any(|step| step.state == StepState::Done);
+    let joined_before = world.node("w0").steps.iter().any(|step| step.state == JobState::Done);
     assert!(waits || joined_before, "{:?}", world.node("w0").phase);
     world.attached.insert(NodeId::from("id-cp0"));
     world.run(20);
@@ -380,7 +382,7 @@ fn nothing_is_planned_for_machines_that_have_not_proved_themselves_since_a_resto
         world.now_ms += 3_600_000;
         let view = View { state: &world.state, now_ms: world.now_ms, attached: &world.attached, sweeps: true };
         let planned = plan(view);
-        let idle = |one: &Planned| matches!(one, Planned::Sweep(_) | Planned::Judge(_));
+        let idle = |one: &Planned| matches!(command(one), Some(Command::Sweep(_) | Command::JudgePreflight(_)));
         assert!(planned.iter().all(idle), "after {rounds} rounds: {planned:?}");
     }
 }

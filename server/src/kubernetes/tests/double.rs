@@ -386,15 +386,15 @@ fn approve(double: &Double, body: &[u8], fault: Fault) -> Response {
     shown(&double.get(REQUESTS, &name).unwrap())
 }
 
-/// A merge patch of labels.
+/// A merge patch of labels and taints.
 fn label(double: &Double, path: &str, body: &[u8]) -> Response {
     let sent: Value = serde_json::from_slice(body).unwrap_or_default();
-    let Some(mut node) = double.get(NODES, path.rsplit('/').next().unwrap_or_default()) else {
-        return status(404, "not found");
-    };
-    for (key, value) in sent["metadata"]["labels"].as_object().into_iter().flatten() {
-        node["metadata"]["labels"][key] = value.clone();
-    }
+    let name = path.rsplit('/').next().unwrap_or_default();
+    let Some(mut node) = double.get(NODES, name) else { return status(404, "not found") };
+    let labels = sent["metadata"]["labels"].as_object().into_iter().flatten();
+    labels.for_each(|(key, value)| node["metadata"]["labels"][key] = value.clone());
+    node["metadata"]["labels"].as_object_mut().into_iter().for_each(|all| all.retain(|_, value| !value.is_null()));
+    sent.get("spec").into_iter().for_each(|spec| node["spec"] = spec.clone());
     double.put(NODES, node.clone());
     shown(&node)
 }

@@ -141,23 +141,29 @@ async fn a_node_that_is_not_ready_or_gone_is_seen_also_after_the_api_server_has_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_gets_the_labels_that_no_kubelet_may_set_on_itself() {
+async fn a_node_that_exists_follows_the_labels_and_taints_of_its_pool() {
     const ROLE: &str = "node-role.kubernetes.io/infra";
     let (double, world) = start().await;
-    let cluster = world.cluster();
-    let mut spec = cluster.spec.clone();
-    let pool = spec.pools.iter_mut().find(|pool| pool.name == "cp").unwrap();
-    pool.labels = [(ROLE.to_owned(), String::new()), ("rack".to_owned(), "7".to_owned())].into();
-    let update = UpdateCluster::new(cluster.id, cluster.revision, spec);
-    world.server.ledger.propose(update).await.unwrap();
     double.put(NODES, node("stranger", "True"));
     double.put(NODES, node("cp1", "True"));
-    until("the label", async || {
-        let labels = double.get(NODES, "cp1").unwrap()["metadata"]["labels"].clone();
-        if labels[ROLE] == "" { Ok(()) } else { Err(labels) }
-    })
-    .await;
-    assert!(double.get(NODES, "cp1").unwrap()["metadata"]["labels"]["rack"].is_null(), "that is the kubelet's");
+    let taint = serde_json::json!([{ "key": "batch", "effect": "NoSchedule" }]);
+    for (labels, taints, expected) in [
+        (vec![(ROLE, ""), ("rack", "7")], vec!["batch:NoSchedule".to_owned()], serde_json::json!(["", "7", taint])),
+        (vec![("rack", "8")], Vec::new(), serde_json::json!([null, "8", []])),
+    ] {
+        let cluster = world.cluster();
+        let mut spec = cluster.spec.clone();
+        let pool = spec.pools.iter_mut().find(|pool| pool.name == "cp").unwrap();
+        (pool.labels, pool.taints) = (labels.iter().map(|&(key, value)| (key.into(), value.into())).collect(), taints);
+        world.server.ledger.propose(UpdateCluster::new(cluster.id, cluster.revision, spec)).await.unwrap();
+        until("labels and taints", async || {
+            let node = double.get(NODES, "cp1").unwrap();
+            let labels = &node["metadata"]["labels"];
+            let seen = serde_json::json!([labels[ROLE], labels["rack"], node["spec"]["taints"]]);
+            if seen == expected { Ok(()) } else { Err(seen) }
+        })
+        .await;
+    }
     assert!(double.get(NODES, "stranger").unwrap()["metadata"]["labels"].is_null());
     world.stop().await;
 }
@@ -205,7 +211,7 @@ async fn a_step_whose_files_cannot_be_made_fails_its_node_with_the_reason() {
     spec.kubeadm.join = serde_json::json!({ "nonsense": 1 });
     world.server.ledger.propose(UpdateCluster::new(cluster.id, cluster.revision, spec)).await.unwrap();
     let now = world.state(|state| instruction::of(state, &node)).unwrap();
-    let step = now.steps.iter().find(|step| step.needs_payload()).unwrap();
+    let step = now.jobs.iter().find(|step| step.needs_payload()).unwrap();
     let key = world.node(&node).identity.sealing_key;
     let made = signing::payload(&world.server, &node, (now.attempt, step), &key).await;
     assert!(made.is_ok_and(|made| made.is_none()));

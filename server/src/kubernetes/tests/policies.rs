@@ -3,9 +3,11 @@
 
 use muster_state::fixture::CLUSTER;
 use muster_state::{
-    ClusterId,
-    command::{CompleteTask, OpenTask, TaskOutcome},
-    record::{BootstrapTokenState, LinkCondition, TaskKind},
+    ClusterId, JobId,
+    command::OpenTask,
+    command::Report,
+    fixture::done,
+    record::{BootstrapTokenState, LinkCondition, Task},
 };
 
 use super::{
@@ -14,11 +16,11 @@ use super::{
 };
 
 /// A custodian does that task.
-async fn task(world: &World, kind: TaskKind) {
+async fn task(world: &World, kind: Task) {
     let (cluster, ledger) = (ClusterId::from(CLUSTER), &world.server.ledger);
     let custodian = ledger.read(|state| state.custodian(&cluster).unwrap().id.clone());
-    let number = ledger.propose(OpenTask { cluster, kind, custodian: custodian.clone() }).await.unwrap();
-    let done = CompleteTask { number, node: custodian, outcome: TaskOutcome::Done(None) };
+    let number = ledger.propose(OpenTask { cluster, task: kind, custodian: custodian.clone() }).await.unwrap();
+    let done = Report::new(custodian, JobId::numbered(number), done(None));
     ledger.propose(done).await.unwrap();
 }
 
@@ -29,7 +31,7 @@ async fn the_link_approves_and_watches_and_touches_no_secret() {
     let world = World::start_as(&pki, &format!("127.0.0.1:{}", double.port), "", true).await;
     world.until_condition(LinkCondition::Connected).await;
     let (id, token) = world.worker("machine-w1", "w1").await;
-    task(&world, TaskKind::ApplyTokens(vec![token.clone()])).await;
+    task(&world, Task::ApplyTokens(vec![token.clone()])).await;
     world.joins(&id, &token).await;
     double.put(REQUESTS, csr("csr-1", &token, &pkcs10("system:node:w1", "system:nodes")));
     until("the approval", async || {
@@ -42,7 +44,7 @@ async fn the_link_approves_and_watches_and_touches_no_secret() {
     until("the Node's word", async || if world.node(&id).api.is_some() { Ok(()) } else { Err(world.node(&id).phase) })
         .await;
     world.until_token(&token, BootstrapTokenState::Ending).await;
-    task(&world, TaskKind::DeleteTokens(vec![token.clone()])).await;
+    task(&world, Task::DeleteTokens(vec![token.clone()])).await;
     world.until_token(&token, BootstrapTokenState::Deleted).await;
     let calls = double.calls();
     assert!(!calls.iter().any(|call| call.contains("/secrets")), "{calls:?}");

@@ -15,7 +15,7 @@ use muster_state::fixture::CLUSTER;
 use muster_state::{
     ClusterId, NodeId, TokenId,
     command::Instruct,
-    record::{BootstrapTokenState, LinkCondition, Purpose, StepKind},
+    record::{BootstrapTokenState, JobKind, LinkCondition, Purpose},
 };
 use serde_json::Value;
 use tokio::{sync::Semaphore, task::JoinSet};
@@ -137,7 +137,7 @@ async fn used(lab: &Lab, world: &Arc<World>, all: &[(NodeId, TokenId)]) -> [Dura
     each(all, |(node, token)| {
         let world = world.clone();
         async move {
-            let steps = vec![StepKind::JoinWorker, StepKind::WaitReady];
+            let steps = vec![JobKind::JoinWorker, JobKind::WaitReady];
             world.server.ledger.propose(Instruct { node, steps, token: Some(token) }).await.unwrap();
         }
     })

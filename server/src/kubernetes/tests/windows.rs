@@ -10,7 +10,7 @@ use muster_secrets::pki::file;
 use muster_state::fixture::CLUSTER;
 use muster_state::{
     command::{GrantPermit, UpdateCluster},
-    record::{ClusterInfo, LinkCondition, PermitKind, StepKind},
+    record::{ClusterInfo, JobKind, LinkCondition, PermitKind},
 };
 
 use super::{
@@ -54,7 +54,7 @@ async fn kubeadm_certs_is_there_while_a_control_plane_joins_and_the_next_one_get
     let proxy = double.get(SECRETS, &owner).unwrap();
     assert_eq!(secret["metadata"]["ownerReferences"][0]["uid"], proxy["metadata"]["uid"]);
 
-    let steps = [StepKind::JoinPrepare, StepKind::JoinEtcd, StepKind::JoinFinish, StepKind::WaitReady];
+    let steps = [JobKind::JoinPrepare, JobKind::JoinEtcd, JobKind::JoinFinish, JobKind::WaitReady];
     world.is_told(&id, &token, steps.to_vec()).await;
     world.has_done(&id, &steps[..1]).await;
     let grant = GrantPermit { cluster: CLUSTER.into(), kind: PermitKind::EtcdJoin, node: id.clone() };

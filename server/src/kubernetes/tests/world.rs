@@ -11,13 +11,11 @@ use muster_secrets::pki::{ClusterPki, KeyAlgorithm, kubeconfig::Kubeconfig};
 use muster_state::fixture::{CLUSTER, key_of, mk_approval, mk_enrol, mk_hello, mk_spec};
 use muster_state::{
     ClusterId, NodeId, NodeTokens, State, TokenId,
-    command::{
-        ConfirmIdentity, CreateCluster, GrantPermit, Instruct, IssueCertificate, JudgePreflight, Report, StepOutcome,
-    },
+    command::{CreateCluster, GrantPermit, Instruct, IssueCertificate, JobOutcome, JudgePreflight, Report},
     facts::Facts,
     record::{
-        Access, Attachment, BootstrapTokenState, Certificate, Cluster, CsrApproval, LinkCondition, Node, Observation,
-        Origin, PermitKind, Purpose, Role, StepKind,
+        Access, Attachment, BootstrapTokenState, Certificate, Cluster, CsrApproval, JobKind, LinkCondition, Node,
+        Observation, Origin, PermitKind, Purpose, Role,
     },
 };
 use rcgen::{DnType, KeyPair};
@@ -189,49 +187,53 @@ impl World {
         let token = mint_token::run(&self.server, &cluster, Purpose::Node(node.clone()), mint_token::NODE_TOKEN_TTL_MS);
         let token = token.await.unwrap();
         self.until_token(&token, BootstrapTokenState::Present).await;
-        let steps = vec![StepKind::JoinPrepare, StepKind::JoinEtcd, StepKind::JoinFinish, StepKind::WaitReady];
+        let steps = vec![JobKind::JoinPrepare, JobKind::JoinEtcd, JobKind::JoinFinish, JobKind::WaitReady];
         self.server.ledger.propose(Instruct { node: node.clone(), steps, token: Some(token) }).await.unwrap();
-        succeed(&self.server, &node, StepKind::JoinPrepare).await;
+        succeed(&self.server, &node, JobKind::JoinPrepare).await;
         node
     }
 
     /// Its current step fails, and the machine is reset.
     pub(super) async fn fails(&self, node: &NodeId) {
-        self.reports(node, StepOutcome::Failed { cause: "Timeout".into(), message: "no answer".into(), clean: true })
+        self.reports(node, JobOutcome::Failed { cause: "Timeout".into(), message: "no answer".into(), clean: true })
             .await;
     }
 
-    async fn reports(&self, node: &NodeId, outcome: StepOutcome) {
+    async fn reports(&self, node: &NodeId, outcome: JobOutcome) {
         let (attempt, step) = self.state(|state| {
             let node = &state.nodes[node];
-            (node.attempt, node.current_step().unwrap().kind.step_id().to_owned())
+            (node.attempt, node.current_step().unwrap().kind.step_id().into())
         });
-        self.server.ledger.propose(Report { node: node.clone(), attempt, step, outcome, elapsed_ms: 1 }).await.unwrap();
+        self.server
+            .ledger
+            .propose(Report { node: node.clone(), attempt, job: step, outcome, elapsed_ms: 1 })
+            .await
+            .unwrap();
     }
 
     /// It is told to join, once its token is there.
     pub(super) async fn joins(&self, node: &NodeId, token: &TokenId) {
-        self.is_told(node, token, vec![StepKind::JoinWorker, StepKind::WaitReady]).await;
+        self.is_told(node, token, vec![JobKind::JoinWorker, JobKind::WaitReady]).await;
     }
 
     /// It is told these steps, once its token is there.
-    pub(super) async fn is_told(&self, node: &NodeId, token: &TokenId, steps: Vec<StepKind>) {
+    pub(super) async fn is_told(&self, node: &NodeId, token: &TokenId, steps: Vec<JobKind>) {
         self.until_token(token, BootstrapTokenState::Present).await;
         self.server.ledger.propose(Instruct { node: node.clone(), steps, token: Some(token.clone()) }).await.unwrap();
     }
 
     /// kubeadm has come to that phase on it.
     pub(super) async fn is_at(&self, node: &NodeId, phase: &str) {
-        self.reports(node, StepOutcome::Running { phase: phase.into(), observation: None }).await;
+        self.reports(node, JobOutcome::Running { phase: phase.into(), observation: None }).await;
     }
 
     /// It reports that it has joined, and that its Node is Ready.
     pub(super) async fn has_joined(&self, node: &NodeId) {
-        self.has_done(node, &[StepKind::JoinWorker, StepKind::WaitReady]).await;
+        self.has_done(node, &[JobKind::JoinWorker, JobKind::WaitReady]).await;
     }
 
     /// It reports these steps as done.
-    pub(super) async fn has_done(&self, node: &NodeId, steps: &[StepKind]) {
+    pub(super) async fn has_done(&self, node: &NodeId, steps: &[JobKind]) {
         for step in steps {
             succeed(&self.server, node, *step).await;
         }
@@ -289,9 +291,9 @@ async fn first_control_plane(server: &Server, address: &str) {
     let node = admit(server, "machine-cp1", "cp", "cp1", address).await;
     let grant = GrantPermit { cluster: CLUSTER.into(), kind: PermitKind::Init, node: node.clone() };
     server.ledger.propose(grant).await.unwrap();
-    let steps = vec![StepKind::Init, StepKind::Custodian, StepKind::WaitReady];
+    let steps = vec![JobKind::Init, JobKind::Custodian, JobKind::WaitReady];
     server.ledger.propose(Instruct { node: node.clone(), steps, token: None }).await.unwrap();
-    for step in [StepKind::Init, StepKind::Custodian, StepKind::WaitReady] {
+    for step in [JobKind::Init, JobKind::Custodian, JobKind::WaitReady] {
         succeed(server, &node, step).await;
     }
 }
@@ -304,7 +306,6 @@ async fn admit(server: &Server, id: &str, pool: &str, name: &str, address: &str)
     ledger.propose(approve).await.unwrap();
     let certificate = Certificate { chain: Vec::new(), not_after_ms: u64::MAX };
     ledger.propose(IssueCertificate { node: node.clone(), key, certificate }).await.unwrap();
-    ledger.propose(ConfirmIdentity { node: node.clone(), key }).await.unwrap();
     let some = |text: &str| (!text.is_empty()).then(|| text.to_owned());
     let facts = Facts { uuid: id.into(), addresses: Vec::from_iter(some(address)), ..Facts::default() };
     ledger.propose(mk_hello(&node, facts, None)).await.unwrap();
@@ -313,11 +314,11 @@ async fn admit(server: &Server, id: &str, pool: &str, name: &str, address: &str)
     node
 }
 
-async fn succeed(server: &Server, node: &NodeId, step: StepKind) {
+async fn succeed(server: &Server, node: &NodeId, step: JobKind) {
     let attempt = server.ledger.read(|state| state.nodes[node].attempt);
     let observation = Observation { found: true, ready: true, ..Observation::default() };
-    let outcome = StepOutcome::Succeeded { members: None, observation: Some(observation) };
-    let report = Report { node: node.clone(), attempt, step: step.step_id().into(), outcome, elapsed_ms: 1 };
+    let outcome = JobOutcome::Succeeded { members: None, observation: Some(observation), summary: String::new() };
+    let report = Report { node: node.clone(), attempt, job: step.step_id().into(), outcome, elapsed_ms: 1 };
     server.ledger.propose(report).await.unwrap();
 }
 

@@ -39,10 +39,7 @@ pub(super) fn nodes(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Vec<
             Some((_, named)) if !node.facts.fit(&named.selector) => "other hardware than the file names".to_owned(),
             None if was_named.contains_key(&place.name) => "no longer in the file, and stay in the cluster".to_owned(),
             _ if was != is && node.has_joined() => {
-                format!(
-                    "joined before labels or taints of pool {} changed: compare with `kubectl describe node`",
-                    place.pool
-                )
+                format!("labels or taints of pool {} differ; Muster now changes them on the Nodes", place.pool)
             }
             _ => continue,
         };

@@ -9,7 +9,7 @@ use muster_kubeadm::{
     pin::pins_of_pem,
     token::BootstrapToken,
 };
-use muster_state::record::{self, CaCertificate, Certificates, Pool, Role, StepKind};
+use muster_state::record::{self, CaCertificate, Certificates, JobKind, Pool, Role};
 use zeroize::Zeroizing;
 
 use super::{File, Payload, Records, open_certificate_key, open_token, pki_files};
@@ -20,7 +20,7 @@ const DISCOVERY: &str = "discovery.conf";
 /// A control plane's own way to the API, from the first step of its join on.
 const ADMIN: &str = "/etc/kubernetes/admin.conf";
 
-pub(super) fn render(server: &Server, records: &Records, kind: StepKind) -> anyhow::Result<Payload> {
+pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyhow::Result<Payload> {
     let cluster = &records.cluster;
     let pool =
         cluster.spec.pool(&records.place.pool).ok_or_else(|| anyhow!("pool {} is no more", records.place.pool))?;
@@ -33,7 +33,7 @@ pub(super) fn render(server: &Server, records: &Records, kind: StepKind) -> anyh
     let found = match kind {
         // Its own credentials are better than a token that may be gone by now: with
         // `csrApproval: strict` it is.
-        StepKind::JoinEtcd | StepKind::JoinFinish => {
+        JobKind::JoinEtcd | JobKind::JoinFinish => {
             DiscoveryInputs { way: Discovery::File { path: ADMIN.into() }, tls_token: None }
         }
         _ => by_token(pool, ca, endpoint, token, &mut files)?,

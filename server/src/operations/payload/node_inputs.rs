@@ -2,10 +2,10 @@
 
 use std::net::IpAddr;
 
-use muster_cluster::{ClusterSpec, ProviderId};
+use muster_cluster::{ClusterSpec, Labelling, ProviderId};
 use muster_kubeadm::{
     config::{LocalApi, NodeInputs, Taint, Taints, api_port, has_cloud_provider},
-    labels, subnets,
+    subnets,
 };
 use muster_state::{
     NodeName,
@@ -44,8 +44,7 @@ impl NodeSettings<'_> {
         if let Some(named) = self.named().filter(|named| !named.address.is_empty()) {
             kubelet_args.push(("node-ip".to_owned(), named.address.clone()));
         }
-        let labels = self.pool.into_iter().flat_map(|pool| &pool.labels);
-        let labels = labels.filter(|(key, _)| labels::kubelet_may_set(key));
+        let labels = self.pool.into_iter().flat_map(|pool| Labelling::at_registration(pool).labels);
         let labels: Vec<String> = labels.map(|(key, value)| format!("{key}={value}")).collect();
         if !labels.is_empty() {
             kubelet_args.push(("node-labels".to_owned(), labels.join(",")));

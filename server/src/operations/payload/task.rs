@@ -6,31 +6,32 @@ use muster_kubeadm::{
     rbac::{CsrApproval, KUBEADMS_APPROVALS, renewals_binding, rights},
     token_secret::{NAMESPACE, object_name},
 };
-use muster_state::record::{self, CustodianTask, TaskKind};
+use muster_state::record::{self, Task};
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
 use super::{File, Payload, Records, init};
 use crate::operations::{Server, token_object};
 
-pub(super) fn render(server: &Server, records: &Records, task: &CustodianTask) -> anyhow::Result<Payload> {
-    match &task.kind {
-        TaskKind::ApplyTokens(_) => apply_tokens(server, records),
-        TaskKind::DeleteTokens(tokens) => {
+pub(super) fn render(server: &Server, records: &Records, task: &Task) -> anyhow::Result<Payload> {
+    match task {
+        Task::ApplyTokens(_) => apply_tokens(server, records),
+        Task::DeleteTokens(tokens) => {
             let name = |id: &muster_state::TokenId| format!("secret/{NAMESPACE}/{}", object_name(id.as_str()));
             Ok(Payload { delete: tokens.iter().map(name).collect(), ..Payload::default() })
         }
-        TaskKind::RestoreRenewals => Ok(Payload { manifest: list(vec![renewals_binding()])?, ..Payload::default() }),
-        TaskKind::UploadCertificates => {
+        Task::RestoreRenewals => Ok(Payload { manifest: list(vec![renewals_binding()])?, ..Payload::default() }),
+        Task::UploadCertificates => {
             let (rendered, scrub) = init::config(server, records)?;
-            let file = File::transient(&format!("{}.yaml", task.step_id()), rendered.file.expose());
+            let file = File::transient(&format!("{}.yaml", records.job.id), rendered.file.expose());
             let config_path = file.path.clone();
             Ok(Payload { files: vec![file], config_path, scrub, ..Payload::default() })
         }
-        TaskKind::ListEtcdMembers(_)
-        | TaskKind::ObserveRequests { .. }
-        | TaskKind::ConcludeRequests(_)
-        | TaskKind::ConfirmEndpoint(_) => Ok(Payload::default()),
+        Task::ListEtcdMembers(_)
+        | Task::ObserveRequests { .. }
+        | Task::ConcludeRequests(_)
+        | Task::LabelNodes(_)
+        | Task::ConfirmEndpoint(_) => Ok(Payload::default()),
     }
 }
 

@@ -5,7 +5,7 @@ mod come_back;
 use super::remove_node::remove;
 use crate::{
     ClusterId, Digest, NodeId, NodeName, Reason, Refusal, State,
-    record::{Assurance, Cluster, EtcdView, Node, Placement, Role, Standing, Step, StepState, Suggestion},
+    record::{Assurance, Cluster, EtcdView, Job, JobState, Node, Placement, Role, Standing, Suggestion},
     state::Context,
 };
 
@@ -265,7 +265,7 @@ fn check_replaceable(state: &State, id: &NodeId) -> Result<(), Refusal> {
 /// Not of a machine that was switched off before its turn at etcd came. A record from a backup may
 /// not know of its turn.
 fn may_be_in_etcd(state: &State, node: &Node) -> bool {
-    let had_turn = |step: &Step| step.state != StepState::Waiting || step.released_to.is_some();
+    let had_turn = |step: &Job| step.state != JobState::Waiting || step.released_to.is_some();
     let has_permit =
         |cluster: &Cluster| cluster.permits.values().any(|permit| permit.holder.as_ref() == Some(&node.id));
     let cluster = node.placement().and_then(|place| state.clusters.get(&place.cluster));

@@ -42,7 +42,6 @@ impl DeleteCluster {
             format!("cluster {name} was deleted, with {} nodes and the keys of its authorities: {reason}", nodes.len());
         state.event(true, Reason::ClusterDeleted, text, Some(id.clone()), None);
         state.clusters.remove(&id);
-        state.tasks.retain(|_, task| task.cluster != id);
         super::sweep::forget_tokens(&mut state.bootstrap_tokens, &mut state.changes, |token| token.cluster == id);
         // Not forgotten at once: who comes with one is told what became of it.
         let tokens = state.enrolment_tokens.values_mut().filter(|token| token.cluster == id);

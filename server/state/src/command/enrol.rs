@@ -10,12 +10,12 @@ mod waiting;
 pub(super) use queue::correct as correct_queue;
 pub(super) use waiting::{is_due as is_return_due, let_back};
 
-use super::{confirm_identity::confirm, lock_node::lock_as_copied, remove_node::remove};
+use super::{lock_node::lock_as_copied, record_hello::confirm::confirm, remove_node::remove};
 use crate::{
     Bytes, Digest, NodeId, Phase, Reason, Refusal, State, TokenId,
     facts::Facts,
     limits,
-    record::{Certificate, Identity, Instances, Node, Standing},
+    record::{Certificate, Identity, Instances, JobKinds, Labelling, Node, Standing},
     state::{Change, Context},
 };
 
@@ -217,6 +217,9 @@ impl Enrol {
             last_seen_ms: context.now_ms,
             attempt: 0,
             steps: Vec::new(),
+            jobs: Vec::new(),
+            job_kinds: JobKinds::default(),
+            labelling: Labelling::default(),
             failure: None,
             failures: 0,
             bootstrap_token: None,

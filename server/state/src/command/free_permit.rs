@@ -3,13 +3,13 @@ use serde::{Deserialize, Serialize};
 use super::grant_permit::drop_etcd_lists;
 use crate::{
     ClusterId, NodeId, Reason, Refusal, State, limits,
-    record::{PermitKind, StepKind, StepState},
+    record::{JobKind, JobState, PermitKind},
     state::Context,
 };
 
 /// Takes a permit from its holder by an operator's word: for a machine that is gone and of which no
-/// evidence will come. Names the holder that the operator saw. What it does on its machine is not
-/// stopped.
+/// evidence will come. Names the holder that the operator saw. Refused while its agent is attached.
+/// What it does on its machine is not stopped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FreePermit {
@@ -24,7 +24,8 @@ pub struct FreePermit {
 }
 
 impl FreePermit {
-    pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
+    /// Whether it would be refused now; changes nothing.
+    pub fn check(&self, state: &State) -> Result<(), Refusal> {
         let cluster = state.cluster(&self.cluster)?;
         if cluster.permit(self.kind).holder.as_ref() != Some(&self.holder) {
             return Err(Refusal::SeenDiffers { what: format!("the holder of permit {}", self.kind) });
@@ -33,12 +34,24 @@ impl FreePermit {
             let problem = "init has succeeded, so it never moves".into();
             return Err(Refusal::NoEvidence { kind: self.kind.to_string(), problem });
         }
+        if let Some(node) = state.nodes.get(&self.holder).filter(|node| node.attached.is_some()) {
+            let problem = format!(
+                "the agent of {} is attached, and may be at work: let it report, or switch its machine off, or remove the node",
+                node.label()
+            );
+            return Err(Refusal::NoEvidence { kind: self.kind.to_string(), problem });
+        }
+        Ok(())
+    }
+
+    pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
+        self.check(state)?;
         let record = state.clusters.get_mut(&self.cluster);
         if let Some(permit) = record.and_then(|record| record.permits.get_mut(&self.kind)) {
             permit.holder = None;
             permit.evidence_wanted = false;
         }
-        drop_etcd_lists(state, &self.holder);
+        drop_etcd_lists(state, &self.cluster, &self.holder);
         if self.kind == PermitKind::Init {
             withdraw_init(state, &self.holder);
         }
@@ -57,7 +70,7 @@ impl FreePermit {
 /// report.
 fn withdraw_init(state: &mut State, holder: &NodeId) {
     let Some(node) = state.nodes.get_mut(holder) else { return };
-    if node.current_step().is_some_and(|step| step.kind == StepKind::Init && step.state == StepState::Waiting) {
+    if node.current_step().is_some_and(|step| step.kind == JobKind::Init && step.state == JobState::Waiting) {
         node.steps.clear();
     }
 }

@@ -1,10 +1,9 @@
 use serde::{Deserialize, Serialize};
 
-use super::open_task::drop_tasks;
 use crate::{
     ClusterId, NodeId, Reason, Refusal, State, etcd, limits,
     planted::{Bug, is_planted},
-    record::{Node, Permit, PermitKind, Role, StepState, TaskKind},
+    record::{JobState, Node, Permit, PermitKind, Role, Task},
     state::Context,
 };
 
@@ -50,7 +49,7 @@ impl GrantPermit {
         if let Some(cluster) = state.clusters.get_mut(&self.cluster) {
             cluster.permits.insert(self.kind, permit);
         }
-        drop_etcd_lists(state, &self.node);
+        drop_etcd_lists(state, &self.cluster, &self.node);
         state.node_event(false, Reason::PermitGranted, format!("permit {}", self.kind), &self.node);
         state.touch(&self.node);
         state.refresh_cluster(&self.cluster);
@@ -73,7 +72,7 @@ impl GrantPermit {
             }
             PermitKind::Init => None,
             PermitKind::EtcdJoin => {
-                let step = node.current_step().filter(|step| step.state == StepState::Waiting);
+                let step = node.current_step().filter(|step| step.state == JobState::Waiting);
                 let at_etcd = step.is_some_and(|step| step.kind.permit() == Some(PermitKind::EtcdJoin));
                 (!at_etcd).then_some("it is not at its etcd step")
             }
@@ -89,7 +88,7 @@ fn etcd_addresses(state: &State, cluster: &ClusterId, node: &Node) -> Vec<String
 
 /// Drops lists of etcd's members that were asked for earlier: evidence on an attempt must be
 /// younger than its end.
-pub(super) fn drop_etcd_lists(state: &mut State, about: &NodeId) {
-    let kind = TaskKind::ListEtcdMembers(about.clone());
-    drop_tasks(state, |task| task.kind == kind);
+pub(super) fn drop_etcd_lists(state: &mut State, cluster: &ClusterId, about: &NodeId) {
+    let list = Task::ListEtcdMembers(about.clone());
+    state.drop_tasks(cluster, |job, task| job.is_open() && *task == list);
 }

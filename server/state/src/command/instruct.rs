@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     NodeId, Reason, Refusal, State, TokenId,
-    record::{Node, PermitKind, Placement, Purpose, Role, Step, StepKind},
+    record::{Job, JobKind, Labelling, Node, PermitKind, Placement, Purpose, Role},
     state::Context,
 };
 
@@ -15,7 +15,7 @@ pub struct Instruct {
     /// The node.
     pub node: NodeId,
     /// In order.
-    pub steps: Vec<StepKind>,
+    pub steps: Vec<JobKind>,
     /// The bootstrap token made for it; absent for the first control plane.
     pub token: Option<TokenId>,
 }
@@ -30,10 +30,12 @@ impl Instruct {
             .map_or(Ok(()), |problem| Err(Refusal::WrongPhase { phase: node.phase, problem: problem.into() }))?;
         // A token made before the node was chosen as the first control plane has no use any more.
         let idle = node.bootstrap_token.clone().filter(|token| self.token.as_ref() != Some(token));
-        let steps = self.steps.iter().map(|kind| Step::waiting(*kind)).collect();
+        let pool = node.placement().and_then(|place| state.clusters.get(&place.cluster)?.spec.pool(&place.pool));
+        let labelling = pool.map(Labelling::at_registration).unwrap_or_default();
         let Some(node) = state.nodes.get_mut(&self.node) else { return Err(Refusal::not_found("node", self.node)) };
         node.attempt += 1;
-        node.steps = steps;
+        node.steps = Job::steps(&self.node, &self.steps, context.now_ms);
+        node.labelling = labelling;
         node.bootstrap_token = self.token;
         node.observation = None;
         let attempt = node.attempt;
@@ -60,7 +62,7 @@ impl Instruct {
             return Some("these steps are not for its role");
         }
         let Some(cluster) = state.clusters.get(&place.cluster) else { return Some("its cluster is no more") };
-        if self.steps.contains(&StepKind::Init) {
+        if self.steps.contains(&JobKind::Init) {
             let permit = cluster.permit(PermitKind::Init);
             let holds = permit.holder.as_ref() == Some(&node.id) && permit.attempt == node.attempt + 1;
             return if cluster.initialised || !holds {
@@ -86,19 +88,13 @@ impl Instruct {
 
     /// The steps make a member of that role, and no two of them answer to one id.
     fn fits_role(&self, role: Role) -> bool {
-        let for_role = |kind: &StepKind| match kind {
-            StepKind::JoinWorker => role == Role::Worker,
-            StepKind::Init
-            | StepKind::Custodian
-            | StepKind::JoinPrepare
-            | StepKind::JoinEtcd
-            | StepKind::JoinFinish
-            | StepKind::JoinWhole => role == Role::ControlPlane,
-            StepKind::WaitReady | StepKind::Reset => true,
+        let for_role = |kind: &JobKind| {
+            let is_for_any = matches!(kind, JobKind::WaitReady | JobKind::Reset);
+            kind.is_step() && (is_for_any || (*kind == JobKind::JoinWorker) == (role == Role::Worker))
         };
         let ids: BTreeSet<&str> = self.steps.iter().map(|kind| kind.step_id()).collect();
         self.steps.iter().all(for_role)
             && ids.len() == self.steps.len()
-            && self.steps.iter().any(|kind| kind.makes_member())
+            && self.steps.iter().any(|kind| kind.ends_join())
     }
 }

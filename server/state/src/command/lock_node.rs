@@ -1,6 +1,5 @@
 use serde::{Deserialize, Serialize};
 
-use super::open_task::drop_tasks;
 use crate::{
     ClusterId, NodeId, Reason, Refusal, State, limits,
     record::{Node, Role},
@@ -29,11 +28,10 @@ impl LockNode {
 pub(super) fn lock(state: &mut State, id: &NodeId, reason: &str) {
     let Some(node) = state.nodes.get_mut(id).filter(|node| node.locked.is_none()) else { return };
     node.locked = Some(limits::clip(reason));
+    node.withdraw_jobs(|_| true, "its node was locked", state.now_ms);
     let cluster = led_cluster(node);
     recall_approvals(state, id);
     state.node_event(true, Reason::NodeLocked, reason.to_owned(), id);
-    // What it had to do is planned anew for another custodian.
-    drop_tasks(state, |task| task.custodian == *id);
     state.touch(id);
     cluster.iter().for_each(|cluster| state.refresh_cluster(cluster));
 }

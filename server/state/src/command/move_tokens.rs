@@ -1,8 +1,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::{
-    complete_task::{delete_tokens, move_tokens},
     record_link::check_linked,
+    report::task::{delete_tokens, move_tokens},
 };
 use crate::{
     ClusterId, Refusal, State, TokenId, limits,

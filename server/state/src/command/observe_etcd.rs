@@ -102,12 +102,7 @@ fn checked(members: Vec<WatchedMember>) -> Result<Vec<WatchedMember>, Refusal> {
 
 /// As the state keeps them: in one order, and no text without an end.
 fn bounded(mut members: Vec<WatchedMember>) -> Vec<WatchedMember> {
-    for EtcdMember { id, name, peer_urls, learner: _ } in members.iter_mut().map(|watched| &mut watched.member) {
-        peer_urls.truncate(limits::ETCD_URLS_MAX);
-        for text in peer_urls.iter_mut().chain([id, name]) {
-            *text = limits::clip_to(text, limits::CLAIM_MAX);
-        }
-    }
+    members.iter_mut().for_each(|watched| watched.member.bound());
     members.sort_by(|a, b| a.member.id.cmp(&b.member.id));
     members
 }

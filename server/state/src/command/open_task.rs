@@ -1,21 +1,22 @@
 use serde::{Deserialize, Serialize};
 
+use super::order_job::check_known;
 use crate::{
     ClusterId, NodeId, Reason, Refusal, State, TokenId, limits,
-    record::{BootstrapTokenState, CsrApproval, CustodianTask, Role, TaskKind, TaskState},
+    record::{BootstrapTokenState, CsrApproval, Job, JobInput, JobState, Role, Task},
     state::Context,
 };
 
-/// Gives a custodian something to do. Replies with its number. A task that another custodian has
-/// left alone for too long is taken over: it may be off, and what it was to do must not wait for
-/// it.
+/// Gives a custodian something to do. Replies with the number of its job. A task that another
+/// custodian has left alone for too long is taken over: it may be off, and what it was to do must
+/// not wait for it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OpenTask {
     /// The cluster whose API is needed.
     pub cluster: ClusterId,
     /// The work to be done.
-    pub kind: TaskKind,
+    pub task: Task,
     /// The control plane whose agent does it.
     pub custodian: NodeId,
 }
@@ -23,13 +24,13 @@ pub struct OpenTask {
 impl OpenTask {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<u64, Refusal> {
         self.check(state)?;
-        let taken = self.taken_over(state);
-        let same = |task: &CustodianTask| task.cluster == self.cluster && task.kind.overlaps(&self.kind);
-        let failed = |task: &CustodianTask| task.state == TaskState::Failed && same(task);
-        let failures = state.tasks.values().filter(|task| failed(task)).map(|task| task.failures).max();
-        state.tasks.retain(|_, task| !failed(task));
-        taken.into_iter().for_each(|number| leave_undone(state, number));
-        if let TaskKind::ApplyTokens(tokens) = &self.kind {
+        let is_replaced = |job: &Job, task: &Task| job.state != JobState::Done && task.overlaps(&self.task);
+        let replaced = state.tasks(&self.cluster).filter(|(job, task)| is_replaced(job, task));
+        let (undone, failed): (Vec<Job>, Vec<Job>) = replaced.map(|(job, _)| job.clone()).partition(Job::is_open);
+        let failures = failed.iter().map(|job| job.failures).max().unwrap_or_default();
+        state.drop_tasks(&self.cluster, is_replaced);
+        undone.iter().for_each(|job| note_undone(state, job));
+        if let Task::ApplyTokens(tokens) = &self.task {
             for id in tokens {
                 if let Some(token) = state.bootstrap_tokens.get_mut(id) {
                     match token.state {
@@ -41,22 +42,8 @@ impl OpenTask {
                 }
             }
         }
-        state.last_task += 1;
-        let task = CustodianTask {
-            number: state.last_task,
-            cluster: self.cluster,
-            kind: self.kind,
-            custodian: self.custodian.clone(),
-            state: TaskState::Open,
-            created_ms: context.now_ms,
-            failures: failures.unwrap_or_default(),
-            problem: String::new(),
-            retry_at_ms: 0,
-            released_to: None,
-        };
-        state.tasks.insert(task.number, task);
-        state.touch(&self.custodian);
-        Ok(state.last_task)
+        let (kind, input) = (self.task.kind(), JobInput::Task(Box::new(self.task)));
+        Ok(state.add_job(&self.custodian, kind, |job| Job { input, failures, ..job }))
     }
 
     fn check(&self, state: &State) -> Result<(), Refusal> {
@@ -72,33 +59,24 @@ impl OpenTask {
         }
         self.check_tokens(state)?;
         self.check_requests(state)?;
-        match state.task_in_the_way(&self.cluster, &self.kind, &self.custodian, state.now_ms) {
-            None => Ok(()),
-            Some(other) => Err(Refusal::Exists { kind: "task".into(), name: other.step_id() }),
+        check_known(node, self.task.kind())?;
+        if !state.may_open(&self.cluster, &self.task, &self.custodian, state.now_ms) {
+            return Err(Refusal::Exists { kind: "job".into(), name: self.task.kind().to_string() });
         }
+        Ok(())
     }
 
     fn check_tokens(&self, state: &State) -> Result<(), Refusal> {
-        let tokens = self.kind.tokens();
+        let tokens = self.task.tokens();
         if tokens.len() > limits::TASK_TOKENS_MAX {
             let limit = limits::TASK_TOKENS_MAX as u64;
             return Err(Refusal::Full { what: "tokens of one task".into(), limit });
         }
         let is_wanted = |token: &TokenId| {
             let record = state.bootstrap_tokens.get(token).filter(|record| record.cluster == self.cluster);
-            record.is_some_and(|record| match (&self.kind, record.state) {
-                (TaskKind::ApplyTokens(_), BootstrapTokenState::Minted | BootstrapTokenState::Present) => true,
-                (TaskKind::DeleteTokens(_), BootstrapTokenState::Ending) => true,
-                (TaskKind::ApplyTokens(_) | TaskKind::DeleteTokens(_), _) => false,
-                (
-                    TaskKind::UploadCertificates
-                    | TaskKind::ListEtcdMembers(_)
-                    | TaskKind::ObserveRequests { .. }
-                    | TaskKind::ConcludeRequests(_)
-                    | TaskKind::RestoreRenewals
-                    | TaskKind::ConfirmEndpoint(_),
-                    _,
-                ) => true,
+            let deletes = matches!(self.task, Task::DeleteTokens(_));
+            record.is_some_and(|record| {
+                if deletes { record.state == BootstrapTokenState::Ending } else { record.state.is_wanted() }
             })
         };
         match tokens.iter().find(|token| !is_wanted(token)) {
@@ -111,59 +89,31 @@ impl OpenTask {
 
     /// Only where a custodian looks after requests, and only what was decided is said.
     fn check_requests(&self, state: &State) -> Result<(), Refusal> {
-        if !self.kind.is_of_requests() {
+        if !self.task.is_of_requests() {
             return Ok(());
         }
         let spec = &state.cluster(&self.cluster)?.spec;
         if spec.is_linked() || spec.csr_approval() == CsrApproval::Auto {
             return Err(Refusal::invalid("kind", "no custodian approves certificate requests of this cluster"));
         }
-        match &self.kind {
-            TaskKind::ObserveRequests { passed_over, nodes } => {
-                if passed_over.len() > limits::REQUESTS_PASSED_MAX || nodes.len() > limits::REQUESTS_NODES_MAX {
-                    let limit = limits::REQUESTS_PASSED_MAX as u64;
-                    return Err(Refusal::Full { what: "requests to be passed over".into(), limit });
-                }
-                Ok(())
-            }
-            TaskKind::ConcludeRequests(verdicts) if !state.are_due(&self.cluster, verdicts) => {
-                Err(Refusal::invalid("verdicts", "are not, or no longer, those that were decided"))
-            }
-            TaskKind::ConcludeRequests(_)
-            | TaskKind::ApplyTokens(_)
-            | TaskKind::DeleteTokens(_)
-            | TaskKind::UploadCertificates
-            | TaskKind::ListEtcdMembers(_)
-            | TaskKind::RestoreRenewals
-            | TaskKind::ConfirmEndpoint(_) => Ok(()),
+        if let Task::ObserveRequests { passed_over, nodes } = &self.task
+            && (passed_over.len() > limits::REQUESTS_PASSED_MAX || nodes.len() > limits::REQUESTS_NODES_MAX)
+        {
+            let limit = limits::REQUESTS_PASSED_MAX as u64;
+            return Err(Refusal::Full { what: "requests to be passed over".into(), limit });
         }
-    }
-
-    fn taken_over(&self, state: &State) -> Vec<u64> {
-        let open = state.tasks.values().filter(|task| {
-            task.state == TaskState::Open && task.cluster == self.cluster && task.kind.overlaps(&self.kind)
-        });
-        open.map(|task| task.number).collect()
+        if matches!(&self.task, Task::ConcludeRequests(verdicts) if !state.are_due(&self.cluster, verdicts)) {
+            return Err(Refusal::invalid("verdicts", "are not, or no longer, those that were decided"));
+        }
+        Ok(())
     }
 }
 
-/// Ends a task that its custodian did not do in time: another is preferred from now on.
-fn leave_undone(state: &mut State, number: u64) {
-    let Some(task) = state.tasks.remove(&number) else { return };
-    if let Some(node) = state.nodes.get_mut(&task.custodian) {
+/// Its custodian did not do a task in time: another is preferred from now on.
+fn note_undone(state: &mut State, job: &Job) {
+    if let Some(node) = state.nodes.get_mut(&job.node) {
         node.missed_tasks += 1;
     }
-    let text = format!("task {number} was left undone and goes to another custodian");
-    state.node_event(true, Reason::TaskTakenOver, text, &task.custodian);
-    state.touch(&task.custodian);
-}
-
-/// Drops open tasks; a late report on one says nothing. Its custodian is told that it is off.
-pub(crate) fn drop_tasks(state: &mut State, is_moot: impl Fn(&CustodianTask) -> bool) {
-    let open = state.tasks.values().filter(|task| task.state == TaskState::Open && is_moot(task));
-    let dropped: Vec<(u64, NodeId)> = open.map(|task| (task.number, task.custodian.clone())).collect();
-    for (number, custodian) in dropped {
-        state.tasks.remove(&number);
-        state.touch(&custodian);
-    }
+    let text = format!("{} ({}) was left undone and goes to another custodian", job.id, job.kind);
+    state.node_event(true, Reason::TaskTakenOver, text, &job.node);
 }

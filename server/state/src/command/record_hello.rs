@@ -1,18 +1,18 @@
 use serde::{Deserialize, Serialize};
 
+pub(super) mod confirm;
 mod rivals;
 
-use super::confirm_identity::confirm;
 use crate::{
     Digest, NodeId, Reason, Refusal, State,
     facts::{Facts, Preflight},
     limits,
-    record::Attachment,
+    record::{Attachment, JobKinds},
     state::Context,
 };
 
 /// A node's agent has attached: what it is and what its machine looks like now. With a key it
-/// confirms the node's identity first, as [`super::ConfirmIdentity`] does, so that to attach is one
+/// confirms the node's identity first, so that to attach is one
 /// command; if that locks the node, nothing else is recorded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -29,6 +29,8 @@ pub struct RecordHello {
     pub preflight: Preflight,
     /// The agent rehearses: it does everything but call kubeadm.
     pub rehearsed: bool,
+    /// The kinds of jobs that the agent knows.
+    pub job_kinds: JobKinds,
     /// The stream by which it came.
     pub stream: Option<Attachment>,
     /// SHA-256 of the SPKI of the key it holds, when its stream begins; absent for what it says
@@ -56,7 +58,7 @@ impl RecordHello {
         }
         if let Some(key) = &self.key {
             rivals::check_hardware(state, &self.node, &self.facts, self.instance)?;
-            confirm(state, &self.node, key)?;
+            confirm::confirm(state, &self.node, key)?;
             rivals::notice(state, &self.node, &self.facts, (self.instance, self.streams))?;
             if state.node(&self.node)?.locked.is_some() {
                 return Ok(());
@@ -78,6 +80,10 @@ impl RecordHello {
         node.boot_id = boot_id;
         node.agent_version = limits::clip_to(&self.agent_version, limits::CLAIM_MAX);
         node.rehearsed = self.rehearsed;
+        node.job_kinds = self.job_kinds;
+        // An older agent may have taken the place of the one that was given the job.
+        let why = "the agent that runs now does not know this kind of job";
+        node.withdraw_jobs(|job| !self.job_kinds.contains(job.kind), why, context.now_ms);
         node.last_seen_ms = context.now_ms;
         node.missed_tasks = 0;
         node.probed_ms = None;

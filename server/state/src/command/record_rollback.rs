@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use super::{lock_node::led_cluster, open_task::drop_tasks};
+use super::lock_node::led_cluster;
 use crate::{
     Digest, NodeId, Reason, Refusal, State, limits,
     record::Node,
@@ -52,11 +52,12 @@ impl RecordRollback {
         }
         state.changes.push(Change::Fleet);
         if state.nodes.get(&self.node).is_some_and(|node| node.is_proven() && node.placement().is_some()) {
+            let now_ms = state.now_ms;
             let cluster = state.change_node(&self.node, |node| {
                 (node.identity, node.attached, node.probed_ms) = (unproven(&node.identity), None, None);
+                node.withdraw_jobs(|_| true, "the fleet's data was put back", now_ms);
                 led_cluster(node)
             })?;
-            drop_tasks(state, |task| task.custodian == self.node);
             state.touch(&self.node);
             cluster.iter().for_each(|cluster| state.refresh_cluster(cluster));
         }

@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use super::{grant_permit::drop_etcd_lists, lock_node::recall_approvals, open_task::drop_tasks};
+use super::{grant_permit::drop_etcd_lists, lock_node::recall_approvals};
 use crate::{
     NodeId, Reason, Refusal, State,
     node_phase::is_no_member,
@@ -48,8 +48,6 @@ pub(super) fn remove(state: &mut State, id: &NodeId, reason: &str) {
     let Some(node) = state.take_node(id) else { return };
     state.remember_removed(&node, reason);
     node.bootstrap_token.iter().for_each(|token| state.end_bootstrap_token(token));
-    // What it had to do is planned anew for another custodian.
-    drop_tasks(state, |task| task.custodian == *id);
     let cluster = node.placement().map(|place| place.cluster.clone());
     if let Some(cluster) = cluster {
         if let Some(record) = state.clusters.get_mut(&cluster) {
@@ -60,7 +58,7 @@ pub(super) fn remove(state: &mut State, id: &NodeId, reason: &str) {
             }
         }
         state.want_etcd_evidence(&cluster, id, true);
-        drop_etcd_lists(state, id);
+        drop_etcd_lists(state, &cluster, id);
         state.refresh_cluster(&cluster);
     }
     state.changes.push(Change::Node(id.clone()));

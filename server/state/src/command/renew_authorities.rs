@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, Reason, Refusal, State,
-    record::{CaCertificate, StepState},
+    record::{CaCertificate, JobState},
     state::Context,
 };
 
@@ -20,7 +20,7 @@ pub struct RenewAuthorities {
 impl RenewAuthorities {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let Self { cluster: id, certificates } = self;
-        let runs = state.nodes_of(&id).any(|node| node.steps.iter().any(|step| step.state == StepState::Running));
+        let runs = state.nodes_of(&id).any(|node| node.steps.iter().any(|step| step.state == JobState::Running));
         let cluster = state.clusters.get_mut(&id).ok_or_else(|| Refusal::not_found("cluster", &id))?;
         if cluster.initialised || runs {
             return Err(Refusal::invalid("cluster", "its machines have the certificates of its authorities already"));

@@ -1,9 +1,8 @@
 use serde::{Deserialize, Serialize};
 
-use super::open_task::drop_tasks;
 use crate::{
     ClusterId, Reason, Refusal, State,
-    record::{Node, Role, SealedSecret, TaskKind},
+    record::{Node, Role, SealedSecret, Task},
     state::{Change, Context},
 };
 
@@ -43,7 +42,7 @@ impl ReplaceCertificateKey {
         }
         // An upload that is under way is under the old key: its report must not count for the new
         // one.
-        drop_tasks(state, |task| task.cluster == self.cluster && task.kind == TaskKind::UploadCertificates);
+        state.drop_tasks(&self.cluster, |job, task| job.is_open() && *task == Task::UploadCertificates);
         let text = "the join window has ended; the next one has a new certificate key".into();
         state.event(false, Reason::CertificateKeyReplaced, text, Some(self.cluster.clone()), None);
         state.changes.push(Change::Cluster(self.cluster));

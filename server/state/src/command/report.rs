@@ -1,35 +1,37 @@
+use muster_cluster::claim;
 use serde::{Deserialize, Serialize};
 
 mod failed;
 mod succeeded;
+pub(super) mod task;
 
 use crate::{
-    NodeId, Refusal, State, limits,
-    record::{EtcdMember, Node, Observation, StepKind, StepState},
+    JobId, NodeId, Reason, Refusal, State, limits,
+    record::{EtcdMember, Job, JobInput, JobKind, JobState, Node, Observation, RequestsSeen},
     state::Context,
 };
 
-/// How far a step is, from the node that runs it. Repeats and reports of earlier attempts change
-/// nothing.
+/// How far a job is, from the node that runs it. Repeats change nothing, and neither do reports on
+/// steps of earlier attempts or on tasks that went to another custodian.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Report {
     /// The node.
     pub node: NodeId,
-    /// Its attempt.
+    /// Its attempt; it counts only for a step of a join.
     pub attempt: u32,
-    /// Step id.
-    pub step: String,
-    /// The result of the step.
-    pub outcome: StepOutcome,
+    /// The job.
+    pub job: JobId,
+    /// What became of it.
+    pub outcome: JobOutcome,
     /// As the agent measured it, milliseconds.
     pub elapsed_ms: u64,
 }
 
-/// What happened to a step.
+/// What happened to a job.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub enum StepOutcome {
+pub enum JobOutcome {
     /// It runs; kubeadm is in that phase, the Node was seen so.
     Running {
         /// kubeadm's phase.
@@ -37,18 +39,22 @@ pub enum StepOutcome {
         /// What the agent saw of its Node.
         observation: Option<Observation>,
     },
-    /// The step has succeeded and is never run again in this attempt.
+    /// It has succeeded.
     Succeeded {
-        /// What the own etcd answered, after an etcd step.
+        /// What the own etcd answered, where it was asked.
         members: Option<Vec<EtcdMember>>,
         /// What the agent saw of its Node.
         observation: Option<Observation>,
+        /// What it found or did, in a line for people; may be empty.
+        summary: String,
     },
-    /// The step has failed; the cause decides whether it is tried again.
+    /// It has looked for certificate requests, and these are pending.
+    Requests(RequestsSeen),
+    /// It has failed. For a step, the cause decides whether it is tried again.
     Failed {
         /// Word of the closed list.
         cause: String,
-        /// kubeadm's last error, scrubbed.
+        /// The program's last error, scrubbed.
         message: String,
         /// The machine is as it was before the attempt.
         clean: bool,
@@ -58,70 +64,126 @@ pub enum StepOutcome {
 /// The step that is reported on.
 struct At<'a> {
     node: &'a NodeId,
-    /// Place of the step in its attempt.
-    index: usize,
-    kind: StepKind,
+    kind: JobKind,
     elapsed_ms: u64,
     now_ms: u64,
 }
 
 impl Report {
+    /// A report on a task or an order, which belongs to no attempt.
+    pub fn new(node: NodeId, job: JobId, outcome: JobOutcome) -> Self {
+        Self { node, attempt: 0, job, outcome, elapsed_ms: 0 }
+    }
+
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let node = state.node(&self.node)?;
         if let Some(reason) = &node.locked {
             return Err(Refusal::Locked(reason.clone()));
         }
-        let Some((index, kind)) = self.step_of(node) else { return Ok(()) };
-        let step = &node.steps[index];
-        let is_next = node.steps[..index].iter().all(|before| before.state == StepState::Done);
-        // A step that was begun under a permit may end without it: what happened on the machine has
+        let Some(job) = node.job(&self.job).filter(|job| self.is_news(node, job)) else { return Ok(()) };
+        // A job that was begun under a permit may end without it: what happened on the machine has
         // happened.
-        let may_run = step.state == StepState::Running || state.may_run(node, kind);
-        if !is_next || !may_run {
-            return Err(Refusal::WrongPhase { phase: node.phase, problem: format!("step {} is not open", self.step) });
+        if job.state != JobState::Running && !state.is_due(node, job) {
+            return Err(Refusal::WrongPhase { phase: node.phase, problem: format!("step {} is not open", job.id) });
         }
-        let at = At { node: &self.node, index, kind, elapsed_ms: self.elapsed_ms, now_ms: context.now_ms };
-        match self.outcome {
-            StepOutcome::Running { phase, observation } => running(state, &at, &phase, observation),
-            StepOutcome::Succeeded { members, observation } => {
-                if kind == StepKind::WaitReady && !observation.as_ref().is_some_and(|seen| seen.ready) {
-                    return Err(Refusal::invalid("node", "a Ready report needs a Node that is Ready"));
-                }
-                succeeded::apply(state, &at, members.as_deref(), observation);
+        self.outcome.check(job.kind)?;
+        let Some(job) = self.note(state, context.now_ms) else { return Ok(()) };
+        let at = At { node: &self.node, kind: job.kind, elapsed_ms: self.elapsed_ms, now_ms: context.now_ms };
+        match (&job.input, self.outcome) {
+            (JobInput::Step, JobOutcome::Running { observation, .. }) => observe(state, &at, observation),
+            (JobInput::Step, JobOutcome::Succeeded { observation, .. }) => {
+                observe(state, &at, observation);
+                succeeded::apply(state, &at, &job.evidence.members);
             }
-            StepOutcome::Failed { cause, message, clean } => {
+            (JobInput::Step, JobOutcome::Failed { cause, message, clean }) => {
                 failed::apply(state, &at, failed::Failure { cause: &cause, message: &message, clean });
             }
+            (_, JobOutcome::Running { .. }) | (JobInput::Step, JobOutcome::Requests(_)) => {}
+            (JobInput::Task(task), outcome) => task::apply(state, &job, task, outcome, context),
+            (JobInput::Order(_), _) => tell_end(state, &job),
+        }
+        if let Some(node) = state.nodes.get_mut(&self.node) {
+            node.tidy_jobs(context.now_ms);
         }
         state.touch(&self.node);
         Ok(())
     }
 
-    /// The step of the current attempt that this is about, unless its end has been reported before.
-    fn step_of(&self, node: &Node) -> Option<(usize, StepKind)> {
-        let mut steps = node.steps.iter().enumerate().filter(|_| node.attempt == self.attempt);
-        let (index, step) = steps.find(|(_, step)| step.kind.step_id() == self.step)?;
-        match step.state {
-            StepState::Waiting | StepState::Running => Some((index, step.kind)),
-            StepState::Done | StepState::Failed => None,
+    fn is_news(&self, node: &Node, job: &Job) -> bool {
+        // Its agent may have begun an order before it heard of the cancellation.
+        let ends_late = job.state == JobState::Cancelled && !matches!(self.outcome, JobOutcome::Running { .. });
+        (job.is_open() || ends_late) && (!job.kind.is_step() || node.attempt == self.attempt)
+    }
+
+    /// Writes the outcome into the job's record, and gives a copy of that.
+    fn note(&self, state: &mut State, now_ms: u64) -> Option<Job> {
+        let job = state.nodes.get_mut(&self.node)?.job_mut(&self.job)?;
+        job.evidence.message.clear();
+        job.state = match &self.outcome {
+            JobOutcome::Running { phase, .. } => {
+                job.phase = limits::clip(phase);
+                JobState::Running
+            }
+            JobOutcome::Succeeded { members, summary, .. } => {
+                if job.kind == JobKind::ListEtcdMembers || job.kind.permit().is_some() {
+                    job.evidence.members = members.iter().flatten().take(limits::ETCD_MEMBERS_MAX).cloned().collect();
+                    job.evidence.members.iter_mut().for_each(EtcdMember::bound);
+                }
+                if !summary.is_empty() {
+                    job.evidence.message = limits::clip(&claim::quote("done", summary));
+                }
+                JobState::Done
+            }
+            JobOutcome::Requests(_) => JobState::Done,
+            JobOutcome::Failed { cause, message, .. } => {
+                job.evidence.message = limits::clip(&claim::quote(&claim::word(cause), message));
+                job.failures = job.failures.saturating_add(1);
+                JobState::Failed
+            }
+        };
+        if job.started_ms == 0 {
+            job.started_ms = if job.is_open() { now_ms } else { now_ms.saturating_sub(self.elapsed_ms) };
+        }
+        (job.finished_ms, job.elapsed_ms) = (if job.is_open() { 0 } else { now_ms }, self.elapsed_ms);
+        Some(job.clone())
+    }
+}
+
+impl JobOutcome {
+    /// Refuses a success without the evidence that this kind of job must bring.
+    fn check(&self, kind: JobKind) -> Result<(), Refusal> {
+        match self {
+            Self::Requests(seen) if kind == JobKind::ObserveRequests => seen.check(),
+            Self::Requests(_) => Err(Refusal::invalid("requests", "were not asked for")),
+            Self::Succeeded { .. } if kind == JobKind::ObserveRequests => {
+                Err(Refusal::invalid("requests", "this task is done only with a list of requests"))
+            }
+            Self::Succeeded { members: None, .. } if kind == JobKind::ListEtcdMembers => {
+                Err(Refusal::invalid("etcd_members", "this task is done only with a list of members"))
+            }
+            Self::Succeeded { observation, .. }
+                if kind == JobKind::WaitReady && !observation.as_ref().is_some_and(|seen| seen.ready) =>
+            {
+                Err(Refusal::invalid("node", "a Ready report needs a Node that is Ready"))
+            }
+            Self::Running { .. } | Self::Succeeded { .. } | Self::Failed { .. } => Ok(()),
         }
     }
 }
 
-fn running(state: &mut State, at: &At<'_>, phase: &str, observation: Option<Observation>) {
-    let Some(node) = state.nodes.get_mut(at.node) else { return };
-    let step = &mut node.steps[at.index];
-    if step.state != StepState::Running {
-        step.state = StepState::Running;
-        step.started_ms = at.now_ms;
+/// Adds the event for the end of a task or an order.
+fn tell_end(state: &mut State, job: &Job) {
+    let Job { id, kind, evidence, node, .. } = job;
+    if job.state == JobState::Failed {
+        state.node_event(true, Reason::JobFailed, format!("{id} ({kind}) failed: {}", evidence.message), node);
+    } else {
+        state.node_event(false, Reason::JobDone, format!("{id} ({kind}) is done after {} ms", job.elapsed_ms), node);
     }
-    step.phase = limits::clip(phase);
-    step.elapsed_ms = at.elapsed_ms;
-    observe(node, observation);
-    node.last_seen_ms = at.now_ms;
 }
 
-fn observe(node: &mut Node, observation: Option<Observation>) {
+fn observe(state: &mut State, at: &At<'_>, observation: Option<Observation>) {
+    let Some(node) = state.nodes.get_mut(at.node) else { return };
+    node.last_seen_ms = at.now_ms;
     if let Some(seen) = observation {
         let claim = |text: &str| limits::clip_to(text, limits::CLAIM_MAX);
         let (message, kubelet_version, uid) =

@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     NodeId, Reason, Refusal, State,
-    record::{Step, StepState},
+    record::{Job, JobState},
     state::Context,
 };
 
@@ -32,11 +32,16 @@ impl RetryNode {
         }
         if let Some(node) = state.nodes.get_mut(&self.node) {
             node.failure = None;
-            let failed: Vec<&mut Step> = node.steps.iter_mut().filter(|step| step.state == StepState::Failed).collect();
+            let failed: Vec<&mut Job> = node.steps.iter_mut().filter(|step| step.state == JobState::Failed).collect();
             // An attempt and a step id name a piece of work for ever: the same step again is
             // another attempt's.
             node.attempt += u32::from(!failed.is_empty());
-            failed.into_iter().for_each(|step| *step = Step::waiting(step.kind));
+            for step in failed {
+                *step = Job {
+                    after: step.after.take(),
+                    ..Job::new(step.id.clone(), &self.node, step.kind, context.now_ms)
+                };
+            }
             node.failures = if self.automatic { node.failures } else { 0 };
         }
         let who = if self.automatic { "after its pause" } else { "by an operator" };

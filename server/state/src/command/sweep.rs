@@ -9,7 +9,8 @@ use super::{
 use crate::{
     NodeId, Reason, Refusal, State, TokenId, limits,
     record::{
-        BootstrapToken, BootstrapTokenState, EnrolmentToken, Node, ServerRecord, ServerStanding, ServerToken, Standing,
+        BootstrapToken, BootstrapTokenState, EnrolmentToken, Job, JobState, Node, ServerRecord, ServerStanding,
+        ServerToken, Standing,
     },
     state::{Change, Context},
 };
@@ -29,6 +30,7 @@ impl Sweep {
         state.bootstrap_tokens.values().any(|token| has_run_out(token, now_ms) || is_history(token, now_ms))
             || state.enrolment_tokens.values().any(|token| is_forgotten(token, now_ms))
             || state.nodes.values().any(|node| has_waited(node, now_ms) || node.is_silent(now_ms))
+            || state.nodes.values().any(|node| node.jobs.iter().any(has_expired(node, now_ms)))
             || !state.to_probe_for_room(now_ms).is_empty()
             || state.server_tokens.values().any(|token| is_server_token_forgotten(token, now_ms))
             || state.servers.values().any(|server| has_server_waited(server, now_ms))
@@ -61,6 +63,7 @@ impl Sweep {
             state.nodes.values().filter(|node| node.is_silent(now_ms)).map(|node| node.id.clone()).collect();
         silent.into_iter().for_each(|id| detach(state, id, now_ms));
         state.to_probe_for_room(now_ms).into_iter().for_each(|id| state.probe(id));
+        cancel_expired_orders(state, now_ms);
         sweep_servers(state, now_ms);
         state.forget_made();
         let_back(state, now_ms);
@@ -77,6 +80,28 @@ pub(super) fn forget_tokens<T>(
 ) {
     changes.extend(tokens.iter().filter(|(_, token)| goes(token)).map(|(id, _)| Change::TokenGone(id.clone())));
     tokens.retain(|_, token| !goes(token));
+}
+
+/// Tells the orders of a node that have waited too long for its machine.
+fn has_expired(node: &Node, now_ms: u64) -> impl Fn(&Job) -> bool + use<> {
+    let away_since_ms = node.attached.is_none().then_some(node.last_seen_ms);
+    move |job| {
+        let waited_ms = away_since_ms.map_or(0, |since_ms| now_ms.saturating_sub(since_ms.max(job.created_ms)));
+        job.is_order() && job.state == JobState::Waiting && waited_ms >= limits::ORDER_PATIENCE_MS
+    }
+}
+
+fn cancel_expired_orders(state: &mut State, now_ms: u64) {
+    let why = "its machine was away for an hour";
+    let mut away = Vec::new();
+    for node in state.nodes.values_mut().filter(|node| node.jobs.iter().any(has_expired(node, now_ms))) {
+        node.withdraw_jobs(has_expired(node, now_ms), why, now_ms);
+        away.push(node.id.clone());
+    }
+    for id in away {
+        state.node_event(true, Reason::JobCancelled, format!("jobs that had not begun are cancelled: {why}"), &id);
+        state.touch(&id);
+    }
 }
 
 fn sweep_servers(state: &mut State, now_ms: u64) {

@@ -4,9 +4,9 @@
 use super::{CsrDecision, NextAction};
 use crate::{
     ClusterId, Refusal, State, TypedCommand,
-    command::{DecideCsr, drop_tasks},
+    command::DecideCsr,
     limits,
-    record::{DetachedRequests, JudgedRequest, RequestsSeen, SeenRequest, TaskKind, Verdict},
+    record::{DetachedRequests, JudgedRequest, RequestsSeen, SeenRequest, Task, Verdict},
     state::Context,
 };
 
@@ -145,15 +145,8 @@ impl State {
         let is_recalled =
             |verdict: &Verdict| verdict.approve && requests.iter().any(|request| request.uid == verdict.uid);
         self.keep_verdicts(id, |verdict| !is_recalled(verdict));
-        drop_tasks(self, |task| match &task.kind {
-            TaskKind::ConcludeRequests(verdicts) => task.cluster == *id && verdicts.iter().any(is_recalled),
-            TaskKind::ApplyTokens(_)
-            | TaskKind::DeleteTokens(_)
-            | TaskKind::UploadCertificates
-            | TaskKind::ListEtcdMembers(_)
-            | TaskKind::ObserveRequests { .. }
-            | TaskKind::RestoreRenewals
-            | TaskKind::ConfirmEndpoint(_) => false,
+        self.drop_tasks(id, |job, task| {
+            job.is_open() && matches!(task, Task::ConcludeRequests(verdicts) if verdicts.iter().any(is_recalled))
         });
     }
 

@@ -21,7 +21,7 @@ use super::{CsrClaim, CsrDecision, Judgement};
 use crate::{
     ClusterId, State, TokenId, limits,
     record::{
-        BootstrapToken, BootstrapTokenState, Cluster, CsrApproval, Hold, JudgedRequest, Node, Step, StepKind, StepState,
+        BootstrapToken, BootstrapTokenState, Cluster, CsrApproval, Hold, Job, JobKind, JobState, JudgedRequest, Node,
     },
 };
 
@@ -181,18 +181,17 @@ impl Node {
     /// Its agent has said that kubeadm has come to where the machine's own kubelet asks for its
     /// certificate, or is beyond.
     pub(crate) fn has_come_to_its_kubelet(&self) -> bool {
-        self.steps.iter().any(|step| match step.kind {
-            StepKind::JoinWorker | StepKind::JoinWhole => has_started_kubelet(step),
+        self.steps.iter().any(|step| {
             // The kubelet of a control plane that joins in steps asks its own API server, which
             // needs its own etcd.
-            StepKind::JoinEtcd | StepKind::JoinFinish => matches!(step.state, StepState::Running | StepState::Done),
-            StepKind::Init | StepKind::Custodian | StepKind::JoinPrepare | StepKind::WaitReady | StepKind::Reset => {
-                false
+            if matches!(step.kind, JobKind::JoinEtcd | JobKind::JoinFinish) {
+                return matches!(step.state, JobState::Running | JobState::Done);
             }
+            matches!(step.kind, JobKind::JoinWorker | JobKind::JoinWhole) && has_started_kubelet(step)
         })
     }
 }
 
-fn has_started_kubelet(step: &Step) -> bool {
-    step.state == StepState::Running && FROM_THE_KUBELET_ON.contains(&step.phase.as_str())
+fn has_started_kubelet(step: &Job) -> bool {
+    step.state == JobState::Running && FROM_THE_KUBELET_ON.contains(&step.phase.as_str())
 }

@@ -1,8 +1,8 @@
 //! Kubernetes clusters and their permits.
 
-use std::{collections::BTreeMap, fmt};
+use std::collections::BTreeMap;
 
-use muster_cluster::ClusterSpec;
+use muster_cluster::{ClusterSpec, PermitKind};
 use serde::{Deserialize, Serialize};
 
 use super::{DetachedRequests, EtcdView, LinkStatus, RequestsTold, SealedSecret};
@@ -15,24 +15,6 @@ pub enum Origin {
     Created,
     /// It was brought in; the cluster existed before.
     Imported,
-}
-
-/// What is serial in a cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum PermitKind {
-    /// `kubeadm init`.
-    Init,
-    /// Joining etcd.
-    EtcdJoin,
-}
-
-impl fmt::Display for PermitKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Init => "init",
-            Self::EtcdJoin => "etcd-join",
-        })
-    }
 }
 
 /// A replicated lease on a serial step. It has no expiry: silence never passes it on.

@@ -3,6 +3,17 @@
 use serde::{Deserialize, Serialize};
 
 use super::EtcdMember;
+use crate::limits;
+
+impl EtcdMember {
+    /// Cuts it to what the state keeps.
+    pub(crate) fn bound(&mut self) {
+        self.peer_urls.truncate(limits::ETCD_URLS_MAX);
+        for text in self.peer_urls.iter_mut().chain([&mut self.id, &mut self.name]) {
+            *text = limits::clip_to(text, limits::CLAIM_MAX);
+        }
+    }
+}
 
 /// A member, and how it is.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

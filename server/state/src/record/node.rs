@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::{JudgedRequest, Observation, Role, Step, StepKind, StepState, Witnessed};
+use super::{Job, JobKind, JobKinds, JobState, JudgedRequest, Labelling, Observation, Role, Witnessed};
 use crate::{
     Bytes, ClusterId, Digest, NodeId, NodeName, Phase, TokenId,
     facts::{Facts, Preflight},
@@ -261,7 +261,15 @@ pub struct Node {
     /// Grows when the join starts anew; 0: never told anything.
     pub attempt: u32,
     /// Steps of the attempt, in order.
-    pub steps: Vec<Step>,
+    pub steps: Vec<Job>,
+    /// Its tasks and orders, oldest first: all open ones, and the last that have ended.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub jobs: Vec<Job>,
+    /// The kinds of jobs that its agent knows.
+    pub job_kinds: JobKinds,
+    /// The labels and taints that Muster has given its Node.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub labelling: Labelling,
     /// What went wrong last.
     pub failure: Option<LastFailure>,
     /// Failures in a row.
@@ -317,14 +325,9 @@ impl Node {
         self.placement().map_or_else(|| self.id.to_string(), |placement| placement.name.to_string())
     }
 
-    /// The step of the current attempt.
-    pub fn step(&self, id: &str) -> Option<&Step> {
-        self.steps.iter().find(|step| step.kind.step_id() == id)
-    }
-
     /// The first step that is not done.
-    pub fn current_step(&self) -> Option<&Step> {
-        self.steps.iter().find(|step| step.state != StepState::Done)
+    pub fn current_step(&self) -> Option<&Job> {
+        self.steps.iter().find(|step| step.state != JobState::Done)
     }
 
     /// That key is, or is about to be, its identity.
@@ -355,14 +358,14 @@ impl Attachment {
 impl Node {
     /// All steps of its attempt that join it (all but waiting for Ready) are done.
     pub fn has_joined(&self) -> bool {
-        self.steps.iter().any(|step| step.kind.makes_member())
-            && self.steps.iter().all(|step| step.state == StepState::Done || step.kind == StepKind::WaitReady)
+        self.steps.iter().any(|step| step.kind.ends_join())
+            && self.steps.iter().all(|step| step.state == JobState::Done || step.kind == JobKind::WaitReady)
     }
 
     /// Nothing of its attempt goes on after a failure: the attempt is over, or rests at the step
     /// that failed.
     pub fn has_stopped(&self) -> bool {
-        self.steps.is_empty() || self.current_step().is_some_and(|step| step.state == StepState::Failed)
+        self.steps.is_empty() || self.current_step().is_some_and(|step| step.state == JobState::Failed)
     }
 
     /// Admitted, holding a key of this fleet, judged fit, nothing under way and nothing held

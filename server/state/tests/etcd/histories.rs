@@ -4,7 +4,7 @@
 use muster_state::{
     NodeId,
     command::{EndEtcdRemoval, EtcdSeen, ObserveEtcd, RemoveNode},
-    record::StepKind,
+    record::JobKind,
 };
 use proptest::prelude::*;
 
@@ -34,7 +34,7 @@ fn random_command(world: &World, [what, a, b]: [u8; 3]) -> muster_state::Command
             RemoveNode { node: node.clone(), reason: String::new(), force: true }.into()
         }
         7 => {
-            let at = world.node(node).current_step().map_or(StepKind::JoinEtcd, |step| step.kind);
+            let at = world.node(node).current_step().map_or(JobKind::JoinEtcd, |step| step.kind);
             crate::world::friendly::report(world.node(node), at, failure("Timeout", b % 4 != 0)).into()
         }
         _ => {

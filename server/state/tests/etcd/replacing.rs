@@ -16,7 +16,7 @@ fn replace(world: &mut World, old: &NodeId) -> Result<(), Refusal> {
 #[test]
 fn a_control_planes_place_is_given_to_its_machine_installed_anew_once_its_member_is_out() {
     let (mut world, old) = one_at_etcd();
-    world.advance_to(&old, StepKind::WaitReady);
+    world.advance_to(&old, JobKind::WaitReady);
     for (members, problem) in [
         // Nobody has looked, it is there at its address, it is there under its name at another, and
         // it is out.

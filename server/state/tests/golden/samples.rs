@@ -9,22 +9,24 @@ mod servers;
 use std::collections::BTreeMap;
 
 use muster_state::{
-    Bytes, CommandEnvelope, Reply, Request, Stamp, State,
+    Bytes, CommandEnvelope, JobId, Reply, Request, Stamp, State,
     command::{
-        ApproveNode, CompleteTask, ConfirmIdentity, DeleteCluster, DenyNode, Enrolled, FreePermit, GrantPermit,
-        Instruct, IssueCertificate, JudgePreflight, LockNode, MintBootstrapToken, OpenTask, RecordDetached,
-        RecordHello, RecordRollback, RecordTokenMisuse, Release, ReleaseBackup, ReleaseJoinCommand, RemoveNode,
+        ApproveNode, CancelJob, DeleteCluster, DenyNode, Enrolled, FreePermit, GrantPermit, Instruct, IssueCertificate,
+        JobOutcome, JudgePreflight, LockNode, MintBootstrapToken, OpenTask, OrderJob, RecordDetached, RecordHello,
+        RecordLabels, RecordRollback, RecordTokenMisuse, Release, ReleaseBackup, ReleaseJoinCommand, RemoveNode,
         RemoveWaiting, RenewAuthorities, RenewEnrolmentToken, RenewIdentity, ReplaceCertificateKey, Report, RetryNode,
-        RevokeToken, ServerRequested, StepOutcome, Sweep, TaskOutcome, UnlockNode, UpdateCluster,
+        RevokeToken, ServerRequested, Sweep, UnlockNode, UpdateCluster,
     },
     facts::{Dropped, Finding, Preflight, Selector},
     record::{
-        Attachment, CaCertificate, Certificate, EtcdMember, Observation, Origin, PermitKind, Purpose, Role,
-        StepKind as Step, TaskKind,
+        Attachment, CaCertificate, Certificate, EtcdMember, JobKind, Observation, Origin, PermitKind, Purpose, Role,
+        Task,
     },
     version::Version,
 };
 
+use crate::world::friendly::done;
+use crate::world::friendly::failed;
 use crate::world::{self, DAY_MS, START_MS, World, digest, friendly, name, secret};
 
 fn plain(command: impl Into<muster_state::Command>) -> CommandEnvelope {
@@ -40,9 +42,9 @@ fn authority() -> CaCertificate {
     CaCertificate { name: "ca.crt".into(), pem: "PEM".into(), pins, not_after_ms: START_MS + DAY_MS }
 }
 
-fn report(outcome: StepOutcome) -> CommandEnvelope {
+fn report(outcome: JobOutcome) -> CommandEnvelope {
     let step = "etcd-join".into();
-    plain(Report { node: "n1".into(), attempt: 2, step, outcome, elapsed_ms: 1_500 })
+    plain(Report { node: "n1".into(), attempt: 2, job: step, outcome, elapsed_ms: 1_500 })
 }
 
 fn observation() -> Observation {
@@ -127,7 +129,6 @@ fn machines() -> Vec<(&'static str, CommandEnvelope)> {
         ("Enrol", plain(enrol)),
         ("Enrol-without-token", plain(world::enrol(2, None))),
         ("IssueCertificate", plain(IssueCertificate { node: node(), key, certificate: certificate() })),
-        ("ConfirmIdentity", plain(ConfirmIdentity { node: node(), key })),
         ("RenewIdentity", plain(renew)),
         ("ApproveNode", plain(approve)),
         ("ApproveNode-as-suggested", plain(plain_approve)),
@@ -166,17 +167,17 @@ fn hello() -> RecordHello {
 
 fn planning() -> Vec<(&'static str, CommandEnvelope)> {
     let (node, cluster) = (|| "n1".into(), || "c1".into());
-    let task = |kind| plain(OpenTask { cluster: cluster(), kind, custodian: node() });
+    let task = |kind| plain(OpenTask { cluster: cluster(), task: kind, custodian: node() });
     let every_step = vec![
-        Step::Reset,
-        Step::Init,
-        Step::Custodian,
-        Step::JoinPrepare,
-        Step::JoinEtcd,
-        Step::JoinFinish,
-        Step::JoinWhole,
-        Step::JoinWorker,
-        Step::WaitReady,
+        JobKind::Reset,
+        JobKind::Init,
+        JobKind::Custodian,
+        JobKind::JoinPrepare,
+        JobKind::JoinEtcd,
+        JobKind::JoinFinish,
+        JobKind::JoinWhole,
+        JobKind::JoinWorker,
+        JobKind::WaitReady,
     ];
     let mint = |purpose| MintBootstrapToken {
         id: "b1".into(),
@@ -188,7 +189,7 @@ fn planning() -> Vec<(&'static str, CommandEnvelope)> {
     let release = Release {
         node: node(),
         attempt: 2,
-        step: "init".into(),
+        job: "init".into(),
         key: digest(1),
         caller: "spiffe://fleet/server/1".into(),
     };
@@ -206,31 +207,35 @@ fn planning() -> Vec<(&'static str, CommandEnvelope)> {
         ("GrantPermit-init", plain(GrantPermit { cluster: cluster(), kind: PermitKind::Init, node: node() })),
         ("GrantPermit-etcd-join", plain(GrantPermit { cluster: cluster(), kind: PermitKind::EtcdJoin, node: node() })),
         ("FreePermit", plain(free)),
+        ("OrderJob", plain(OrderJob { after: Some("job-6".into()), ..crate::jobs::inspect(&node()) })),
+        ("CancelJob", plain(CancelJob { job: "job-7".into(), by_administrator: false })),
+        ("RecordLabels", plain(RecordLabels { cluster: cluster(), relabel: crate::jobs::mk_relabel() })),
+        ("OpenTask-label", task(Task::LabelNodes(crate::jobs::mk_relabel()))),
         ("ReleaseJoinCommand", plain(join_line)),
         ("ReleaseBackup", plain(backup)),
         ("MintBootstrapToken-node", plain(mint(Purpose::Node(node())))),
         ("MintBootstrapToken-join-command", plain(mint(Purpose::JoinCommand(Role::ControlPlane)))),
-        ("OpenTask-apply", task(TaskKind::ApplyTokens(vec!["b1".into()]))),
-        ("OpenTask-delete", task(TaskKind::DeleteTokens(vec!["b1".into(), "b2".into()]))),
-        ("OpenTask-upload", task(TaskKind::UploadCertificates)),
-        ("OpenTask-list", task(TaskKind::ListEtcdMembers(node()))),
+        ("OpenTask-apply", task(Task::ApplyTokens(vec!["b1".into()]))),
+        ("OpenTask-delete", task(Task::DeleteTokens(vec!["b1".into(), "b2".into()]))),
+        ("OpenTask-upload", task(Task::UploadCertificates)),
+        ("OpenTask-list", task(Task::ListEtcdMembers(node()))),
         ("Release", plain(release)),
         ("ReplaceCertificateKey", plain(ReplaceCertificateKey { cluster: cluster(), certificate_key: secret(2) })),
     ]
 }
 
 fn reports() -> Vec<(&'static str, CommandEnvelope)> {
-    let complete = |outcome| plain(CompleteTask { number: 7, node: "n1".into(), outcome });
+    let complete = |outcome| plain(Report::new("n1".into(), JobId::numbered(7), outcome));
     let (cause, message) = ("LearnerNotInSync".into(), "etcd: not in sync".into());
-    let running = StepOutcome::Running { phase: "etcd-join".into(), observation: Some(observation()) };
-    let succeeded = StepOutcome::Succeeded { members: Some(members()), observation: None };
+    let running = JobOutcome::Running { phase: "etcd-join".into(), observation: Some(observation()) };
+    let succeeded = done(Some(members()));
     vec![
         ("Report-running", report(running)),
         ("Report-succeeded", report(succeeded)),
-        ("Report-failed", report(StepOutcome::Failed { cause, message, clean: false })),
-        ("CompleteTask-done", complete(TaskOutcome::Done(None))),
-        ("CompleteTask-members", complete(TaskOutcome::Done(Some(members())))),
-        ("CompleteTask-failed", complete(TaskOutcome::Failed("connection refused".into()))),
+        ("Report-failed", report(JobOutcome::Failed { cause, message, clean: false })),
+        ("Report-task-done", complete(done(None))),
+        ("Report-task-members", complete(done(Some(members())))),
+        ("Report-task-failed", complete(failed("connection refused"))),
     ]
 }
 
@@ -249,7 +254,6 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("Enrol", Reply::Enrol(enrolled(Some(certificate())))),
         ("Enrol-without-certificate", Reply::Enrol(enrolled(None))),
         ("IssueCertificate", Reply::IssueCertificate(certificate())),
-        ("ConfirmIdentity", Reply::ConfirmIdentity("n1".into())),
         ("RenewIdentity", Reply::RenewIdentity(2)),
         ("ApproveNode", Reply::ApproveNode(())),
         ("DenyNode", Reply::DenyNode(())),
@@ -270,7 +274,9 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("ReleaseJoinCommand", Reply::ReleaseJoinCommand(())),
         ("ReleaseBackup", Reply::ReleaseBackup(())),
         ("Report", Reply::Report(())),
-        ("CompleteTask", Reply::CompleteTask(())),
+        ("OrderJob", Reply::OrderJob(13)),
+        ("CancelJob", Reply::CancelJob(())),
+        ("RecordLabels", Reply::RecordLabels(())),
         ("ReplaceCertificateKey", Reply::ReplaceCertificateKey(())),
         ("FreePermit", Reply::FreePermit(())),
         ("RecordTokenMisuse", Reply::RecordTokenMisuse(())),
@@ -309,11 +315,11 @@ pub(crate) fn rich() -> State {
     world.settle();
     let token = world.token("t-late", "workers", None, 3);
     let late = world.enrol(7, Some(token)).expect("admitted").node;
-    world.advance_to(&late, Step::JoinWorker);
-    let outcome = StepOutcome::Running { phase: "kubelet-start".into(), observation: Some(observation()) };
+    world.advance_to(&late, JobKind::JoinWorker);
+    let outcome = JobOutcome::Running { phase: "kubelet-start".into(), observation: Some(observation()) };
     world.report(&late, outcome);
     let failing = world.worker(8);
-    world.advance_to(&failing, Step::JoinWorker);
+    world.advance_to(&failing, JobKind::JoinWorker);
     world.report(&failing, friendly::failure("TokenExpired", true));
     let renews = RenewIdentity {
         node: "01node".into(),
@@ -323,7 +329,7 @@ pub(crate) fn rich() -> State {
         csr: Bytes(vec![7]),
     };
     world.done(renews.clone());
-    world.done(ConfirmIdentity { node: "01node".into(), key: digest(201) });
+    world.done(world.confirmation(&"01node".into(), digest(201)));
     world.done(RenewIdentity { key: digest(201), generation: 2, new_key: digest(202), ..renews });
     world.done(LockNode { node: "05node".into(), reason: "looked at".into() });
     let twin = muster_state::command::Enrol { facts: world::facts(1), ..world::enrol(9, None) };
@@ -332,8 +338,9 @@ pub(crate) fn rich() -> State {
     world.done(DenyNode { node: denied, reason: "not ours".into() });
     world.done(RevokeToken { id: "t-late".into() });
     world.done(world::create("c2"));
-    let kind = TaskKind::UploadCertificates;
-    world.done(OpenTask { cluster: "c1".into(), kind, custodian: "02node".into() });
+    let kind = Task::UploadCertificates;
+    world.done(OpenTask { cluster: "c1".into(), task: kind, custodian: "02node".into() });
+    world.done(crate::jobs::inspect(&"02node".into()));
     servers::join(&mut world);
     let request = Request { caller: "spiffe://fleet/operator/anna".into(), id: "r-1".into(), digest: digest(1) };
     let command = CommandEnvelope { request: Some(request), command: Sweep {}.into() };

@@ -2,14 +2,14 @@
 //! that it can go forward.
 
 use muster_state::{
-    Bytes, ClusterId, Command, CommandEnvelope, NodeId, State, TokenId,
+    Bytes, ClusterId, Command, CommandEnvelope, JobId, NodeId, State, TokenId,
     command::{
-        CompleteTask, FreePermit, GrantPermit, Instruct, IssueCertificate, JudgePreflight, MintBootstrapToken,
-        OpenTask, Report, RetryNode, StepOutcome, Sweep, TaskOutcome, UnlockNode,
+        FreePermit, GrantPermit, Instruct, IssueCertificate, JobOutcome, JudgePreflight, MintBootstrapToken, OpenTask,
+        Report, RetryNode, Sweep, UnlockNode,
     },
     record::{
-        BootstrapTokenState, Certificate, EtcdMember, Node, Observation, PermitKind, Placement, Purpose, Role, Step,
-        StepKind, StepState, TaskKind,
+        BootstrapTokenState, Certificate, EtcdMember, Job, JobKind, JobState, Node, Observation, PermitKind, Placement,
+        Purpose, Role, Task,
     },
 };
 
@@ -18,15 +18,19 @@ use super::{World, hello, secret, servers};
 /// The next command for each node, task and token that can move.
 pub(crate) fn next(state: &State) -> Vec<Command> {
     let nodes = state.nodes.values().filter_map(|node| next_for(state, node));
-    let tasks = state.tasks.values().filter(|task| task.state == muster_state::record::TaskState::Open);
-    let reports = tasks.map(|task| {
-        let members = matches!(task.kind, TaskKind::ListEtcdMembers(_)).then(|| vec![member("old", false)]);
-        let outcome = TaskOutcome::Done(members);
-        CompleteTask { number: task.number, node: task.custodian.clone(), outcome }.into()
+    let jobs = state.nodes.values().flat_map(|node| node.open_jobs().filter(move |job| state.is_due(node, job)));
+    let reports = jobs.map(|job| {
+        let members = (job.kind == JobKind::ListEtcdMembers).then(|| vec![member("old", false)]);
+        Report::new(job.node.clone(), job.id.clone(), done(members)).into()
     });
     let opened = state.clusters.keys().filter_map(|cluster| task_for(state, cluster)).map(Command::from);
     let sweep = Sweep::is_due(state, state.now_ms).then(|| Sweep {}.into());
     nodes.chain(reports).chain(opened).chain(servers::next(state)).chain(sweep).collect()
+}
+
+/// It opens a task, or is one of the reports that [`next`] makes on tasks and orders.
+pub(crate) fn is_of_task(command: &Command) -> bool {
+    matches!(command, Command::OpenTask(_) | Command::Report(Report { attempt: 0, .. }))
 }
 
 pub(crate) fn member(name: &str, learner: bool) -> EtcdMember {
@@ -69,7 +73,7 @@ fn begin(state: &State, node: &Node, place: &Placement) -> Option<Command> {
             return None;
         }
         if permit.holder.as_ref() == Some(&id) && permit.attempt == node.attempt + 1 {
-            let steps = vec![StepKind::Init, StepKind::Custodian, StepKind::WaitReady];
+            let steps = vec![JobKind::Init, JobKind::Custodian, JobKind::WaitReady];
             return Some(Instruct { node: id, steps, token: None }.into());
         }
         let mine = permit.holder.is_none() || permit.holder.as_ref() == Some(&id);
@@ -80,9 +84,9 @@ fn begin(state: &State, node: &Node, place: &Placement) -> Option<Command> {
         Some((_, BootstrapTokenState::Minted)) => None,
         Some((token, BootstrapTokenState::Present)) if token.is_live(state.now_ms) => {
             let steps = match place.role {
-                Role::Worker => vec![StepKind::JoinWorker, StepKind::WaitReady],
+                Role::Worker => vec![JobKind::JoinWorker, JobKind::WaitReady],
                 Role::ControlPlane => {
-                    vec![StepKind::JoinPrepare, StepKind::JoinEtcd, StepKind::JoinFinish, StepKind::WaitReady]
+                    vec![JobKind::JoinPrepare, JobKind::JoinEtcd, JobKind::JoinFinish, JobKind::WaitReady]
                 }
             };
             Some(Instruct { node: id, steps, token: Some(token.id.clone()) }.into())
@@ -110,45 +114,45 @@ fn mint(state: &State, node: &Node, place: &Placement) -> Command {
     .into()
 }
 
-fn at_step(state: &State, node: &Node, place: &Placement, step: &Step) -> Option<Command> {
-    if step.state == StepState::Waiting && !state.may_run(node, step.kind) {
+fn at_step(state: &State, node: &Node, place: &Placement, step: &Job) -> Option<Command> {
+    if step.state == JobState::Waiting && !state.may_run(node, step.kind) {
         let kind = step.kind.permit()?;
         let permit = state.clusters[&place.cluster].permit(kind);
         let mine = permit.holder.is_none() || permit.holder.as_ref() == Some(&node.id);
         let (cluster, node) = (place.cluster.clone(), node.id.clone());
         return mine.then(|| GrantPermit { cluster, kind, node }.into());
     }
-    let outcome = if step.state == StepState::Waiting {
-        StepOutcome::Running { phase: "preflight".into(), observation: None }
+    let outcome = if step.state == JobState::Waiting {
+        JobOutcome::Running { phase: "preflight".into(), observation: None }
     } else {
-        let members = (step.kind == StepKind::JoinEtcd).then(|| vec![member(place.name.as_str(), false)]);
+        let members = (step.kind == JobKind::JoinEtcd).then(|| vec![member(place.name.as_str(), false)]);
         let observation = Observation { found: true, ready: true, ..Observation::default() };
-        StepOutcome::Succeeded { members, observation: Some(observation) }
+        JobOutcome::Succeeded { members, observation: Some(observation), summary: String::new() }
     };
     Some(report(node, step.kind, outcome).into())
 }
 
-pub(crate) fn report(node: &Node, step: StepKind, outcome: StepOutcome) -> Report {
-    let step = step.step_id().to_owned();
-    Report { node: node.id.clone(), attempt: node.attempt, step, outcome, elapsed_ms: 1_000 }
+pub(crate) fn report(node: &Node, step: JobKind, outcome: JobOutcome) -> Report {
+    let step = step.step_id().into();
+    Report { node: node.id.clone(), attempt: node.attempt, job: step, outcome, elapsed_ms: 1_000 }
 }
 
 /// What a custodian is to do next in a cluster.
 pub(crate) fn task_for(state: &State, cluster: &ClusterId) -> Option<OpenTask> {
     let custodian = state.custodian(cluster)?;
     let permit = state.clusters[cluster].permit(PermitKind::EtcdJoin);
-    let evidence = permit.holder.filter(|_| permit.evidence_wanted).map(TaskKind::ListEtcdMembers);
+    let evidence = permit.holder.filter(|_| permit.evidence_wanted).map(Task::ListEtcdMembers);
     let of = |wanted: BootstrapTokenState| -> Vec<TokenId> {
         let tokens = state.bootstrap_tokens.values().filter(|token| token.cluster == *cluster && token.state == wanted);
         tokens.map(|token| token.id.clone()).collect()
     };
-    let single = |kind: fn(Vec<TokenId>) -> TaskKind, wanted| of(wanted).into_iter().map(move |id| kind(vec![id]));
+    let single = |kind: fn(Vec<TokenId>) -> Task, wanted| of(wanted).into_iter().map(move |id| kind(vec![id]));
     let kinds = evidence
         .into_iter()
-        .chain(single(TaskKind::ApplyTokens, BootstrapTokenState::Minted))
-        .chain(single(TaskKind::DeleteTokens, BootstrapTokenState::Ending));
-    let mut kinds = kinds.filter(|kind| state.task_in_the_way(cluster, kind, &custodian.id, state.now_ms).is_none());
-    Some(OpenTask { cluster: cluster.clone(), kind: kinds.next()?, custodian: custodian.id.clone() })
+        .chain(single(Task::ApplyTokens, BootstrapTokenState::Minted))
+        .chain(single(Task::DeleteTokens, BootstrapTokenState::Ending));
+    let mut kinds = kinds.filter(|kind| state.may_open(cluster, kind, &custodian.id, state.now_ms));
+    Some(OpenTask { cluster: cluster.clone(), task: kinds.next()?, custodian: custodian.id.clone() })
 }
 
 impl World {
@@ -197,6 +201,12 @@ impl World {
         })
     }
 
+    /// The task or order with that number.
+    #[track_caller]
+    pub(crate) fn job(&self, number: u64) -> &Job {
+        self.state.job(&JobId::numbered(number)).expect("a job")
+    }
+
     /// Takes one node forward until it is Ready.
     #[track_caller]
     pub(crate) fn node(&self, id: &NodeId) -> &Node {
@@ -205,7 +215,7 @@ impl World {
 
     /// Applies what is next for a node until its current step is this one and may run.
     #[track_caller]
-    pub(crate) fn advance_to(&mut self, id: &NodeId, step: StepKind) {
+    pub(crate) fn advance_to(&mut self, id: &NodeId, step: JobKind) {
         for _ in 0..100 {
             let node = self.node(id);
             let at = node.current_step().is_some_and(|at| at.kind == step);
@@ -213,9 +223,7 @@ impl World {
                 return;
             }
             let own = next_for(&self.state, node);
-            let others = next(&self.state)
-                .into_iter()
-                .filter(|command| matches!(command, Command::OpenTask(_) | Command::CompleteTask(_)));
+            let others = next(&self.state).into_iter().filter(|command| is_of_task(command));
             let moves: Vec<Command> = own.into_iter().chain(others).collect();
             assert!(!moves.is_empty(), "{id} is stuck at {} before {}", self.node(id).message, step.step_id());
             for command in moves {
@@ -227,7 +235,7 @@ impl World {
     }
 
     /// Reports the end of a node's current step.
-    pub(crate) fn report(&mut self, id: &NodeId, outcome: StepOutcome) {
+    pub(crate) fn report(&mut self, id: &NodeId, outcome: JobOutcome) {
         let node = self.node(id);
         let step = node.current_step().expect("a current step").kind;
         let report = report(node, step, outcome);
@@ -236,6 +244,16 @@ impl World {
 }
 
 /// A failure as an agent reports it.
-pub(crate) fn failure(cause: &str, clean: bool) -> StepOutcome {
-    StepOutcome::Failed { cause: cause.into(), message: "it did not work".into(), clean }
+pub(crate) fn failure(cause: &str, clean: bool) -> JobOutcome {
+    JobOutcome::Failed { cause: cause.into(), message: "it did not work".into(), clean }
+}
+
+/// A success as an agent reports it.
+pub(crate) fn done(members: Option<Vec<EtcdMember>>) -> JobOutcome {
+    JobOutcome::Succeeded { members, observation: None, summary: String::new() }
+}
+
+/// A failure that has changed nothing.
+pub(crate) fn failed(message: &str) -> JobOutcome {
+    JobOutcome::Failed { cause: "Unknown".into(), message: message.into(), clean: true }
 }

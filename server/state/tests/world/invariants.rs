@@ -6,8 +6,8 @@ mod servers;
 use std::collections::BTreeSet;
 
 use muster_state::{
-    Applied, Change, Command, CommandEnvelope, Digest, NodeId, NodeName, Stamp, State, limits,
-    record::{Node, Origin, PermitKind, Purpose, Role, Standing, Step, StepState, TaskState},
+    Applied, Change, Command, CommandEnvelope, Digest, JobId, NodeId, NodeName, Stamp, State, limits,
+    record::{Job, JobKind, JobState, Node, Origin, PermitKind, Purpose, Role, Standing},
 };
 
 /// Applies a command and checks all that must hold between the state before and the state after.
@@ -70,13 +70,27 @@ pub(crate) fn check(state: &State) {
             let running = state.nodes_of(&cluster.id).filter(free).count();
             assert!(running <= 1, "{running} nodes may run what permit {kind} guards");
         }
-        let open: Vec<_> =
-            state.tasks.values().filter(|e| e.state == TaskState::Open && e.cluster == cluster.id).collect();
+        let open: Vec<_> = state.tasks(&cluster.id).filter(|(job, _)| job.is_open()).map(|(_, task)| task).collect();
         for (at, one) in open.iter().enumerate() {
-            assert!(open[at + 1..].iter().all(|other| !one.kind.overlaps(&other.kind)), "two tasks do the same");
+            assert!(open[at + 1..].iter().all(|other| !one.overlaps(other)), "two tasks do the same");
         }
     }
-    assert!(state.tasks.keys().all(|number| *number <= state.last_task));
+    check_jobs(state);
+}
+
+fn check_jobs(state: &State) {
+    let mut unused: BTreeSet<JobId> = (1..=state.last_job).map(JobId::numbered).collect();
+    for node in state.nodes.values() {
+        assert!(node.jobs.iter().all(|job| unused.remove(&job.id)), "a number was not given, or was given twice");
+        assert!(node.jobs.iter().filter(|job| !job.is_open()).count() <= limits::ENDED_JOBS_KEPT);
+        assert!(node.steps.iter().chain(&node.jobs).all(|job| job.node == node.id));
+        for job in node.open_jobs() {
+            assert!(node.has_joined() && node.is_proven() && node.locked.is_none(), "{} can't do {}", node.id, job.id);
+            assert!(node.job_kinds.contains(job.kind) && (job.is_order() || node.is_control_plane()));
+        }
+        let due = node.open_jobs().filter(|job| job.is_order() && state.is_due(node, job)).count();
+        assert_eq!(due, usize::from(node.open_jobs().any(Job::is_order)), "one order at a time, and none is stuck");
+    }
 }
 
 fn check_keys_and_names(state: &State) {
@@ -124,7 +138,7 @@ fn check_clusters(state: &State) {
     });
     let tokens = state.enrolment_tokens.values().filter(|token| token.revoked_ms.is_none()).map(|token| &token.cluster);
     let tokens = tokens.chain(state.bootstrap_tokens.values().map(|token| &token.cluster));
-    for cluster in places.chain(tokens).chain(state.tasks.values().map(|task| &task.cluster)) {
+    for cluster in places.chain(tokens) {
         assert!(state.clusters.contains_key(cluster), "something belongs to cluster {cluster}, which is gone");
     }
 }
@@ -140,8 +154,6 @@ fn check_bounds(state: &State) {
         assert!(node.timeline.iter().zip(node.timeline.iter().skip(1)).all(|(a, b)| a.at_ms <= b.at_ms));
     }
     for cluster in state.clusters.keys() {
-        let closed = state.tasks.values().filter(|e| e.cluster == *cluster && e.state != TaskState::Open).count();
-        assert!(closed <= limits::DONE_TASKS_KEPT);
         let detached_requests = state.clusters[cluster].detached_requests.as_ref();
         assert!(
             detached_requests
@@ -152,9 +164,9 @@ fn check_bounds(state: &State) {
 
 /// What a node's instruction is made of.
 fn told(state: &State, node: &Node) -> impl PartialEq + use<> {
-    let open = |step: &Step| step.state != StepState::Done && state.may_run(node, step.kind);
+    let open = |step: &Job| step.state != JobState::Done && state.may_run(node, step.kind);
     let steps: Vec<_> = node.steps.iter().map(|step| (step.kind, step.state, open(step))).collect();
-    let tasks: Vec<u64> = state.open_tasks(&node.id).map(|task| task.number).collect();
+    let tasks: Vec<_> = node.open_jobs().map(|job| (job.id.clone(), state.is_due(node, job))).collect();
     let place = node.placement().cloned();
     let version = place.as_ref().and_then(|place| state.clusters.get(&place.cluster)).map(|c| c.spec.clone());
     (node.phase, node.message.clone(), node.attempt, node.locked.clone(), steps, tasks, place, version)
@@ -207,15 +219,18 @@ fn check_permits(before: &State, after: &State, envelope: &CommandEnvelope) {
             }
             assert_eq!(new.holder, None, "permit {kind} went from one holder to another in one step");
             let has_reason = match &envelope.command {
-                Command::Report(report) => report.node == holder,
+                Command::Report(report) => match before.job(&report.job) {
+                    Some(job) => {
+                        job.kind == JobKind::ListEtcdMembers && kind == PermitKind::EtcdJoin && old.evidence_wanted
+                    }
+                    None => report.node == holder,
+                },
                 // Of an etcd member something may be left, unless etcd is outside of the cluster.
                 Command::RemoveNode(_) | Command::ApproveNode(_) => {
                     kind == PermitKind::Init || was.spec.has_external_etcd()
                 }
-                Command::CompleteTask(_) | Command::ObserveEtcd(_) => {
-                    kind == PermitKind::EtcdJoin && old.evidence_wanted
-                }
-                Command::FreePermit(_) => true,
+                Command::ObserveEtcd(_) => kind == PermitKind::EtcdJoin && old.evidence_wanted,
+                Command::FreePermit(_) => before.nodes.get(&holder).is_none_or(|node| node.attached.is_none()),
                 _ => false,
             };
             assert!(has_reason, "permit {kind} left {holder} by {envelope:?}");
@@ -236,7 +251,7 @@ fn check_placements(before: &State, after: &State) {
         if let Some(place) = was.placement() {
             assert_eq!(node.placement(), Some(place), "the placement of {id} has changed");
         }
-        let done = |node: &Node| node.steps.iter().filter(|step| step.state == StepState::Done).count();
+        let done = |node: &Node| node.steps.iter().filter(|step| step.state == JobState::Done).count();
         let joined = was.has_joined() && !node.has_joined();
         assert!(!joined, "{id} had joined with {} steps done and lost it", done(was));
     }

@@ -18,8 +18,8 @@ async fn confirm(info: &str, config: &str) -> Ended {
         (get, 0, lines(&format!("controlPlaneEndpoint: {config}\n"))),
     ];
     let host = Arc::new(FakeHost { answers, ..FakeHost::default() });
-    let job = mk_job(StepKind::ConfirmEndpoint, Mode::Fresh, Payload::default());
-    execute(&host, Job { endpoint: "new:6443".to_owned(), ..job }).await.0
+    let job = mk_job(JobKind::ConfirmEndpoint, Mode::Fresh, Payload::default());
+    execute(&host, Job { argument: "new:6443".to_owned(), ..job }).await.0
 }
 
 #[tokio::test]

@@ -36,7 +36,7 @@ async fn a_static_pod_that_was_here_before_kubernetes_outlives_a_reset() {
     let host = FakeHost { leaves: Some(api), ..FakeHost::default() };
     host.lay(vip, 0o600, b"kind: Pod").unwrap();
     let host = Arc::new(host);
-    let job = || mk_job(StepKind::Reset, Mode::Fresh, Payload::default());
+    let job = || mk_job(JobKind::Reset, Mode::Fresh, Payload::default());
     let (ended, _, _) = execute(&host, job()).await;
     assert_eq!(ended, Ended::Succeeded(Seen::default()));
     assert_eq!((host.read(vip).unwrap(), host.has(api)), (b"kind: Pod".to_vec(), false));
@@ -53,7 +53,7 @@ async fn a_copy_of_a_pod_of_kubeadms_goes_with_a_reset_and_other_pods_stay() {
     let list = "kind: PodList\nitems:\n- metadata: {name: kube-apiserver, namespace: kube-system}\n";
     let listed = "/etc/kubernetes/manifests/all.json";
     let host = with(&[(BACKUP, &pod("etcd")), (vip, &pod("vip")), (hidden, &pod("etcd")), (listed, list)]);
-    let (ended, ..) = execute(&host, mk_job(StepKind::Reset, Mode::Fresh, Payload::default())).await;
+    let (ended, ..) = execute(&host, mk_job(JobKind::Reset, Mode::Fresh, Payload::default())).await;
     assert_eq!(ended, Ended::Succeeded(Seen::default()));
     assert!(host.has(vip) && host.has(hidden) && !host.has(BACKUP) && !host.has(listed));
 }
@@ -104,7 +104,7 @@ async fn the_first_kubelet_has_its_certificate_before_the_cluster_could_approve_
     let user = format!("client-certificate-data: {certificate}\n    client-key-data: {key}\n");
     let made = format!("kind: Config\nusers:\n- name: n1\n  user:\n    {user}");
     let host = with(&[("/run/muster/kubelet.conf", &made)]);
-    let (ended, ..) = execute(&host, mk_job(StepKind::Init, Mode::Fresh, mk_payload())).await;
+    let (ended, ..) = execute(&host, mk_job(JobKind::Init, Mode::Fresh, mk_payload())).await;
     assert_eq!(ended, Ended::Succeeded(Seen::default()));
     assert_eq!(text(&host, CURRENT), whole);
     assert!(!host.has("/run/muster/kubelet.conf"));

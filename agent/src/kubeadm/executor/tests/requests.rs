@@ -13,7 +13,7 @@ const APPROVAL: &str = "kubectl --kubeconfig /etc/kubernetes/admin.conf --reques
 
 async fn conclude(host: &Arc<FakeHost>, verdicts: Vec<Verdict>) -> Ended {
     let requests = RequestsTask { verdicts, ..RequestsTask::default() };
-    execute(host, Job { requests, ..mk_job(StepKind::ConcludeRequests, Mode::Fresh, Payload::default()) }).await.0
+    execute(host, Job { requests, ..mk_job(JobKind::ConcludeRequests, Mode::Fresh, Payload::default()) }).await.0
 }
 
 #[tokio::test]
@@ -50,7 +50,7 @@ async fn nodes_of_join_lines_are_looked_at_only_where_there_is_a_request() {
         let answers = vec![(list, 0, lines), (node, 0, vec!["True".to_owned()])];
         let host = Arc::new(FakeHost { answers, ..FakeHost::default() });
         let requests = RequestsTask { node_names: vec![name.clone()], ..RequestsTask::default() };
-        let job = Job { requests, ..mk_job(StepKind::ObserveRequests, Mode::Fresh, Payload::default()) };
+        let job = Job { requests, ..mk_job(JobKind::ObserveRequests, Mode::Fresh, Payload::default()) };
         let (ended, told, _) = execute(&host, job).await;
         let Ended::Succeeded(Seen { requests: Some(seen), .. }) = ended else { panic!("{ended:?}") };
         assert_eq!(seen.nodes, nodes);

@@ -43,6 +43,15 @@ pub(crate) struct World {
 }
 
 impl World {
+    pub(super) fn free_permit(&mut self, request: &FreePermitRequest) -> Result<Response<FreePermitResponse>, Refusal> {
+        if !request.dry_run {
+            self.changes.push(format!("free-permit {} {}", request.kind, request.holder));
+        }
+        let permit = self.permits.iter().find(|permit| permit.kind == request.kind).cloned();
+        let permit = permit.ok_or_else(|| Refusal::not_found("no such permit"))?;
+        Ok(Response::new(FreePermitResponse { permit: Some(permit), etcd: self.clusters[0].etcd.clone() }))
+    }
+
     pub(super) fn node(&self, id: &str) -> Result<Response<Node>, Refusal> {
         let node = self.nodes.iter().find(|node| node.id == id).cloned();
         node.map(Response::new).ok_or_else(|| Refusal::not_found(format!("no node {id}")))

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use muster_cluster::Facts;
-use muster_proto::admin::v1::{Cluster, Event, Kind, Node, Permit, Server, Token, put};
+use muster_proto::admin::v1::{Cluster, Event, Job, Kind, Node, Permit, Server, Token, put};
 use serde::Serialize;
 
 use crate::args::Format;
@@ -167,6 +167,19 @@ impl Item for Permit {
 
     fn table(items: &[Self], wide: bool, now: Timestamp) -> Table {
         show::permit_table(items, wide, now)
+    }
+}
+
+impl Item for Job {
+    const KIND: &'static str = "";
+    const LIST: &'static str = "JobList";
+
+    fn name(&self) -> String {
+        format!("job/{}", self.id)
+    }
+
+    fn table(items: &[Self], wide: bool, now: Timestamp) -> Table {
+        show::job_table(items, wide, now)
     }
 }
 

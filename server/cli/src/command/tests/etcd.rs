@@ -90,3 +90,14 @@ async fn a_member_that_is_not_there_or_not_one_is_refused_before_anything_is_sen
         assert!(ran.fake.world().changes.is_empty());
     }
 }
+
+#[tokio::test]
+async fn a_permit_is_freed_only_after_the_members_of_etcd_were_shown_and_the_operator_said_yes() {
+    let permit =
+        muster_proto::admin::v1::Permit { kind: "etcd-join".into(), holder: "n2".into(), ..Default::default() };
+    let world = || World { permits: vec![permit.clone()], ..mk_linked("") };
+    let unasked = run("permit free etcd-join", world()).await;
+    assert!(unasked.err.contains("learner f1 (never started)"), "{}", unasked.err);
+    assert!(unasked.outcome.is_err() && unasked.fake.world().changes.is_empty());
+    assert_eq!(run("permit free etcd-join --yes", world()).await.fake.world().changes, ["free-permit etcd-join n2"]);
+}

@@ -6,7 +6,7 @@ use std::time::Duration;
 use muster_proto::enrolment::v1::Statement;
 use muster_state::{
     Digest, Request,
-    command::{ConfirmIdentity, CreateEnrolmentToken},
+    command::CreateEnrolmentToken,
     facts::Facts,
     fixture::{mk_hello, mk_spec},
     record::Attachment,
@@ -174,7 +174,12 @@ async fn a_relay_renews_no_certificate_by_itself() {
     assert_eq!(generation, 2);
     // The next key is used, and with that the one before is over.
     let key = server.ledger.read(|state| state.nodes[&node].identity.next.as_ref().unwrap().key);
-    server.ledger.propose(ConfirmIdentity { node: node.clone(), key }).await.unwrap();
+    let facts = server.ledger.read(|state| state.nodes[&node].facts.clone());
+    server
+        .ledger
+        .propose(RecordHello { key: Some(key), ..muster_state::fixture::mk_hello(&node, facts, None) })
+        .await
+        .unwrap();
     let refused = server.attach(RELAY, old).await;
     assert!(matches!(refused, Err(SignError::Refused(Refusal::NotFound { .. }))), "{refused:?}");
     founded.stop().await;

@@ -44,7 +44,7 @@ fn a_cluster_shows_its_pins_its_custodian_and_how_far_it_is() {
     worker(&mut state, "6e0f3a51-0000-4000-8000-000000000002");
     let node = state.nodes.get_mut(&first).unwrap();
     node.phase = Phase::Ready;
-    node.steps = vec![done(muster_state::record::StepKind::Init)];
+    node.steps = vec![done(muster_state::record::JobKind::Init)];
     let view = render(&state, &state.clusters[&CLUSTER.into()], NOW_MS);
     assert_eq!(view.ca_pins, [muster_state::Digest([6; 32]).to_string()], "the pins are of ca.crt alone");
     assert!(view.ca_certificate_pem.contains("ca.crt") && !view.ca_certificate_pem.contains("proxy"));
@@ -78,9 +78,9 @@ fn a_cluster_warns_of_what_an_operator_should_read() {
     assert!(warnings.iter().any(|line| line.contains("without verifying the CA")), "{warnings:?}");
 }
 
-fn done(command: muster_state::record::StepKind) -> muster_state::record::Step {
-    let waiting = muster_state::record::Step::waiting(command);
-    muster_state::record::Step { state: muster_state::record::StepState::Done, ..waiting }
+fn done(kind: muster_state::record::JobKind) -> muster_state::record::Job {
+    let waiting = muster_state::record::Job::steps(&"node".into(), &[kind], 0).remove(0);
+    muster_state::record::Job { state: muster_state::record::JobState::Done, ..waiting }
 }
 
 #[test]

@@ -2,7 +2,7 @@ use muster_state::fixture::{CLUSTER, NOW_MS, control_plane, key_of, mk_state, pe
 use muster_state::{
     command::{DenyNode, LockNode},
     failure::Rule,
-    record::{PhaseEntry, StepKind, Suggestion},
+    record::{JobKind, PhaseEntry, Suggestion},
 };
 
 use super::*;
@@ -99,10 +99,10 @@ fn a_step_is_open_only_when_it_is_next_and_may_run() {
     control_plane(&mut state, ID, "cp-1");
     let node = state.nodes.get_mut(&ID.into()).unwrap();
     node.attempt = 1;
-    node.steps = [StepKind::JoinPrepare, StepKind::JoinEtcd, StepKind::JoinFinish].map(Step::waiting).into();
+    node.steps = Job::steps(&node.id, &[JobKind::JoinPrepare, JobKind::JoinEtcd, JobKind::JoinFinish], 0);
     let words = |state: &State| view(state, ID).steps.into_iter().map(|step| step.state).collect::<Vec<_>>();
     assert_eq!(words(&state), ["Open", "Waiting", "Waiting"]);
-    state.nodes.get_mut(&ID.into()).unwrap().steps[0].state = StepState::Done;
+    state.nodes.get_mut(&ID.into()).unwrap().steps[0].state = JobState::Done;
     assert_eq!(words(&state), ["Done", "Waiting", "Waiting"], "the permit is not its own");
     let cluster = state.clusters.get_mut(&CLUSTER.into()).unwrap();
     let permit = muster_state::record::Permit { holder: Some(ID.into()), attempt: 1, ..Default::default() };
@@ -144,7 +144,7 @@ fn a_node_that_waits_for_a_custodian_says_so_while_none_is_connected() {
     let mut state = mk_state();
     worker(&mut state, ID);
     let custodian = control_plane(&mut state, "6e0f3a51-0000-4000-8000-000000000002", "cp-1");
-    let step = Step { state: StepState::Done, ..Step::waiting(StepKind::Init) };
+    let step = Job { state: JobState::Done, ..Job::steps(&custodian, &[JobKind::Init], 0).remove(0) };
     state.nodes.get_mut(&custodian).unwrap().steps = vec![step];
     let node = state.nodes.get_mut(&ID.into()).unwrap();
     (node.phase, node.message) = (Phase::WaitingForCustodian, "a custodian makes its token".into());

@@ -30,8 +30,8 @@ impl World {
                 let report = Report {
                     node: "id-cp1".into(),
                     attempt: world.node("cp1").attempt,
-                    step: StepKind::JoinEtcd.step_id().into(),
-                    outcome: StepOutcome::Failed { cause: "Timeout".into(), message: String::new(), clean: true },
+                    job: JobKind::JoinEtcd.step_id().into(),
+                    outcome: JobOutcome::Failed { cause: "Timeout".into(), message: String::new(), clean: true },
                     elapsed_ms: 1,
                 };
                 let permit = world.permit();
@@ -56,14 +56,14 @@ impl World {
     }
 
     /// What is planned about etcd.
-    fn planned(&self) -> Vec<Planned> {
+    fn planned(&self) -> Vec<Command> {
         let planned = plan(View { state: &self.state, now_ms: self.now_ms, attached: &self.attached, sweeps: true });
-        let is_about_etcd = |planned: &Planned| match planned {
-            Planned::Grant(_) | Planned::DropLearner(_) => true,
-            Planned::CustodianTask(task) => matches!(task.kind, TaskKind::ListEtcdMembers(_)),
+        let is_about_etcd = |command: &Command| match command {
+            Command::GrantPermit(_) | Command::DropEtcdLearner(_) => true,
+            Command::OpenTask(task) => matches!(task.task, Task::ListEtcdMembers(_)),
             _ => false,
         };
-        planned.into_iter().filter(is_about_etcd).collect()
+        planned.iter().filter_map(command).cloned().filter(is_about_etcd).collect()
     }
 }
 
@@ -73,12 +73,12 @@ fn what_a_failed_join_left_is_taken_out_without_a_custodian_and_then_the_next_on
     let (first, left) = (watched("a", "cp0", "192.0.2.1", false), watched("f", "", "192.0.2.2", true));
     world.sees(EtcdSeen::Members(vec![first.clone(), left]));
     let planned = world.planned();
-    assert!(matches!(&planned[..], [Planned::DropLearner(drop)] if drop.member == "f"), "{planned:?}");
-    world.carry_out(planned[0].clone());
+    assert!(matches!(&planned[..], [Command::DropEtcdLearner(drop)] if drop.member == "f"), "{planned:?}");
+    world.carry_out(Planned::propose(planned[0].clone()));
     assert_eq!(world.planned(), [], "once is enough, and nobody joins meanwhile");
     world.sees(EtcdSeen::Members(vec![first]));
     let planned = world.planned();
-    assert!(matches!(&planned[..], [Planned::Grant(grant)] if grant.node.as_str() == "id-cp2"), "{planned:?}");
+    assert!(matches!(&planned[..], [Command::GrantPermit(grant)] if grant.node.as_str() == "id-cp2"), "{planned:?}");
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn a_learner_of_somebody_else_is_left_alone_and_waited_for() {
 #[test]
 fn a_custodian_looks_where_the_leader_cannot() {
     let mut world = World::after_a_failed_join();
-    let is_task = |planned: &[Planned]| matches!(planned, [Planned::CustodianTask(_)]);
+    let is_task = |planned: &[Command]| matches!(planned, [Command::OpenTask(_)]);
     assert!(is_task(&world.planned()), "it has not looked yet: {:?}", world.planned());
     world.sees(EtcdSeen::Members(vec![watched("a", "cp0", "192.0.2.1", false), watched("f", "", "192.0.2.9", true)]));
     assert_eq!(world.planned(), []);

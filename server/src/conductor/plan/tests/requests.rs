@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use muster_state::{
     Digest, NodeName,
     csr::{CLIENT_SIGNER, CsrClaim, CsrContent},
-    record::{CsrApproval, RequestsSeen, SeenRequest, StepKind, Verdict},
+    fixture::failed,
+    record::{CsrApproval, JobKind, RequestsSeen, SeenRequest, Verdict},
 };
 
 use super::*;
@@ -47,21 +48,21 @@ impl Requests {
 
 impl World {
     /// What a custodian reports of a task.
-    pub(super) fn outcome(&mut self, kind: TaskKind) -> TaskOutcome {
+    pub(super) fn outcome(&mut self, kind: Task) -> JobOutcome {
         match kind {
-            TaskKind::ListEtcdMembers(_) => TaskOutcome::Done(Some(self.etcd.clone())),
-            TaskKind::ObserveRequests { .. } if self.requests.fails > 0 => {
+            Task::ListEtcdMembers(_) => done(Some(self.etcd.clone())),
+            Task::ObserveRequests { .. } if self.requests.fails > 0 => {
                 self.requests.fails -= 1;
-                TaskOutcome::Failed("connection refused".into())
+                failed("connection refused")
             }
-            TaskKind::ObserveRequests { passed_over, nodes } => {
-                TaskOutcome::Requests(self.requests.seen(&passed_over, nodes))
+            Task::ObserveRequests { passed_over, nodes } => {
+                JobOutcome::Requests(self.requests.seen(&passed_over, nodes))
             }
-            TaskKind::ConcludeRequests(verdicts) => {
+            Task::ConcludeRequests(verdicts) => {
                 self.requests.conclude(verdicts);
-                TaskOutcome::Done(None)
+                done(None)
             }
-            _ => TaskOutcome::Done(None),
+            _ => done(None),
         }
     }
 }
@@ -106,7 +107,7 @@ fn pass(world: &mut World, seconds: usize) {
     let workers: Vec<_> = world.attached.iter().filter(|id| id.as_str().starts_with("id-w")).cloned().collect();
     let busy: Vec<_> = workers
         .iter()
-        .filter(|id| world.state.nodes[*id].current_step().is_some_and(|step| step.kind == StepKind::JoinWorker))
+        .filter(|id| world.state.nodes[*id].current_step().is_some_and(|step| step.kind == JobKind::JoinWorker))
         .cloned()
         .collect();
     for _ in 0..seconds {
@@ -126,10 +127,13 @@ fn until_joining(world: &mut World, name: &str) {
         world.now_ms += 1_000;
         world.conduct();
         let (node, attempt) = (world.node(name).id.clone(), world.node(name).attempt);
-        if world.node(name).current_step().is_some_and(|step| step.kind == StepKind::JoinWorker) {
-            let step = StepKind::JoinWorker.step_id().to_owned();
-            let outcome = StepOutcome::Running { phase: "kubelet-start".into(), observation: None };
-            world.state.apply_command(world.now_ms, Report { node, attempt, step, outcome, elapsed_ms: 5 }).unwrap();
+        if world.node(name).current_step().is_some_and(|step| step.kind == JobKind::JoinWorker) {
+            let step = JobKind::JoinWorker.step_id().into();
+            let outcome = JobOutcome::Running { phase: "kubelet-start".into(), observation: None };
+            world
+                .state
+                .apply_command(world.now_ms, Report { node, attempt, job: step, outcome, elapsed_ms: 5 })
+                .unwrap();
             return;
         }
         world.machines_act();
@@ -188,8 +192,8 @@ fn what_a_strict_cluster_holds_is_approved_when_its_token_is_forgotten_and_not_b
     let mut world = mk_approving(CsrApproval::Strict, 1);
     until_joining(&mut world, "w0");
     let (node, attempt) = (world.node("w0").id.clone(), world.node("w0").attempt);
-    let outcome = StepOutcome::Running { phase: "kubelet-start".into(), observation: None };
-    let report = Report { node, attempt, step: "join".into(), outcome, elapsed_ms: 1 };
+    let outcome = JobOutcome::Running { phase: "kubelet-start".into(), observation: None };
+    let report = Report { node, attempt, job: "join".into(), outcome, elapsed_ms: 1 };
     world.state.apply_command(world.now_ms, report).unwrap();
     ask(&mut world, "w0");
     pass(&mut world, 15);

@@ -1,12 +1,12 @@
 //! How much a custodian has to do at once.
 
-use muster_state::{NodeId, record::TaskKind};
+use muster_state::{NodeId, record::Task};
 
 use super::World;
 
 fn tokens_of_tasks(world: &World, custodian: &NodeId) -> Vec<usize> {
-    let kinds = world.state.open_tasks(custodian).map(|task| &task.kind);
-    kinds.filter(|kind| matches!(kind, TaskKind::ApplyTokens(_))).map(|kind| kind.tokens().len()).collect()
+    let kinds = world.tasks_of(custodian).map(|(_, task)| task);
+    kinds.filter(|kind| matches!(kind, Task::ApplyTokens(_))).map(|kind| kind.tokens().len()).collect()
 }
 
 #[test]
@@ -51,4 +51,27 @@ fn what_a_custodian_left_alone_goes_to_another_within_half_a_minute() {
     assert_eq!(tokens_of_tasks(&world, &other), [1]);
     world.run(30);
     assert!(world.all_ready());
+}
+
+#[test]
+fn changed_labels_and_taints_of_a_pool_go_to_a_custodian_for_the_nodes_that_exist_and_once_only() {
+    let mut world = World::new("v1.36.2", 1, 20);
+    world.run(20);
+    let (custodian, cluster) = (world.node("cp0").id.clone(), world.state.clusters[&world.cluster].clone());
+    let mut spec = cluster.spec;
+    spec.pools[1].labels.insert("rack".into(), "7".into());
+    spec.pools[1].taints.push("batch:NoSchedule".into());
+    let update = muster_state::command::UpdateCluster::new(cluster.id, cluster.revision, spec);
+    world.state.apply_command(world.now_ms, update).expect("a change");
+    let mut batches = Vec::new();
+    for _ in 0..4 {
+        world.conduct();
+        for (_, task) in world.tasks_of(&custodian) {
+            let Task::LabelNodes(relabel) = task else { continue };
+            assert!(relabel.from.labels.is_empty() && relabel.to.labels["rack"] == "7" && relabel.to.taints.len() == 1);
+            batches.push(relabel.nodes.len());
+        }
+        world.machines_act();
+    }
+    assert_eq!(batches, [16, 4]);
 }

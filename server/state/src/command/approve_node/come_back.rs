@@ -1,6 +1,6 @@
 use crate::{
     NodeId, Reason, State,
-    command::{confirm_identity::PREVIOUS_KEPT, lock_node::led_cluster},
+    command::{lock_node::led_cluster, record_hello::confirm::PREVIOUS_KEPT},
     record::{Identity, Node, Placement},
     state::Change,
 };
@@ -40,7 +40,7 @@ pub(super) fn undo_removal(state: &mut State, new: &NodeId, mut former: Node) ->
 
 fn go_on(state: &mut State, new: &NodeId, former: Node, whence: &str) {
     let (Some(enrolled), old) = (state.take_node(new), former.id.clone()) else { return };
-    let node = Node {
+    let mut node = Node {
         facts: enrolled.facts,
         facts_revision: enrolled.facts_revision,
         identity: Identity { previous: previous(&enrolled.identity, &former.identity), ..enrolled.identity },
@@ -51,6 +51,7 @@ fn go_on(state: &mut State, new: &NodeId, former: Node, whence: &str) {
         probed_ms: None,
         ..former
     };
+    node.withdraw_jobs(|_| true, "its node was removed", state.now_ms);
     state.put_node(node);
     // Its conversation ends, and it comes again by itself: its key is known as the former node's.
     state.changes.push(Change::Node(new.clone()));

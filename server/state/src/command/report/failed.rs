@@ -8,7 +8,7 @@ use crate::{
     command::lock_node::recall_approvals,
     failure::{Rule, backoff_ms, rule_for},
     limits,
-    record::{Hold, JudgedRequest, LastFailure, Node, PermitKind, Placement, Role, StepKind, StepState},
+    record::{Hold, JobKind, JudgedRequest, LastFailure, Node, PermitKind, Placement, Role},
 };
 
 /// What the agent says of a failure.
@@ -29,8 +29,6 @@ pub(super) fn apply(state: &mut State, at: &At<'_>, failure: Failure<'_>) {
     node.failure = Some(noted);
     let place = node.placement().cloned();
     if at.kind.follows_join() {
-        let step = &mut node.steps[at.index];
-        (step.state, step.finished_ms, step.elapsed_ms) = (StepState::Failed, at.now_ms, at.elapsed_ms);
         return state.node_event(true, Reason::StepFailed, text, at.node);
     }
     let needs_etcd = node.steps.iter().any(|step| step.kind.permit() == Some(PermitKind::EtcdJoin));
@@ -84,7 +82,7 @@ fn doubtful(node: &Node) -> Option<String> {
 fn noted(at: &At<'_>, failure: &Failure<'_>, count: u32) -> LastFailure {
     // What comes after the join is tried again as it is: a member must never be reset for it. And a
     // Node that is not Ready is waited for without end.
-    let rule = if count >= limits::ATTEMPTS_MAX && at.kind != StepKind::WaitReady {
+    let rule = if count >= limits::ATTEMPTS_MAX && at.kind != JobKind::WaitReady {
         Rule::StopAndAsk
     } else if at.kind.follows_join() {
         Rule::RetryAsIs

@@ -1,22 +1,13 @@
-use super::{At, observe};
+use super::At;
 use crate::{
     ClusterId, NodeId, Reason, State,
-    record::{BootstrapTokenState, EtcdMember, Observation, PermitKind, Placement, StepKind, StepState},
+    record::{BootstrapTokenState, EtcdMember, JobKind, PermitKind, Placement},
 };
 
-/// A step is done: notes it, and lets go on who waited for it.
-pub(super) fn apply(state: &mut State, at: &At<'_>, members: Option<&[EtcdMember]>, observation: Option<Observation>) {
+/// A step is done: lets go on who waited for it.
+pub(super) fn apply(state: &mut State, at: &At<'_>, members: &[EtcdMember]) {
     let Some(node) = state.nodes.get_mut(at.node) else { return };
-    let step = &mut node.steps[at.index];
-    if step.started_ms == 0 {
-        step.started_ms = at.now_ms.saturating_sub(at.elapsed_ms);
-    }
-    step.state = StepState::Done;
-    step.finished_ms = at.now_ms;
-    step.elapsed_ms = at.elapsed_ms;
-    observe(node, observation);
-    node.last_seen_ms = at.now_ms;
-    if at.kind == StepKind::WaitReady {
+    if at.kind == JobKind::WaitReady {
         (node.failure, node.failures) = (None, 0);
     }
     let token = node.has_joined().then(|| node.bootstrap_token.clone()).flatten();
@@ -29,22 +20,15 @@ pub(super) fn apply(state: &mut State, at: &At<'_>, members: Option<&[EtcdMember
     }
 }
 
-fn others_go_on(state: &mut State, at: &At<'_>, place: &Placement, members: Option<&[EtcdMember]>) {
-    match at.kind {
-        StepKind::Init => initialised(state, &place.cluster, at.now_ms),
-        StepKind::JoinEtcd | StepKind::JoinWhole => {
-            let is_voter = |member: &EtcdMember| member.name == place.name.as_str() && !member.learner;
-            settle_etcd_permit(
-                state,
-                &place.cluster,
-                at.node,
-                members.is_some_and(|all| all.iter().any(is_voter)),
-                false,
-            );
-        }
-        // It may be custodian from now on.
-        StepKind::Custodian | StepKind::JoinFinish => {}
-        StepKind::JoinPrepare | StepKind::JoinWorker | StepKind::WaitReady | StepKind::Reset => return,
+fn others_go_on(state: &mut State, at: &At<'_>, place: &Placement, members: &[EtcdMember]) {
+    if at.kind == JobKind::Init {
+        initialised(state, &place.cluster, at.now_ms);
+    } else if at.kind.permit() == Some(PermitKind::EtcdJoin) {
+        let votes = members.iter().any(|member| member.name == place.name.as_str() && !member.learner);
+        settle_etcd_permit(state, &place.cluster, at.node, votes, false);
+    } else if !matches!(at.kind, JobKind::Custodian | JobKind::JoinFinish) {
+        // After those two the node may be a custodian; other steps concern nobody else.
+        return;
     }
     state.refresh_cluster(&place.cluster);
 }
@@ -83,7 +67,7 @@ pub(super) fn settle_etcd_permit(state: &mut State, cluster: &ClusterId, id: &No
         let why = if is_elsewhere { "etcd is outside of the cluster" } else { "its etcd member votes" };
         state.node_event(false, Reason::PermitReleased, why.into(), id);
     } else {
-        crate::command::grant_permit::drop_etcd_lists(state, id);
+        crate::command::grant_permit::drop_etcd_lists(state, cluster, id);
         state.node_event(true, Reason::EvidenceWanted, "permit etcd-join stays until etcd shows no learner".into(), id);
         state.want_etcd_evidence(cluster, id, abandoned);
     }

@@ -3,16 +3,18 @@
 use std::collections::BTreeMap;
 
 use muster_state::{
-    CommandEnvelope, Reply,
+    CommandEnvelope, JobId, Reply,
+    command::JobOutcome,
+    command::Report,
     command::{
-        CertificatesStep, CompareTokens, CompleteTask, DecideCsr, DropEtcdLearner, EndEtcdRemoval, EtcdSeen,
-        MintBootstrapToken, MoveCertificates, MoveTokens, ObserveEtcd, ObserveNodes, OpenTask, RecordLink,
-        RemoveEtcdMember, TaskOutcome, TokenStep, UpdateCluster,
+        CertificatesStep, CompareTokens, DecideCsr, DropEtcdLearner, EndEtcdRemoval, EtcdSeen, MintBootstrapToken,
+        MoveCertificates, MoveTokens, ObserveEtcd, ObserveNodes, OpenTask, RecordLink, RemoveEtcdMember, TokenStep,
+        UpdateCluster,
     },
     csr::{CsrClaim, CsrContent, CsrDecision},
     record::{
         ApiNode, CsrApproval, EtcdMember, EtcdProblem, EtcdRemoval, EtcdView, Hold, JudgedRequest, LinkCondition,
-        Permit, Purpose, RequestsSeen, Role, SeenRequest, TaskKind, TokenDifference, Verdict, WatchedMember,
+        Permit, Purpose, RequestsSeen, Role, SeenRequest, Task, TokenDifference, Verdict, WatchedMember,
     },
 };
 
@@ -141,7 +143,7 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
 
 /// What a custodian does about requests.
 fn detached_requests() -> Vec<(&'static str, CommandEnvelope)> {
-    let open = |kind| plain(OpenTask { cluster: "c1".into(), kind, custodian: "n1".into() });
+    let open = |kind| plain(OpenTask { cluster: "c1".into(), task: kind, custodian: "n1".into() });
     let (uid, version, why) = ("u-1".to_owned(), "9".to_owned(), "it is the second".to_owned());
     let verdict = Verdict { uid: uid.clone(), name: "csr-x".into(), version: version.clone(), approve: false, why };
     let request = SeenRequest { uid, name: "csr-x".into(), version, digest: digest(6), claim: claim() };
@@ -151,16 +153,16 @@ fn detached_requests() -> Vec<(&'static str, CommandEnvelope)> {
         nodes: BTreeMap::from([(name("w1"), true)]),
         more: true,
     };
-    let outcome = TaskOutcome::Requests(seen);
+    let outcome = JobOutcome::Requests(seen);
     let mut spec = world::spec("c1");
     spec.kubernetes.csr_approval = Some(CsrApproval::Muster);
     vec![
         (
             "OpenTask-observe-requests",
-            open(TaskKind::ObserveRequests { passed_over: vec!["u-2".into()], nodes: vec![name("w1")] }),
+            open(Task::ObserveRequests { passed_over: vec!["u-2".into()], nodes: vec![name("w1")] }),
         ),
-        ("OpenTask-conclude-requests", open(TaskKind::ConcludeRequests(vec![verdict]))),
-        ("CompleteTask-requests", plain(CompleteTask { number: 7, node: "n1".into(), outcome })),
+        ("OpenTask-conclude-requests", open(Task::ConcludeRequests(vec![verdict]))),
+        ("Report-task-requests", plain(Report::new("n1".into(), JobId::numbered(7), outcome))),
         ("UpdateCluster-detached-approval", plain(UpdateCluster::new("c1".into(), 3, spec))),
     ]
 }

@@ -1,38 +1,14 @@
-use serde::{Deserialize, Serialize};
+//! A key of a node was used: a renewal takes effect, or a copy is noticed.
 
-use super::lock_node::lock_as_copied;
 use crate::{
-    Digest, NodeId, Reason, Refusal, State,
-    record::Identity,
-    state::{Change, Context},
+    Digest, NodeId, Reason, Refusal, State, command::lock_node::lock_as_copied, record::Identity, state::Change,
 };
 
 /// Keys of earlier generations that are remembered, to notice a copy.
-pub(super) const PREVIOUS_KEPT: usize = 8;
-
-/// A key was used: a renewal takes effect. Replies with the node, which may have been locked by
-/// this very use.
-///
-/// Nobody proposes it any more, because [`super::RecordHello`] does the same; logs that were
-/// written before hold it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct ConfirmIdentity {
-    /// The node its certificate names.
-    pub node: NodeId,
-    /// SHA-256 of the SPKI of the key it holds.
-    pub key: Digest,
-}
-
-impl ConfirmIdentity {
-    pub(super) fn apply(self, state: &mut State, _: Context) -> Result<NodeId, Refusal> {
-        confirm(state, &self.node, &self.key)?;
-        Ok(self.node)
-    }
-}
+pub(in crate::command) const PREVIOUS_KEPT: usize = 8;
 
 /// That key of the node was used.
-pub(super) fn confirm(state: &mut State, id: &NodeId, key: &Digest) -> Result<(), Refusal> {
+pub(in crate::command) fn confirm(state: &mut State, id: &NodeId, key: &Digest) -> Result<(), Refusal> {
     let node = state.node(id)?;
     if let Some(reason) = &node.locked {
         return Err(Refusal::Locked(reason.clone()));

@@ -2,13 +2,13 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Verdict;
-use crate::{ClusterId, NodeId, NodeName, TokenId, limits};
+use super::{JobKind, Relabel, Verdict};
+use crate::{NodeId, NodeName, TokenId, limits};
 
-/// What is to be done. Each is safe when done twice.
+/// What a job of a custodian is to do, and to which things. Each is safe when done twice.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub enum TaskKind {
+pub enum Task {
     /// Make these bootstrap tokens Secrets of the cluster.
     ApplyTokens(Vec<TokenId>),
     /// Delete these bootstrap tokens' Secrets.
@@ -31,77 +31,38 @@ pub enum TaskKind {
     ConfirmEndpoint(String),
     /// Give the cluster back the binding by which it approves the renewals of its kubelets itself.
     RestoreRenewals,
+    /// Change labels and taints of these Nodes.
+    LabelNodes(Relabel),
 }
 
-/// How far a task has got.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum TaskState {
-    /// To be done.
-    Open,
-    /// Done, reported, committed.
-    Done,
-    /// Reported as failed; planned anew under another number after a pause.
-    Failed,
-}
-
-/// A piece of work for a custodian.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct CustodianTask {
-    /// Unique for ever in this fleet; `task-<n>` is its step id.
-    pub number: u64,
-    /// The cluster whose API is needed.
-    pub cluster: ClusterId,
-    /// The work to be done.
-    pub kind: TaskKind,
-    /// The control plane whose agent does it.
-    pub custodian: NodeId,
-    /// How far it has got.
-    pub state: TaskState,
-    /// When it was made.
-    pub created_ms: u64,
-    /// Failures in a row of tasks of this kind, this one included.
-    pub failures: u32,
-    /// Why it failed, as its custodian said; empty: it has not.
-    pub problem: String,
-    /// When one of the same kind may be opened after this one failed; 0: it has not failed.
-    pub retry_at_ms: u64,
-    /// Key fingerprint to which its payload was released.
-    pub released_to: Option<crate::Digest>,
-}
-
-impl CustodianTask {
-    /// Its id as a step of an instruction.
-    pub fn step_id(&self) -> String {
-        format!("task-{}", self.number)
+impl Task {
+    /// The kind of the job that does it.
+    pub fn kind(&self) -> JobKind {
+        match self {
+            Self::ApplyTokens(_) => JobKind::ApplyTokens,
+            Self::DeleteTokens(_) => JobKind::DeleteTokens,
+            Self::UploadCertificates => JobKind::UploadCertificates,
+            Self::ListEtcdMembers(_) => JobKind::ListEtcdMembers,
+            Self::ObserveRequests { .. } => JobKind::ObserveRequests,
+            Self::ConcludeRequests(_) => JobKind::ConcludeRequests,
+            Self::ConfirmEndpoint(_) => JobKind::ConfirmEndpoint,
+            Self::RestoreRenewals => JobKind::RestoreRenewals,
+            Self::LabelNodes(_) => JobKind::LabelNodes,
+        }
     }
 
-    /// The number in a step id.
-    pub fn number_of(step: &str) -> Option<u64> {
-        step.strip_prefix("task-")?.parse().ok()
-    }
-}
-
-impl TaskKind {
     /// Two tasks touch the same things: a deletion must not overtake an application of the same
     /// token.
     pub fn overlaps(&self, other: &Self) -> bool {
         self == other
+            || matches!((self, other), (Self::LabelNodes(_), Self::LabelNodes(_)))
             || (self.is_of_requests() && other.is_of_requests())
             || self.tokens().iter().any(|token| other.tokens().contains(token))
     }
 
     /// The bootstrap tokens it touches.
     pub fn tokens(&self) -> &[TokenId] {
-        match self {
-            Self::ApplyTokens(tokens) | Self::DeleteTokens(tokens) => tokens,
-            Self::UploadCertificates
-            | Self::ListEtcdMembers(_)
-            | Self::ObserveRequests { .. }
-            | Self::ConcludeRequests(_)
-            | Self::RestoreRenewals
-            | Self::ConfirmEndpoint(_) => &[],
-        }
+        if let Self::ApplyTokens(tokens) | Self::DeleteTokens(tokens) = self { tokens } else { &[] }
     }
 
     /// It is about certificate requests: looking and answering go one after the other.

@@ -1,0 +1,38 @@
+//! Orders: when the agent restarts, when they are cancelled, when there are two.
+
+use super::*;
+
+fn mk_orders(ids: &[&str]) -> Instruction {
+    mk_instruction(1, ids.iter().map(|id| mk_step(id, JobKind::Inspect)).collect())
+}
+
+fn begun(ids: &[&str]) -> Driver {
+    let mut driver =
+        Driver::instructed(Journal { joined: true, changed_by: Some(1), ..Journal::default() }, mk_orders(ids));
+    driver.opened();
+    driver
+}
+
+#[test]
+fn an_order_that_a_restart_interrupted_is_run_again_and_nothing_is_reset() {
+    let mut driver = Driver::instructed(begun(&["job-1"]).phase.journal().clone(), mk_orders(&["job-1"]));
+    driver.opened();
+    assert_eq!(driver.ran(), [("job-1".to_owned(), Mode::Fresh)]);
+    driver.fail(&key(1, "job-1"), true);
+    assert!(driver.phase.journal().joined && driver.phase.journal().changed_by.is_some());
+}
+
+#[test]
+fn an_order_that_was_cancelled_while_the_agent_was_down_is_forgotten() {
+    let driver = Driver::instructed(begun(&["job-1"]).phase.journal().clone(), mk_orders(&[]));
+    assert!(driver.phase.is_idle() && driver.phase.journal().entries.is_empty());
+}
+
+#[test]
+fn an_order_that_is_cancelled_while_it_runs_ends_and_is_reported_before_the_next_begins() {
+    let mut driver = begun(&["job-1"]);
+    assert_eq!(driver.on(Input::Instruction(mk_orders(&["job-2"]))), []);
+    driver.succeed(&key(1, "job-1"));
+    assert!(matches!(driver.outcomes()[..], [Outcome::Succeeded(_)]));
+    assert_eq!(driver.actions.last(), Some(&Action::Open(key(1, "job-2"))));
+}

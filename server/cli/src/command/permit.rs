@@ -1,0 +1,54 @@
+//! `muster permit free`: for a holder of which no evidence will come.
+
+use muster_proto::admin::v1::FreePermitRequest;
+
+use crate::args::FreePermitArgs;
+use crate::client::{Session, request_id};
+use crate::console::{Console, plain, stamp};
+use crate::exit::{Exit, Failure};
+
+pub(super) async fn free(
+    args: &FreePermitArgs,
+    session: &Session,
+    cluster: Option<&str>,
+    console: &mut Console,
+) -> Result<Exit, Failure> {
+    let look = FreePermitRequest {
+        request_id: request_id(),
+        cluster: session.chosen_cluster(cluster).await?.id,
+        kind: args.kind.clone(),
+        holder: String::new(),
+        reason: args.reason.clone().unwrap_or_default(),
+        dry_run: true,
+    };
+    let seen = session.call(async |mut client| client.free_permit(look.clone()).await).await?;
+    match &seen.etcd {
+        Some(etcd) => {
+            console.say(&format!("members of etcd, as last seen (list of {}):", stamp(etcd.since.as_ref())));
+            for member in &etcd.members {
+                let name = if member.started { &member.name } else { "never started" };
+                console.say(&plain(&format!(
+                    "  {} {} ({name}) {}",
+                    member.role,
+                    member.id,
+                    member.peer_urls.join(",")
+                )));
+            }
+        }
+        None => console.warn("nobody has seen the members of etcd: look with etcdctl on a control plane"),
+    }
+    let permit = seen.permit.unwrap_or_default();
+    let holder = if permit.holder_name.is_empty() { &permit.holder } else { &permit.holder_name };
+    let risk = match permit.kind.as_str() {
+        "init" => "If that machine has started a control plane, there will be two clusters",
+        _ => "If it has left a member in etcd, the next join fails or etcd loses its quorum",
+    };
+    let what = plain(&format!("permit {} of {} from {holder}", permit.kind, permit.cluster));
+    console.confirm(&format!("Take {what}? {risk}."), args.yes)?;
+    let request = FreePermitRequest { request_id: request_id(), holder: permit.holder.clone(), dry_run: false, ..look };
+    let freed = session.call(async |mut client| client.free_permit(request.clone()).await).await?;
+    let name = plain(&format!("permit/{}/{}", permit.cluster, permit.kind));
+    console.answer("FreedPermit", &freed, &name, &format!("took {what}"))?;
+    console.next("muster get permits");
+    Ok(Exit::Done)
+}

@@ -1,0 +1,28 @@
+//! Jobs.
+
+use jiff::Timestamp;
+use muster_proto::admin::v1::{Job, job::State};
+
+use super::Columns;
+use crate::console::{Paint, Table, age};
+
+const COLUMNS: Columns = Columns { all: "ID NODE KIND STATE AGE EVIDENCE AFTER PERMIT", narrow: 6 };
+
+/// The table of `job list`.
+pub(crate) fn job_table(jobs: &[Job], wide: bool, now: Timestamp) -> Table {
+    let mut table = COLUMNS.table(wide);
+    for job in jobs {
+        let cells = [
+            job.id.clone(),
+            job.node_name.clone(),
+            format!("{} {}", job.kind, job.argument).trim_end().to_owned(),
+            format!("{:?}", job.state()),
+            age(job.created.as_ref(), now),
+            job.evidence.clone(),
+            job.after.clone(),
+            job.permit.clone(),
+        ];
+        table.row(COLUMNS.cut(wide, cells)).paint("STATE", (job.state() == State::Failed).then_some(Paint::Bad));
+    }
+    table
+}

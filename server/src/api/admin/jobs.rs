@@ -1,0 +1,95 @@
+//! Jobs of every kind: ordered, listed, cancelled. And a permit freed by an operator.
+
+use muster_proto::admin::v1::{
+    CancelJobRequest, FreePermitRequest, FreePermitResponse, Job, JobList, ListJobsRequest, OrderJobRequest,
+};
+use muster_state::{
+    JobId, NodeId, State,
+    command::{CancelJob, FreePermit, OrderJob},
+    record::{self, JobKind, Node},
+};
+use tonic::{Request, Response, Status};
+
+use super::{
+    RpcResult,
+    call::{changing, reading, workers_only},
+    resolve,
+};
+use crate::{
+    api::{
+        status::{of_operation, of_propose},
+        wire,
+    },
+    operations::{OperationError, Server},
+};
+
+/// Jobs in one list: with their evidence they must fit one message.
+const LISTED_MAX: usize = 1_000;
+
+pub(super) async fn order(server: &Server, request: Request<OrderJobRequest>) -> RpcResult<Job> {
+    let by_administrator = !workers_only(server, &request);
+    let (request, OrderJobRequest { node, kind, argument, after, .. }) = changing(server, request)?;
+    let node = server.ledger.read(|state| resolve::node_id(state, "node", &node)).map_err(of_operation)?;
+    let kind: JobKind = kind.parse().map_err(|_| invalid("kind", "is not known to this server"))?;
+    let after = (!after.is_empty()).then_some(JobId(after));
+    let command = OrderJob { node, kind, argument, after, by_administrator };
+    let number = server.ledger.propose_for(request, command).await.map_err(of_propose)?;
+    Ok(view(server, &JobId::numbered(number)))
+}
+
+pub(super) async fn cancel(server: &Server, request: Request<CancelJobRequest>) -> RpcResult<Job> {
+    let by_administrator = !workers_only(server, &request);
+    let (request, body) = changing(server, request)?;
+    let job = JobId(body.job);
+    server.ledger.propose_for(request, CancelJob { job: job.clone(), by_administrator }).await.map_err(of_propose)?;
+    Ok(view(server, &job))
+}
+
+/// The job as it is now; its id alone if it is forgotten.
+fn view(server: &Server, id: &JobId) -> Response<Job> {
+    let found = server.ledger.read(|state| state.job(id).map(|job| wire::job::render(state, job)));
+    Response::new(found.unwrap_or_else(|| Job { id: id.to_string(), ..Job::default() }))
+}
+
+pub(super) fn list(server: &Server, request: Request<ListJobsRequest>) -> RpcResult<JobList> {
+    let asked = reading(request)?;
+    let items = server.ledger.read(|state| listed(state, &asked)).map_err(of_operation)?;
+    Ok(Response::new(JobList { items }))
+}
+
+fn listed(state: &State, asked: &ListJobsRequest) -> Result<Vec<Job>, OperationError> {
+    let nodes: Vec<&Node> = match (asked.node.as_str(), asked.cluster.as_str()) {
+        ("", "") => state.nodes.values().collect(),
+        ("", cluster) => state.nodes_of(&resolve::cluster(state, "cluster", cluster)?.id).collect(),
+        (node, _) => vec![resolve::node(state, "node", node)?],
+    };
+    let steps = nodes.iter().filter(|_| !asked.node.is_empty()).flat_map(|node| &node.steps);
+    let mut jobs: Vec<&record::Job> = steps.chain(nodes.iter().flat_map(|node| &node.jobs)).collect();
+    jobs.sort_by_key(|job| job.created_ms);
+    let too_old = jobs.len().saturating_sub(LISTED_MAX);
+    Ok(jobs.into_iter().skip(too_old).map(|job| wire::job::render(state, job)).collect())
+}
+
+pub(super) async fn free_permit(server: &Server, request: Request<FreePermitRequest>) -> RpcResult<FreePermitResponse> {
+    let (request, FreePermitRequest { cluster, kind, holder, reason, dry_run, .. }) = changing(server, request)?;
+    let kind = kind.parse().map_err(|_| invalid("kind", "is init or etcd-join"))?;
+    let (command, before) = server.ledger.read(|state| {
+        let cluster = resolve::cluster(state, "cluster", &cluster).map_err(of_operation)?;
+        let holder = if dry_run { cluster.permit(kind).holder } else { Some(NodeId(holder)) };
+        let holder = holder.ok_or_else(|| invalid("kind", "nobody holds that permit"))?;
+        let command = FreePermit { cluster: cluster.id.clone(), kind, holder, reason };
+        if dry_run {
+            command.check(state).map_err(|refusal| of_propose(refusal.into()))?;
+        }
+        let permit = Some(wire::permit::render(state, cluster, kind));
+        Ok::<_, Status>((command, FreePermitResponse { permit, etcd: wire::etcd::last_seen(state, cluster) }))
+    })?;
+    if !dry_run {
+        server.ledger.propose_for(request, command).await.map_err(of_propose)?;
+    }
+    Ok(Response::new(before))
+}
+
+fn invalid(field: &str, problem: &str) -> Status {
+    of_operation(OperationError::invalid(field, problem))
+}

@@ -1,0 +1,34 @@
+//! Jobs as operators see them.
+
+use muster_proto::admin::v1::{Job as Wire, job::State as WireState};
+use muster_state::{
+    State,
+    record::{Job, JobInput, JobState, Node},
+};
+
+use super::time::timestamp;
+
+/// A job as it is shown.
+pub fn render(state: &State, job: &Job) -> Wire {
+    let progress = match job.state {
+        JobState::Waiting => WireState::Waiting,
+        JobState::Running => WireState::Running,
+        JobState::Done => WireState::Done,
+        JobState::Failed => WireState::Failed,
+        JobState::Cancelled => WireState::Cancelled,
+    };
+    Wire {
+        id: job.id.to_string(),
+        node: job.node.to_string(),
+        node_name: state.nodes.get(&job.node).map(Node::label).unwrap_or_default(),
+        kind: job.kind.to_string(),
+        argument: if let JobInput::Order(argument) = &job.input { argument.clone() } else { String::new() },
+        after: job.after.as_ref().map(ToString::to_string).unwrap_or_default(),
+        permit: job.kind.permit().map(|permit| permit.to_string()).unwrap_or_default(),
+        state: progress.into(),
+        evidence: job.evidence.message.clone(),
+        created: timestamp(job.created_ms),
+        started: timestamp(job.started_ms),
+        finished: timestamp(job.finished_ms),
+    }
+}

@@ -1,0 +1,77 @@
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    JobId, NodeId, Reason, Refusal, State, limits,
+    record::{Job, JobInput, JobKind, JobState, Node},
+    state::Context,
+};
+
+/// An operator gives a joined node a job. Replies with its number. The rules are the same for all
+/// kinds; what differs stands in [`JobKind`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct OrderJob {
+    /// The node.
+    pub node: NodeId,
+    /// What it is to do.
+    pub kind: JobKind,
+    /// Empty if the kind takes none.
+    pub argument: String,
+    /// An earlier order of the same node: this one runs only if that one succeeds.
+    pub after: Option<JobId>,
+    /// The operator has the role `administer`.
+    pub by_administrator: bool,
+}
+
+impl OrderJob {
+    pub(super) fn apply(self, state: &mut State, _: Context) -> Result<u64, Refusal> {
+        let (node, input) = (state.node(&self.node)?, JobInput::Order(self.argument.clone()));
+        let Some(orderable) = self.kind.orderable() else {
+            return Err(Refusal::invalid("kind", format!("{} is started by Muster alone", self.kind)));
+        };
+        check_role(node, self.kind, self.by_administrator)?;
+        orderable.check(&self.argument).map_err(|problem| Refusal::invalid("argument", problem))?;
+        if let Some(reason) = &node.locked {
+            return Err(Refusal::Locked(reason.clone()));
+        }
+        if !node.has_joined() || !node.is_proven() {
+            return Err(Refusal::WrongPhase { phase: node.phase, problem: "only a joined node is given jobs".into() });
+        }
+        check_known(node, self.kind)?;
+        if let Some(same) =
+            node.open_jobs().find(|job| job.kind == self.kind && job.input == input && job.after == self.after)
+        {
+            return Err(Refusal::Exists { kind: "the same job".into(), name: same.id.to_string() });
+        }
+        if node.open_jobs().filter(|job| job.is_order()).count() >= limits::OPEN_ORDERS_MAX {
+            return Err(Refusal::Full { what: "open jobs of one node".into(), limit: limits::OPEN_ORDERS_MAX as u64 });
+        }
+        let may_succeed = |job: &Job| job.is_order() && (job.is_open() || job.state == JobState::Done);
+        if self.after.as_ref().is_some_and(|id| !node.job(id).is_some_and(may_succeed)) {
+            return Err(Refusal::invalid("after", "must be a job that was ordered for this node, and is open or done"));
+        }
+        let number = state.add_job(&self.node, self.kind, |job| Job { input, after: self.after, ..job });
+        let text = format!("{} ({}) was ordered", JobId::numbered(number), self.kind);
+        state.node_event(false, Reason::JobOrdered, text, &self.node);
+        Ok(number)
+    }
+}
+
+/// Refuses an operator who may not order or cancel that kind of job on that node.
+pub(super) fn check_role(node: &Node, kind: JobKind, is_administrator: bool) -> Result<(), Refusal> {
+    let is_for_approvers = kind.orderable().is_some_and(|orderable| !orderable.needs_administrator);
+    if is_administrator || (is_for_approvers && !node.is_control_plane()) {
+        return Ok(());
+    }
+    let what = if is_for_approvers { "a job on a control plane".to_owned() } else { format!("a job of kind {kind}") };
+    Err(Refusal::NeedsAdministrator(what))
+}
+
+/// Refuses a kind that the node's agent has not named in its hello.
+pub(super) fn check_known(node: &Node, kind: JobKind) -> Result<(), Refusal> {
+    if node.job_kinds.contains(kind) {
+        return Ok(());
+    }
+    let problem = format!("its agent does not know jobs of kind {kind}: install a newer one");
+    Err(Refusal::WrongPhase { phase: node.phase, problem })
+}

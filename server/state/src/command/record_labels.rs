@@ -1,0 +1,22 @@
+use serde::{Deserialize, Serialize};
+
+use super::record_link::check_linked;
+use crate::{ClusterId, Refusal, State, record::Relabel, state::Context};
+
+/// The leader has changed labels and taints of Nodes through its link.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecordLabels {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// What was done.
+    pub relabel: Relabel,
+}
+
+impl RecordLabels {
+    pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
+        check_linked(state, &self.cluster)?;
+        state.note_relabelled(&self.cluster, &self.relabel);
+        Ok(())
+    }
+}

@@ -1,0 +1,85 @@
+use super::{JobOutcome, tell_end};
+use crate::{
+    ClusterId, Reason, State, TokenId,
+    command::observe_etcd::judge_members,
+    record::{BootstrapToken, BootstrapTokenState, EtcdMember, Job, JobState, Task},
+    state::{Change, Context},
+};
+
+/// A custodian's task has ended: does what follows from it.
+pub(super) fn apply(state: &mut State, job: &Job, task: &Task, outcome: JobOutcome, context: Context) {
+    let Some(node) = state.nodes.get_mut(&job.node) else { return };
+    let Some(cluster) = node.placement().map(|place| place.cluster.clone()) else { return };
+    let is_done = job.state == JobState::Done;
+    node.missed_tasks = if is_done { 0 } else { node.missed_tasks.saturating_add(1) };
+    // Looks are many, and their traces are on nodes and tokens.
+    if is_done && task.is_of_requests() {
+        node.jobs.retain(|other| other.id != job.id);
+    }
+    if let JobOutcome::Requests(seen) = outcome {
+        state.decide_seen(&cluster, seen, job.created_ms, context);
+    } else if is_done {
+        carry_out(state, &cluster, task, &job.evidence.members, context);
+    } else {
+        // What the cluster does not take must not hold up all others: the next look decides anew.
+        if let Task::ConcludeRequests(verdicts) = task {
+            state.conclude_seen(&cluster, verdicts);
+        }
+        tell_end(state, job);
+    }
+    state.changes.push(Change::Other);
+    state.refresh_cluster(&cluster);
+}
+
+/// What follows from a task that is done.
+fn carry_out(state: &mut State, cluster: &ClusterId, task: &Task, members: &[EtcdMember], context: Context) {
+    match task {
+        Task::ApplyTokens(tokens) => {
+            // One that was ended meanwhile stays ended: a deletion follows.
+            move_tokens(state, tokens, BootstrapTokenState::Minted, BootstrapTokenState::Present);
+            for id in tokens {
+                state.bootstrap_tokens.get_mut(id).into_iter().for_each(BootstrapToken::end_renewal);
+            }
+        }
+        Task::DeleteTokens(tokens) => {
+            delete_tokens(state, tokens, context.now_ms);
+            let ids: Vec<&str> = tokens.iter().map(TokenId::as_str).collect();
+            let text = format!("bootstrap tokens {} are deleted", ids.join(", "));
+            state.event(false, Reason::TokensDeleted, text, Some(cluster.clone()), None);
+        }
+        Task::UploadCertificates => {
+            if let Some(record) = state.clusters.get_mut(cluster) {
+                record.certificates_uploaded_ms = context.now_ms;
+            }
+        }
+        Task::ListEtcdMembers(about) => judge_members(state, cluster, about, members),
+        Task::ConcludeRequests(said) => state.conclude_seen(cluster, said),
+        Task::LabelNodes(relabel) => state.note_relabelled(cluster, relabel),
+        // Done with a list, which has been taken; or whoever asked looks at the task.
+        Task::ObserveRequests { .. } | Task::ConfirmEndpoint(_) | Task::RestoreRenewals => {}
+    }
+}
+
+pub(in crate::command) fn move_tokens(
+    state: &mut State,
+    tokens: &[TokenId],
+    from: BootstrapTokenState,
+    to: BootstrapTokenState,
+) {
+    for id in tokens {
+        if let Some(token) = state.bootstrap_tokens.get_mut(id).filter(|token| token.state == from) {
+            token.state = to;
+            token.differs = None;
+        }
+    }
+}
+
+/// Their Secrets are gone.
+pub(in crate::command) fn delete_tokens(state: &mut State, tokens: &[TokenId], now_ms: u64) {
+    for id in tokens {
+        let token = state.bootstrap_tokens.get_mut(id);
+        if let Some(token) = token.filter(|token| token.state == BootstrapTokenState::Ending) {
+            (token.state, token.differs, token.deleted_ms) = (BootstrapTokenState::Deleted, None, now_ms);
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! Questions about jobs that need more than one node's record.
+
+use crate::{
+    Change, ClusterId, JobId, NodeId, State, limits,
+    record::{Cluster, Job, JobKind, JobState, Labelling, Node, Relabel, Task},
+};
+
+impl State {
+    /// The task or order with that id. It looks at every node.
+    pub fn job(&self, id: &JobId) -> Option<&Job> {
+        self.nodes.values().flat_map(|node| &node.jobs).find(|job| job.id == *id)
+    }
+
+    /// The node holds the permit that this kind of job needs, or it needs none.
+    pub fn may_run(&self, node: &Node, kind: JobKind) -> bool {
+        let Some(kind) = kind.permit() else { return true };
+        let Some(cluster) = node.placement().and_then(|place| self.clusters.get(&place.cluster)) else { return false };
+        let permit = cluster.permit(kind);
+        permit.holder.as_ref() == Some(&node.id) && permit.attempt == node.attempt
+    }
+
+    /// Nothing holds the job back: no other job, no permit, no lock.
+    pub fn is_due(&self, node: &Node, job: &Job) -> bool {
+        node.locked.is_none() && node.is_turn_of(job) && self.may_run(node, job.kind)
+    }
+
+    /// The jobs of a cluster's custodians, each with its task.
+    pub fn tasks<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = (&'a Job, &'a Task)> {
+        let control_planes = self.index.control_planes(cluster).filter_map(|id| self.nodes.get(id));
+        control_planes.flat_map(|node| &node.jobs).filter_map(|job| Some((job, job.task()?)))
+    }
+
+    /// Whether the custodian can be given this task: its agent knows the kind, and no other task of
+    /// the same things is in the way.
+    pub fn may_open(&self, cluster: &ClusterId, task: &Task, custodian: &NodeId, now_ms: u64) -> bool {
+        self.nodes.get(custodian).is_some_and(|node| node.job_kinds.contains(task.kind()))
+            && !self.tasks_in_the_way(cluster, custodian, now_ms).any(|other| other.overlaps(task))
+    }
+
+    /// Tasks that stand in the way of others of the same things for that custodian: they are under
+    /// way, or failed a moment ago. Time passes without commands, so it is the caller's.
+    pub fn tasks_in_the_way<'a>(
+        &'a self,
+        cluster: &'a ClusterId,
+        custodian: &'a NodeId,
+        now_ms: u64,
+    ) -> impl Iterator<Item = &'a Task> {
+        let is_in_the_way = move |(job, task): &(&Job, &Task)| match job.state {
+            // Another custodian may take over what is overdue.
+            JobState::Waiting | JobState::Running => {
+                job.node == *custodian || now_ms.saturating_sub(job.created_ms) < task.patience_ms()
+            }
+            JobState::Failed => now_ms < job.retry_at_ms(),
+            JobState::Done | JobState::Cancelled => false,
+        };
+        self.tasks(cluster).filter(is_in_the_way).map(|(_, task)| task)
+    }
+
+    /// Gives a node a task or an order, which `fill` completes. Gives its number.
+    pub(crate) fn add_job(&mut self, node: &NodeId, kind: JobKind, fill: impl FnOnce(Job) -> Job) -> u64 {
+        self.last_job += 1;
+        let job = fill(Job::new(JobId::numbered(self.last_job), node, kind, self.now_ms));
+        if let Some(node) = self.nodes.get_mut(node) {
+            node.jobs.push(job);
+        }
+        self.touch(node);
+        self.last_job
+    }
+
+    /// Drops tasks; a late report on one says nothing. Their custodians are told.
+    pub(crate) fn drop_tasks(&mut self, cluster: &ClusterId, is_moot: impl Fn(&Job, &Task) -> bool) {
+        let moot = self.tasks(cluster).filter(|(job, task)| is_moot(job, task));
+        for (custodian, id) in moot.map(|(job, _)| (job.node.clone(), job.id.clone())).collect::<Vec<_>>() {
+            if let Some(node) = self.nodes.get_mut(&custodian) {
+                node.jobs.retain(|job| job.id != id);
+            }
+            self.touch(&custodian);
+        }
+    }
+
+    /// Some Nodes of the cluster that lack what their pool names now, if there are any.
+    pub fn relabel_due(&self, cluster: &Cluster) -> Option<Relabel> {
+        let mut due = self.nodes_of(&cluster.id).filter_map(|node| {
+            let place = node.placement()?;
+            let pool = cluster.spec.pool(&place.pool)?;
+            let differs = node.labelling.labels != pool.labels || node.labelling.taints != pool.taints;
+            let is_registered = node.observation.as_ref().is_some_and(|seen| seen.found);
+            (differs && is_registered && node.has_joined()).then_some((&place.name, &node.labelling, pool))
+        });
+        let (first, from, pool) = due.next()?;
+        let alike = due.filter(|other| other.1 == from && other.2.name == pool.name).map(|other| other.0);
+        let nodes = [first].into_iter().chain(alike).take(limits::RELABELLED_MAX).cloned().collect();
+        Some(Relabel { nodes, from: from.clone(), to: Labelling::of(pool) })
+    }
+
+    /// Notes that these Nodes have got their labels and taints.
+    pub(crate) fn note_relabelled(&mut self, cluster: &ClusterId, relabel: &Relabel) {
+        for name in &relabel.nodes {
+            let node = self.index.by_name(cluster, name).and_then(|id| self.nodes.get_mut(id));
+            if let Some(node) = node.filter(|node| node.labelling == relabel.from) {
+                node.labelling = relabel.to.clone();
+                self.changes.push(Change::Node(node.id.clone()));
+            }
+        }
+    }
+}

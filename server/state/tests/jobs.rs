@@ -1,0 +1,237 @@
+//! Jobs for joined nodes: ordered, run, cancelled, and the hard cases of each.
+
+use muster_state::{
+    ClusterId, Command, JobId, NodeId, State,
+    command::{
+        CancelJob, FreePermit, JobOutcome, LockNode, OpenTask, OrderJob, RecordDetached, RecordHello, Report, Sweep,
+        UpdateCluster,
+    },
+    limits,
+    record::{Attachment, JobKind, JobState, Labelling, PermitKind, Relabel, Task},
+};
+
+use crate::world::friendly::{done, failed};
+use crate::{
+    properties::{node, pick},
+    world::{self, World, friendly},
+};
+
+const STREAM: Attachment = Attachment { server: 1, start: 1, stream: 1 };
+
+pub(crate) fn inspect(node: &NodeId) -> OrderJob {
+    OrderJob {
+        node: node.clone(),
+        kind: JobKind::Inspect,
+        argument: String::new(),
+        after: None,
+        by_administrator: true,
+    }
+}
+
+pub(crate) fn mk_relabel() -> Relabel {
+    let to = Labelling { labels: [("rack".into(), "7".into())].into(), taints: vec!["batch:NoSchedule".into()] };
+    Relabel { nodes: vec![world::name("cp1")], from: Labelling::default(), to }
+}
+
+/// For random histories: a task or an order is opened, or something happens to one.
+pub(crate) fn random(state: &State, (cluster, id): (ClusterId, NodeId), opens: bool, [a, b, c]: [u8; 3]) -> Command {
+    let job = pick(state.nodes.values().flat_map(|node| &node.jobs), b);
+    let (of, job) = job.map_or((id.clone(), JobId::numbered(0)), |job| (job.node.clone(), job.id.clone()));
+    if opens {
+        let token = pick(state.bootstrap_tokens.keys().cloned(), b).into_iter().collect();
+        let task = match c % 8 {
+            0 => Task::ApplyTokens(token),
+            1 => Task::DeleteTokens(token),
+            2 => Task::UploadCertificates,
+            3 => Task::ListEtcdMembers(node(state, b)),
+            4 | 5 => return inspect(&id).into(),
+            _ => return OrderJob { after: Some(job), ..inspect(&of) }.into(),
+        };
+        return OpenTask { cluster, task, custodian: id }.into();
+    }
+    let outcome = match c % 6 {
+        0 => failed("kubectl: connection refused"),
+        1 => done(None),
+        2 => done(Some(vec![friendly::member("x", true)])),
+        3 => done(Some(Vec::new())),
+        4 => running(),
+        _ => return CancelJob { job, by_administrator: a % 2 == 0 }.into(),
+    };
+    Report::new(of, job, outcome).into()
+}
+
+fn running() -> JobOutcome {
+    JobOutcome::Running { phase: String::new(), observation: None }
+}
+
+fn attach(world: &mut World, id: &NodeId) {
+    world.done(RecordHello { stream: Some(STREAM), ..world::hello(id, world.node(id).facts.clone()) });
+}
+
+/// A cluster that has formed, and a worker of it whose agent is attached.
+fn formed() -> (World, NodeId) {
+    let (mut world, worker) = (World::busy(), NodeId::from("04node"));
+    world.settle();
+    attach(&mut world, &worker);
+    (world, worker)
+}
+
+fn report(world: &mut World, number: u64, outcome: JobOutcome) {
+    world.done(Report::new(world.job(number).node.clone(), JobId::numbered(number), outcome));
+}
+
+fn cancel(number: u64) -> CancelJob {
+    CancelJob { job: JobId::numbered(number), by_administrator: true }
+}
+
+fn after(number: u64, node: &NodeId) -> OrderJob {
+    OrderJob { after: Some(JobId::numbered(number)), ..inspect(node) }
+}
+
+#[test]
+fn a_worker_does_an_order_and_its_failure_leaves_the_node_as_it_was() {
+    let (mut world, worker) = formed();
+    let before = world.node(&worker).clone();
+    let number = world.done(inspect(&worker));
+    assert_eq!(world.state.audit.latest.back().map(|record| record.action.as_str()), Some("OrderJob"));
+    world.done(Report::new("05node".into(), JobId::numbered(number), done(None)));
+    assert_eq!(world.job(number).state, JobState::Waiting, "no machine reports for another");
+    report(&mut world, number, failed("no kubelet"));
+    report(&mut world, number, done(None));
+    let job = world.job(number);
+    assert_eq!((job.state, job.evidence.message.as_str()), (JobState::Failed, "Unknown. The machine says: no kubelet"));
+    let node = world.node(&worker);
+    assert_eq!((node.phase, &node.steps, &node.failure), (before.phase, &before.steps, &None));
+}
+
+#[test]
+fn an_order_needs_a_joined_node_a_kind_for_operators_and_the_right_role() {
+    let (mut world, worker) = formed();
+    let by_approver = |node: &str| OrderJob { by_administrator: false, ..inspect(&node.into()) };
+    for (word, order) in [
+        ("WrongPhase", inspect(&"06node".into())),
+        ("Invalid", OrderJob { kind: JobKind::Reset, ..inspect(&worker) }),
+        ("Invalid", OrderJob { kind: JobKind::UploadCertificates, ..inspect(&"01node".into()) }),
+        ("Invalid", OrderJob { argument: "x".into(), ..inspect(&worker) }),
+        ("Invalid", OrderJob { after: Some("join".into()), ..inspect(&worker) }),
+        ("NeedsAdministrator", by_approver("01node")),
+    ] {
+        assert_eq!(world.apply(order.clone()).unwrap_err().word(), word, "{order:?}");
+    }
+    world.done(by_approver("04node"));
+    let number = world.done(inspect(&"01node".into()));
+    let refusal = world.apply(CancelJob { by_administrator: false, ..cancel(number) }).unwrap_err();
+    assert_eq!(refusal.word(), "NeedsAdministrator");
+    let task = world.done(OpenTask { cluster: "c1".into(), task: Task::RestoreRenewals, custodian: "01node".into() });
+    assert_eq!(world.apply(cancel(task)).unwrap_err().word(), "Invalid");
+}
+
+#[test]
+fn two_orders_take_turns_and_what_comes_after_a_failure_is_cancelled() {
+    let (mut world, worker) = formed();
+    let first = world.done(inspect(&worker));
+    assert_eq!(world.apply(inspect(&worker)).unwrap_err().word(), "Exists");
+    let second = world.done(after(first, &worker));
+    let third = world.done(after(second, &worker));
+    let fourth = world.done(after(third, &worker));
+    let early = Report::new(worker.clone(), JobId::numbered(second), running());
+    assert_eq!(world.apply(early).unwrap_err().word(), "WrongPhase");
+    report(&mut world, first, done(None));
+    report(&mut world, second, failed("no"));
+    assert_eq!([third, fourth].map(|number| world.job(number).state), [JobState::Cancelled; 2]);
+}
+
+#[test]
+fn open_and_ended_jobs_of_a_node_are_bounded() {
+    let (mut world, worker) = formed();
+    for _ in 0..=limits::ENDED_JOBS_KEPT {
+        let number = world.done(inspect(&worker));
+        report(&mut world, number, done(None));
+    }
+    assert_eq!(world.node(&worker).jobs.len(), limits::ENDED_JOBS_KEPT);
+    for _ in 0..limits::OPEN_ORDERS_MAX {
+        world.done(after(world.state.last_job, &worker));
+    }
+    assert_eq!(world.apply(after(world.state.last_job, &worker)).unwrap_err().word(), "QueueFull");
+}
+
+#[test]
+fn an_order_that_runs_is_cancelled_only_while_its_machine_is_away_and_a_late_end_still_counts() {
+    let (mut world, worker) = formed();
+    let number = world.done(inspect(&worker));
+    report(&mut world, number, running());
+    assert_eq!(world.apply(cancel(number)).unwrap_err().word(), "WrongPhase");
+    world.done(RecordDetached { node: worker.clone(), stream: STREAM });
+    world.done(cancel(number));
+    report(&mut world, number, running());
+    assert_eq!(world.job(number).state, JobState::Cancelled);
+    report(&mut world, number, done(None));
+    assert_eq!((world.job(number).state, world.job(number).evidence.message.as_str()), (JobState::Done, ""));
+}
+
+#[test]
+fn an_order_waits_an_hour_for_a_machine_that_is_away_and_one_that_runs_waits_for_ever() {
+    let (mut world, worker) = formed();
+    let begun = world.done(inspect(&worker));
+    let waiting = world.done(after(begun, &worker));
+    report(&mut world, begun, running());
+    let mut sweep_after = |ms, detaches| {
+        if detaches {
+            world.done(RecordDetached { node: worker.clone(), stream: STREAM });
+        }
+        world.now_ms += ms;
+        world.done(Sweep {});
+        [begun, waiting].map(|number| world.job(number).state)
+    };
+    assert_eq!(sweep_after(2 * limits::ORDER_PATIENCE_MS, false), [JobState::Running, JobState::Waiting]);
+    assert_eq!(sweep_after(limits::ORDER_PATIENCE_MS - 1, true), [JobState::Running, JobState::Waiting]);
+    assert_eq!(sweep_after(1, false), [JobState::Running, JobState::Cancelled]);
+}
+
+#[test]
+fn an_agent_gets_no_kind_that_it_does_not_know_and_a_locked_node_nothing() {
+    let (mut world, worker) = formed();
+    let plane = NodeId::from("01node");
+    let number = world.done(inspect(&plane));
+    let job_kinds = [JobKind::Init].into_iter().collect();
+    world.done(RecordHello { job_kinds, ..world::hello(&plane, world.node(&plane).facts.clone()) });
+    assert_eq!(world.job(number).state, JobState::Cancelled);
+    assert!(world.apply(inspect(&plane)).unwrap_err().to_string().contains("does not know jobs of kind inspect"));
+    let task = OpenTask { cluster: "c1".into(), task: Task::RestoreRenewals, custodian: plane };
+    assert_eq!(world.apply(task).unwrap_err().word(), "WrongPhase");
+    let number = world.done(inspect(&worker));
+    world.done(LockNode { node: worker.clone(), reason: String::new() });
+    assert_eq!(world.job(number).state, JobState::Cancelled);
+    assert_eq!(world.apply(inspect(&worker)).unwrap_err().word(), "Locked");
+}
+
+#[test]
+fn a_permit_is_not_freed_while_its_holder_is_attached() {
+    let (mut world, holder) = (World::busy(), NodeId::from("01node"));
+    world.advance_to(&holder, JobKind::Init);
+    attach(&mut world, &holder);
+    let free =
+        FreePermit { cluster: "c1".into(), kind: PermitKind::Init, holder: holder.clone(), reason: String::new() };
+    assert!(world.apply(free.clone()).unwrap_err().to_string().contains("is attached"));
+    world.done(RecordDetached { node: holder, stream: STREAM });
+    world.done(free);
+    assert_eq!(world.state.audit.latest.back().map(|record| record.action.as_str()), Some("FreePermit"));
+}
+
+#[test]
+fn a_new_node_lacks_only_the_labels_that_its_kubelet_may_not_set() {
+    let mut world = World::busy();
+    let mut spec = world::spec("c1");
+    spec.pools[0].labels.insert("rack".into(), "7".into());
+    spec.pools[1].labels = [("rack".into(), "7".into()), ("node-role.kubernetes.io/gpu".into(), String::new())].into();
+    world.done(UpdateCluster::new("c1".into(), 1, spec));
+    let due = |world: &World| world.state.relabel_due(&world.state.clusters[&"c1".into()]);
+    assert_eq!(due(&world), None, "no Node exists yet");
+    world.settle();
+    let relabel = due(&world).expect("the workers lack a label");
+    assert_eq!((relabel.nodes.len(), relabel.from.labels.len(), relabel.to.labels.len()), (2, 1, 2));
+    let number =
+        world.done(OpenTask { cluster: "c1".into(), task: Task::LabelNodes(relabel), custodian: "01node".into() });
+    report(&mut world, number, done(None));
+    assert_eq!(due(&world), None);
+}

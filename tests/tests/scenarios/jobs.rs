@@ -1,0 +1,78 @@
+//! Jobs for joined machines and permits that are stuck, with the real programs.
+
+use anyhow::{Context as _, Result, ensure};
+use muster_tests::raw::{Applicant, Attached};
+use muster_tests::{ClusterFile, SOON, Server, eventually};
+
+/// Waits until a line of what the command prints has all these words.
+fn shows(server: &Server, command: &[&str], words: &[&str]) -> Result<()> {
+    eventually(&format!("{command:?} shows {words:?}"), SOON, || {
+        let printed = server.done(command).map_err(|error| format!("{error:#}"))?;
+        let is_there = printed.lines().any(|line| words.iter().all(|word| line.split(' ').any(|it| it == *word)));
+        if is_there { Ok(()) } else { Err(printed) }
+    })
+}
+
+fn settings_of(server: &Server, name: &str, role: &str) -> Result<String> {
+    let folder = server.home().join(name).display().to_string();
+    server.done(&["operator", "add", name, "--role", role, "--to", &folder])?;
+    Ok(format!("{folder}/config.toml"))
+}
+
+#[test]
+fn a_worker_that_was_away_does_what_was_ordered_and_not_what_was_cancelled() -> Result<()> {
+    let server = Server::founded()?;
+    let file =
+        ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).pool("w", "worker", "bound", &["w1"]);
+    let lines = file.apply(&server)?;
+    let (mut plane, mut worker) = (server.machine("cp1")?, server.machine("w1")?);
+    plane.paste(&lines[0].line, "")?;
+    worker.paste(&lines[1].line, "")?;
+    shows(&server, &["get", "nodes"], &["w1", "Ready"])?;
+    worker.kill()?;
+
+    let (ann, bob) = (settings_of(&server, "ann", "approve")?, settings_of(&server, "bob", "look")?);
+    for (node, who, why) in [("cp1", &ann, "role administer"), ("w1", &bob, "may not do this")] {
+        let refused = server.muster(&["job", "order", "inspect", node, "--config", who])?;
+        ensure!(refused.code != 0 && refused.stderr.contains(why), "{refused:?}");
+    }
+    let order = |more: &[&str]| -> Result<String> {
+        let name = server.done(&[&["job", "order", "inspect", "w1", "-o", "name", "--config", &ann], more].concat())?;
+        Ok(name.trim().strip_prefix("job/").context("no name of a job")?.to_owned())
+    };
+    let first = order(&[])?;
+    let second = order(&["--after", &first])?;
+    let third = order(&["--after", &second])?;
+    server.done(&["job", "cancel", &third, "--config", &ann])?;
+    worker.paste(&lines[1].line, "")?;
+    shows(&server, &["job", "list", "w1", "--config", &bob], &[&second, "inspect", "Done"])?;
+    shows(&server, &["job", "list"], &[&third, "Cancelled"])?;
+    assert_eq!(worker.rehearsed(), ["1 join", "1 ready", &format!("1 {first}"), &format!("1 {second}")]);
+
+    let labelled = file.text().replace("role: worker", "role: worker\n      labels: { rack: r7 }");
+    let applied = server.muster_with(&["cluster", "apply", "-f", "-"], &labelled)?;
+    ensure!(applied.code == 0, "{applied:?}");
+    shows(&server, &["job", "list", "cp1"], &["label-nodes", "Done"])
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_administrator_frees_the_permit_of_a_machine_that_is_gone_and_an_approver_does_not() -> Result<()> {
+    let server = Server::founded()?;
+    let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1", "cp2"]).apply(&server)?;
+    // It takes the permit, and never does its step.
+    let (first, token) = (Applicant::new("cp1")?, lines[0].line.split_whitespace().nth(1).context("no token")?);
+    let stream = Attached::open(&server, &first.admitted(&server, token).await?, &first).await?;
+    shows(&server, &["get", "permits"], &["init", "cp1"])?;
+    let mut second = server.machine("cp2")?;
+    second.paste(&lines[1].line, "")?;
+    let refused = server.muster(&["permit", "free", "init", "--yes"])?;
+    ensure!(refused.code != 0 && refused.stderr.contains("cp1 is attached"), "{refused:?}");
+    drop(stream);
+    let refused =
+        server.muster(&["permit", "free", "init", "--yes", "--config", &settings_of(&server, "ann", "approve")?])?;
+    ensure!(refused.code != 0 && refused.stderr.contains("may not do this"), "{refused:?}");
+    eventually("the permit is freed", SOON, || {
+        server.done(&["permit", "free", "init", "--yes"]).map_err(|error| format!("{error:#}"))
+    })?;
+    shows(&server, &["get", "nodes"], &["cp2", "Ready"])
+}
