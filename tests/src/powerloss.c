@@ -17,6 +17,7 @@
  *                           Several processes that share it lose power at the same instant; then kill them.
  * SHIM_CUT_AT=<k>           The k-th synchronisation does not happen: SHIM_OFF is made instead, and the process ends.
  * SHIM_FAIL_AT=<k>          The k-th synchronisation fails with EIO as on Linux: once for each handle of that file.
+ * SHIM_FAIL_IN=<text>       The same for the first synchronisation of a path that has this text in it.
  * SHIM_FULL_AT=<bytes>      After so many bytes were written the disk is full: ENOSPC, for ever.
  * SHIM_STALL_MS=<ms>        Each synchronisation takes so much longer ...
  * SHIM_STALL_EVERY=<n>      ... or only each n-th, 1 unless told ...
@@ -48,7 +49,7 @@
 
 enum { PATH_BYTES = 4096, COPY_BYTES = 65536, IDENTITY_BYTES = 80, TOLD_MAX = 16, REST_SAMPLES = 5, REST_MS = 4 };
 
-static const char *root, *shadow, *off, *stall_while;
+static const char *root, *shadow, *off, *stall_while, *fail_in;
 static long fail_at, cut_at, full_at = -1, stall_ms, stall_every = 1;
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -238,7 +239,7 @@ static int fate(int fd, const char *name, const char *path) {
         if (made >= 0) close(made);
         _exit(77);
     }
-    if (fail_at && syncs == fail_at) {
+    if ((fail_at && syncs == fail_at) || (fail_in && !failed_thread && strstr(path, fail_in))) {
         strcpy(failed_file, name);
         announce(syncs, path);
     }
@@ -334,7 +335,7 @@ __attribute__((constructor)) static void begin(void) {
     char path[PATH_BYTES], name[IDENTITY_BYTES];
     int is_directory;
     root = getenv("SHIM_ROOT"), shadow = getenv("SHIM_SHADOW");
-    off = getenv("SHIM_OFF"), stall_while = getenv("SHIM_STALL_WHILE");
+    off = getenv("SHIM_OFF"), stall_while = getenv("SHIM_STALL_WHILE"), fail_in = getenv("SHIM_FAIL_IN");
     fail_at = number("SHIM_FAIL_AT", 0), cut_at = number("SHIM_CUT_AT", 0), full_at = number("SHIM_FULL_AT", -1);
     stall_ms = number("SHIM_STALL_MS", 0), stall_every = number("SHIM_STALL_EVERY", 1);
     if (stall_every < 1) stall_every = 1;

@@ -18,8 +18,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::disk::{Chance, Cut, Fault, Load, Mains, Setup, Variable, serial_in};
 
-/// How many more fsyncs are failed until everything that is ever synchronised has failed once.
-const MORE_MAX: u64 = 60;
+/// Part of the path of every snapshot.
+const SNAPSHOT: &str = "/snapshots/snapshot-";
 
 /// How long a process may live after the failure. It takes milliseconds; the rest is for a busy
 /// machine.
@@ -94,7 +94,7 @@ fn fail_at_each() -> Result<()> {
             if at > last {
                 return Ok(failed);
             }
-            failed.push(fail_at(at, &mut mains).with_context(|| format!("fsync {at} failed"))?);
+            failed.push(fail(&Fault::FailAt(at), &mut mains).with_context(|| format!("fsync {at} failed"))?);
         }
     };
     let mut failed: Vec<String> = std::thread::scope(|scope| {
@@ -102,36 +102,28 @@ fn fail_at_each() -> Result<()> {
         let failed: Result<Vec<_>> = workers.into_iter().map(|worker| worker.join().unwrap()).collect();
         failed.map(|failed| failed.concat())
     })?;
-    // All that is ever synchronised must be among them; how soon the first snapshot comes depends
-    // on the machine.
-    let parts = ["CURRENT.new", "WITNESS.new", "/log.new", "/log/", "/snapshots/snapshot-"];
-    let missing = |failed: &[String]| parts.into_iter().find(|part| !failed.iter().any(|path| path.contains(part)));
-    let (mut mains, mut at) = (Mains::new()?, last);
-    while let Some(part) = missing(&failed) {
-        at += 1;
-        if at > last + MORE_MAX {
-            ensure!(part.contains("snapshot"), "{part} never failed: {failed:?}");
-            muster_tests::skipped(&format!(
-                "on this machine no snapshot is among the first {} fsyncs",
-                last + MORE_MAX
-            ));
-            break;
-        }
-        failed.push(fail_at(at, &mut mains).with_context(|| format!("fsync {at} failed"))?);
+    // All that is ever synchronised must be among them. Snapshots are written beside the log, so
+    // the number of their fsync differs from run to run: it is chosen by its path.
+    failed.push(fail(&Fault::FailIn(SNAPSHOT), &mut Mains::new()?).context("the fsync of a snapshot failed")?);
+    for part in ["CURRENT.new", "WITNESS.new", "/log.new", "/log/", SNAPSHOT] {
+        ensure!(failed.iter().any(|path| path.contains(part)), "{part} never failed: {failed:?}");
     }
     println!("each of the first {last} fsyncs failed once; none was tried again, no acknowledgement followed");
     Ok(())
 }
 
 /// Gives the path of what failed.
-fn fail_at(at: u64, mains: &mut Mains) -> Result<String> {
+fn fail(fault: &Fault, mains: &mut Mains) -> Result<String> {
     let home = tempfile::tempdir()?;
     mains.unplug_all()?;
     let variables = mains.plug_in(home.path())?;
-    let failing = [variables.clone(), Fault::FailAt(at).variables()].concat();
+    let failing = [variables.clone(), fault.variables()].concat();
     let end = read_to_the_end(start(home.path(), &failing)?)?;
     let [failure] = end.failures.as_slice() else { anyhow::bail!("{} failed: {:?}", end.failures.len(), end.failures) };
-    let path = failure.strip_prefix(&format!("failed {at} ")).with_context(|| format!("another failed: {failure}"))?;
+    let (number, path) = failure.trim_start_matches("failed ").split_once(' ').context("a failure without a path")?;
+    if let Fault::FailAt(at) = fault {
+        ensure!(number == at.to_string(), "another failed: {failure}");
+    }
     ensure!(end.after.is_empty(), "{path}: {} lines followed: {:?}", end.after.len(), end.after);
     ensure!(end.took < END_WITHIN, "{path}: the process lived on for {:?}", end.took);
     mains.restore(Cut::Strict, &mut Chance::new())?;

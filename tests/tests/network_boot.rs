@@ -9,8 +9,9 @@ use anyhow::{Context as _, Result, ensure};
 use muster_tests::network::{Firmware, Network, boot_files};
 use muster_tests::{Server, ServerSettings, eventually};
 
-/// From power on to the queue. The machine is emulated, and other tests run beside it.
-const BOOT_WITHIN: Duration = Duration::from_secs(120);
+/// From power on to the queue. It bounds a boot that hangs, and says nothing about speed: the
+/// machine is emulated, and takes 90 s beside two busy cores.
+const BOOT_WITHIN: Duration = Duration::from_secs(600);
 
 /// An emulated machine keeps two cores busy.
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
@@ -52,11 +53,11 @@ fn boots_by(firmware: Firmware) -> Result<()> {
 }
 
 #[test]
-fn a_machine_that_starts_by_bios_waits_for_approval_within_two_minutes() -> Result<()> {
+fn a_machine_that_starts_by_bios_waits_for_approval() -> Result<()> {
     boots_by(Firmware::Bios)
 }
 
 #[test]
-fn a_machine_that_starts_by_uefi_waits_for_approval_within_two_minutes() -> Result<()> {
+fn a_machine_that_starts_by_uefi_waits_for_approval() -> Result<()> {
     boots_by(Firmware::Uefi)
 }

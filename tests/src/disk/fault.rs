@@ -15,6 +15,8 @@ pub enum Fault {
     /// The synchronisation of this number fails with EIO, as on Linux: once for each handle of that
     /// file.
     FailAt(u64),
+    /// The same for the first synchronisation of a path that has this text in it.
+    FailIn(&'static str),
     /// After so many bytes were written the disk is full, for ever.
     FullAt(u64),
     /// Synchronisations take longer.
@@ -36,6 +38,7 @@ impl Fault {
         match self {
             Self::CutAt(at) => vec![("SHIM_CUT_AT", number(*at))],
             Self::FailAt(at) => vec![("SHIM_FAIL_AT", number(*at))],
+            Self::FailIn(part) => vec![("SHIM_FAIL_IN", part.into())],
             Self::FullAt(bytes) => vec![("SHIM_FULL_AT", number(*bytes))],
             Self::Stall { by, every, only_while } => {
                 let by = u64::try_from(by.as_millis()).unwrap_or(u64::MAX);
