@@ -1,5 +1,5 @@
-//! `kubeadm config validate` of a real kubeadm 1.36 on what is rendered: `$K8S_LAB/bin/kubeadm`,
-//! skipped without.
+//! `kubeadm config validate` of a real kubeadm on what is rendered for its version:
+//! `$K8S_LAB/bin/kubeadm`, of 1.31 or later. Skipped without.
 //!
 //! It knows `v1beta4` and, as deprecated, `v1beta3`; `v1beta2` has golden files only.
 
@@ -14,27 +14,47 @@ use super::fixtures::{init_for, join_control_plane_for, join_worker_for};
 use crate::vectors;
 use crate::version::ConfigApi;
 
-const VERSION: &str = "v1.36.2";
+/// The minor version of which the kubelet's and kube-proxy's fields are listed.
+const COMPONENTS_MINOR: u32 = 36;
 
-fn kubeadm() -> Option<PathBuf> {
+/// A real kubeadm, and what it says of itself.
+struct Kubeadm {
+    program: PathBuf,
+    version: String,
+    minor: u32,
+    /// It refuses `v1beta3` without `--allow-deprecated-api`, a flag that older ones don't know.
+    has_deprecation_flag: bool,
+}
+
+fn skip(why: &str) {
+    let test = std::thread::current().name().unwrap_or_default().to_owned();
+    // Written past the capture of `cargo test`, so that a skip is seen although the test passes.
+    let _ = std::io::stderr().write_all(format!("skipped: {test}: {why}\n").as_bytes());
+}
+
+fn kubeadm() -> Option<Kubeadm> {
     #[expect(clippy::disallowed_methods, reason = "where the real kubeadm is depends on the machine that tests")]
     let lab = std::env::var_os("K8S_LAB");
-    if lab.is_none() {
-        let test = std::thread::current().name().unwrap_or_default().to_owned();
-        let line = format!("skipped: {test}: K8S_LAB is not set, so there is no real kubeadm to ask\n");
-        // Written past the capture of `cargo test`, so that a skip is seen although the test
-        // passes.
-        let _ = std::io::stderr().write_all(line.as_bytes());
-    }
-    lab.map(|lab| PathBuf::from(lab).join("bin/kubeadm"))
+    let Some(lab) = lab else {
+        skip("K8S_LAB is not set, so there is no real kubeadm to ask");
+        return None;
+    };
+    let program = PathBuf::from(lab).join("bin/kubeadm");
+    let ask = |args: &[&str]| String::from_utf8(Command::new(&program).args(args).output().unwrap().stdout).unwrap();
+    let version = ask(&["version", "-o", "short"]).trim().to_owned();
+    let minor = version.split('.').nth(1).unwrap().parse().unwrap();
+    let has_deprecation_flag = ask(&["config", "validate", "--help"]).contains("--allow-deprecated-api");
+    Some(Kubeadm { program, version, minor, has_deprecation_flag })
 }
 
 /// What kubeadm says of a file; empty if it has nothing to say.
-fn validate(kubeadm: &Path, folder: &Path, text: &str) -> Result<(), String> {
+fn validate(kubeadm: &Kubeadm, folder: &Path, text: &str) -> Result<(), String> {
     let file = folder.join("config.yaml");
     std::fs::write(&file, text).unwrap();
-    let output = Command::new(kubeadm)
-        .args(["config", "validate", "--allow-deprecated-api", "--config"])
+    let output = Command::new(&kubeadm.program)
+        .args(["config", "validate"])
+        .args(kubeadm.has_deprecation_flag.then_some("--allow-deprecated-api"))
+        .arg("--config")
         .arg(&file)
         .output()
         .unwrap();
@@ -52,11 +72,11 @@ fn with_discovery_file(mut inputs: JoinInputs, folder: &Path) -> JoinInputs {
     inputs
 }
 
-fn judge(render: impl Fn(ConfigApi, &Path) -> Rendered) {
+fn judge(render: impl Fn(&str, ConfigApi, &Path) -> Rendered) {
     let Some(kubeadm) = kubeadm() else { return };
     let folder = tempfile::tempdir().unwrap();
     for api in [ConfigApi::V1Beta3, ConfigApi::V1Beta4] {
-        let rendered = render(api, folder.path());
+        let rendered = render(&kubeadm.version, api, folder.path());
         let verdict = validate(&kubeadm, folder.path(), rendered.file.expose());
         assert_eq!(verdict, Ok(()), "{api:?}:\n{}", rendered.masked);
     }
@@ -64,27 +84,27 @@ fn judge(render: impl Fn(ConfigApi, &Path) -> Rendered) {
 
 #[test]
 fn a_real_kubeadm_accepts_the_init_file() {
-    judge(|api, _| init_file::render_for(api, &init_for(VERSION, api)).unwrap());
+    judge(|version, api, _| init_file::render_for(api, &init_for(version, api)).unwrap());
 }
 
 #[test]
 fn a_real_kubeadm_accepts_a_workers_join_file() {
-    judge(|api, folder| {
-        let inputs = with_discovery_file(join_worker_for(VERSION, api), folder);
+    judge(|version, api, folder| {
+        let inputs = with_discovery_file(join_worker_for(version, api), folder);
         join_file::render_for(api, &inputs).unwrap()
     });
 }
 
 #[test]
 fn a_real_kubeadm_accepts_a_control_planes_join_file() {
-    judge(|api, _| join_file::render_for(api, &join_control_plane_for(VERSION, api)).unwrap());
+    judge(|version, api, _| join_file::render_for(api, &join_control_plane_for(version, api)).unwrap());
 }
 
 #[test]
 fn a_real_kubeadm_refuses_an_unknown_field_so_that_its_word_counts() {
     let Some(kubeadm) = kubeadm() else { return };
     let folder = tempfile::tempdir().unwrap();
-    let inputs = join_control_plane_for(VERSION, ConfigApi::V1Beta4);
+    let inputs = join_control_plane_for(&kubeadm.version, ConfigApi::V1Beta4);
     let mut text = join_file::render_for(ConfigApi::V1Beta4, &inputs).unwrap().file.expose().to_owned();
     text.push_str("noSuchField: 1\n");
     let verdict = validate(&kubeadm, folder.path(), &text).unwrap_err();
@@ -93,12 +113,12 @@ fn a_real_kubeadm_refuses_an_unknown_field_so_that_its_word_counts() {
 
 /// A value of the right shape for every field that an API has: whatever the schema calls known must
 /// be known to kubeadm.
-fn everything(fields: &'static [Field], api: ConfigApi) -> Map<String, Value> {
-    let known = fields.iter().filter(|field| field.from <= api && api <= field.until);
-    known.filter_map(|field| Some((field.name.to_owned(), sample(field, api)?))).collect()
+fn everything(fields: &'static [Field], api: ConfigApi, minor: u32) -> Map<String, Value> {
+    let known = fields.iter().filter(|field| field.from <= api && api <= field.until && field.since_minor <= minor);
+    known.filter_map(|field| Some((field.name.to_owned(), sample(field, api, minor)?))).collect()
 }
 
-fn sample(field: &Field, api: ConfigApi) -> Option<Value> {
+fn sample(field: &Field, api: ConfigApi, minor: u32) -> Option<Value> {
     Some(match field.shape {
         Shape::Owned(_) | Shape::Open | Shape::Gates => return None,
         Shape::Checked(..) if field.name == "imagePullPolicy" => "Always".into(),
@@ -118,8 +138,8 @@ fn sample(field: &Field, api: ConfigApi) -> Option<Value> {
         Shape::Texts => vec!["https://192.0.2.1:2379"].into(),
         Shape::Union => vec!["preflight"].into(),
         Shape::Args(_) => serde_json::json!([{ "name": "v", "value": "1" }]),
-        Shape::Tree(fields) => everything(fields, api).into(),
-        Shape::Trees(fields) => Value::from(vec![Value::from(everything(fields, api))]),
+        Shape::Tree(fields) => everything(fields, api, minor).into(),
+        Shape::Trees(fields) => Value::from(vec![Value::from(everything(fields, api, minor))]),
     })
 }
 
@@ -130,15 +150,15 @@ fn a_real_kubeadm_knows_every_field_of_the_schema() {
     for api in [ConfigApi::V1Beta3, ConfigApi::V1Beta4] {
         // Local and external etcd exclude each other.
         for etcd in ["local", "external"] {
-            let mut inputs = init_for(VERSION, api);
-            inputs.extra.init = everything(super::super::schema::INIT, api).into();
-            inputs.extra.cluster = everything(super::super::schema::CLUSTER, api).into();
+            let mut inputs = init_for(&kubeadm.version, api);
+            inputs.extra.init = everything(super::super::schema::INIT, api, kubeadm.minor).into();
+            inputs.extra.cluster = everything(super::super::schema::CLUSTER, api, kubeadm.minor).into();
             inputs.extra.cluster["etcd"].as_object_mut().unwrap().retain(|name, _| name == etcd);
             let rendered = init_file::render_for(api, &inputs).unwrap();
             assert_eq!(validate(&kubeadm, folder.path(), rendered.file.expose()), Ok(()), "{}", rendered.masked);
         }
-        let mut inputs = join_control_plane_for(VERSION, api);
-        inputs.extra.join = everything(super::super::schema::JOIN, api).into();
+        let mut inputs = join_control_plane_for(&kubeadm.version, api);
+        inputs.extra.join = everything(super::super::schema::JOIN, api, kubeadm.minor).into();
         let rendered = join_file::render_for(api, &inputs).unwrap();
         assert_eq!(validate(&kubeadm, folder.path(), rendered.file.expose()), Ok(()), "{}", rendered.masked);
     }
@@ -150,8 +170,11 @@ fn a_real_kubeadm_knows_every_field_of_the_schema() {
 #[test]
 fn a_real_kubeadm_knows_every_field_of_the_kubelet_and_of_kube_proxy() {
     let Some(kubeadm) = kubeadm() else { return };
+    if kubeadm.minor < COMPONENTS_MINOR {
+        return skip(&format!("these are the fields of 1.{COMPONENTS_MINOR}, and kubeadm is {}", kubeadm.version));
+    }
     let folder = tempfile::tempdir().unwrap();
-    let mut inputs = init_for(VERSION, ConfigApi::V1Beta4);
+    let mut inputs = init_for(&kubeadm.version, ConfigApi::V1Beta4);
     (inputs.extra.kubelet, inputs.extra.proxy) = (Value::Null, Value::Null);
     let rendered = init_file::render_for(ConfigApi::V1Beta4, &inputs).unwrap();
     let defaults = vectors::text("config/init-defaults-kubelet.yaml") + "\nconfigSyncPeriod: 0s\n";
