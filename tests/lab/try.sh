@@ -18,7 +18,8 @@ desk() { # COMMAND…: in the machines' network, with programs and context
   [ -e "$DESK/environment" ] || { echo "error: there is nothing to work on yet: $ME" >&2; exit 1; }
   # shellcheck source=/dev/null
   . "$DESK/environment"
-  exec ip netns exec muster-lab "$@"
+  # Not `ip netns exec`: it mounts /sys anew, and `machine` then finds no control groups.
+  exec nsenter --net=/run/netns/muster-lab "$@"
 }
 furnish() { # lays down what the desk has
   mkdir -p "$DESK/bin"

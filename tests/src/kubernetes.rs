@@ -43,10 +43,10 @@ impl Kubernetes {
     ///
     /// # Errors
     /// If it fails, with all that it said.
-    pub fn run(&self, script: &str) -> Result<String> {
+    pub fn run(&self, script: &str, args: &[&str]) -> Result<String> {
         let programs = binaries()?.muster.parent().context("a program without a folder")?;
         let mut command = Command::new("timeout");
-        command.args(["--kill-after=1m", PATIENCE]).arg(root().join("tests/lab").join(script));
+        command.args(["--kill-after=1m", PATIENCE]).arg(root().join("tests/lab").join(script)).args(args);
         command.env("K8S_LAB", &self.folder).env("BIN", programs);
         let said = run(command, "")?;
         ensure!(said.code == 0, "{script} ended with {}:\n{}\n{}", said.code, said.stdout, said.stderr);

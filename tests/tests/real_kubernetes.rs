@@ -4,7 +4,7 @@
 
 use std::sync::{Mutex, PoisonError};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use muster_tests::Kubernetes;
 
 /// The machines of all have the same names and addresses.
@@ -15,7 +15,7 @@ static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
 fn all_holds(version: &str, script: &str) -> Result<Option<String>> {
     let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
     let Some(kubernetes) = Kubernetes::version(version)? else { return Ok(None) };
-    let said = kubernetes.run(script)?;
+    let said = kubernetes.run(script, &[])?;
     let of_interest =
         |line: &&str| line.starts_with("all Ready after") || line.ends_with(": yes") || line.contains(": NO");
     let answers: Vec<&str> = said.lines().filter(of_interest).collect();
@@ -51,4 +51,19 @@ fn what_a_machine_had_before_never_wins_over_its_join() -> Result<()> {
 #[test]
 fn a_cluster_that_muster_has_left_renews_the_certificates_of_its_kubelets() -> Result<()> {
     all_holds("1.33.4", "leaving.sh").map(drop)
+}
+
+/// The command of README.md, and the desk that it leaves.
+#[test]
+fn one_command_goes_from_nothing_to_four_ready_nodes() -> Result<()> {
+    let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
+    let Some(kubernetes) = Kubernetes::version("1.34.3")? else { return Ok(()) };
+    // If this fails, it ends its machines itself.
+    let said = kubernetes.run("try.sh", &[])?;
+    let name = kubernetes.run("try.sh", &["desk", "machine", "n3", "cat", "/etc/hostname"]);
+    kubernetes.run("try.sh", &["end"])?;
+    let (_, nodes) = said.split_once("$ kubectl get nodes").with_context(|| said.clone())?;
+    let ready = nodes.lines().filter(|line| line.split_whitespace().nth(1) == Some("Ready"));
+    ensure!(ready.count() == 4 && name? == "n3\n", "{said}");
+    Ok(())
 }
