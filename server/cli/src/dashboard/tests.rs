@@ -1,7 +1,7 @@
 //! The pages as a browser gets them, without a fleet behind them: who may see them, what strangers'
 //! text does there, and ten thousand machines.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use axum::Router;
 use axum::body::{Body, to_bytes};
@@ -19,8 +19,21 @@ use super::{ActionRequest, Board, Gate, NotIn, Operator, Role, Site, Viewer, que
 use crate::client::Update;
 
 const HOST: &str = "127.0.0.1:8000";
-/// The longest that a page may take here, where nothing is optimised.
+/// The processor time that a page may take here, where nothing is optimised.
 const PAGE_WITHIN: Duration = Duration::from_secs(1);
+
+/// The processor time that this thread has used. Other work on the machine does not add to it.
+pub(super) struct ThreadTime(Duration);
+
+impl ThreadTime {
+    pub(super) fn now() -> Self {
+        Self(rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime).try_into().unwrap())
+    }
+
+    pub(super) fn elapsed(&self) -> Duration {
+        Self::now().0.saturating_sub(self.0)
+    }
+}
 
 struct Pages {
     router: Router,
@@ -192,18 +205,18 @@ async fn what_machines_say_of_themselves_is_text_on_every_page() {
 async fn ten_thousand_machines_are_a_page_and_a_search_finds_one_of_them() {
     let pages = mk_open().await;
     add(&pages.board, (0..10_000).map(|number| mk_node(number, if number == 7 { "Failed" } else { "Ready" })));
-    let began = Instant::now();
+    let began = ThreadTime::now();
     let (_, _, text) = pages.get("/").await;
     assert!(began.elapsed() < PAGE_WITHIN && text.len() < 100_000, "{:?}, {} bytes", began.elapsed(), text.len());
     assert!(
         text.contains("9999 machines") && text.contains("w-000007"),
         "equal ones are one row, the failed one is named"
     );
-    let began = Instant::now();
+    let began = ThreadTime::now();
     let (_, _, text) = pages.get("/?q=s004711").await;
     assert!(began.elapsed() < PAGE_WITHIN, "{:?}", began.elapsed());
     assert!(text.contains("1 of 10000 machines") && text.contains("w-004711"));
-    let began = Instant::now();
+    let began = ThreadTime::now();
     let (_, _, text) = pages.get("/time.svg").await;
     assert!(began.elapsed() < PAGE_WITHIN && text.contains("40 of 10000 machines"), "{:?}", began.elapsed());
 }

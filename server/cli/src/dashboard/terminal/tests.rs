@@ -1,6 +1,6 @@
 //! What is on the screen and what keys do, without a terminal and a fleet behind it.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use muster_cluster::{Pool, Role};
 use muster_proto::admin::v1::{Event as Happened, Node, StepStatus};
@@ -14,10 +14,10 @@ use super::screen::{Screen, Wish};
 use crate::console::plain;
 use crate::dashboard::actions::{Action, ActionOutcome};
 use crate::dashboard::board::Board;
-use crate::dashboard::tests::{add, add_with, mk_node};
+use crate::dashboard::tests::{ThreadTime, add, add_with, mk_node};
 use crate::exit::{Exit, Failure};
 
-/// The longest that a screen may take here, where nothing is optimised.
+/// The processor time that a screen may take here, where nothing is optimised.
 const SCREEN_WITHIN: Duration = Duration::from_secs(1);
 const KEY: &str = "sha256:3f1c0a5be2d94c7788a1f00d3f1c0a5be2d94c7788a1f00d3f1c0a5be2d94c77";
 
@@ -85,13 +85,13 @@ impl Seat {
 fn ten_thousand_machines_are_drawn_and_searched_within_a_second() {
     let nodes = (0..10_000).map(|number| mk_node(number, if number == 7 { "Failed" } else { "Ready" }));
     let mut seat = mk_seat(nodes, (80, 24));
-    let began = Instant::now();
+    let began = ThreadTime::now();
     seat.refresh();
     let text = seat.text();
     assert!(began.elapsed() < SCREEN_WITHIN, "{:?}", began.elapsed());
     assert!(text.contains("Needs you") && text.contains("w-000007") && text.contains("9999 machines"), "{text}");
     seat.keys("/");
-    let began = Instant::now();
+    let began = ThreadTime::now();
     seat.on(&Event::Paste("s004711".into()));
     assert!(began.elapsed() < SCREEN_WITHIN, "{:?}", began.elapsed());
     let text = seat.text();
