@@ -43,11 +43,7 @@ async fn an_operator_sees_machines_come_while_the_leader_is_killed_and_lets_one_
     // rehearsal's fleet.
     let mut host = Server::prepared("info")?;
     let Some(browser) = Browser::start(host.home()).await? else { return Ok(()) };
-    let axe = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/browser/package/axe.min.js");
-    let axe = std::fs::read_to_string(axe).ok();
-    if axe.is_none() {
-        muster_tests::skipped("a look at the pages by axe-core: target/browser has none, see .ci/run");
-    }
+    let axe = axe_core();
     let log = host.home().join("rehearsal.log");
     let _rehearsal = host.begin(&["rehearse", "--keep", "--nodes", MACHINES], &log)?;
     let said = |what: &str| {
@@ -108,6 +104,16 @@ async fn an_operator_sees_machines_come_while_the_leader_is_killed_and_lets_one_
     ensure!(locked.code == 0, "{locked:?}");
     sees(&browser, MOMENT, &["a new disk comes"]).await?;
     browser.close().await
+}
+
+/// The script that looks for what keeps people out of a page, if `.ci/run` has fetched it.
+fn axe_core() -> Option<String> {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/browser/package/axe.min.js");
+    let script = std::fs::read_to_string(path).ok();
+    if script.is_none() {
+        muster_tests::skipped("a look at the pages by axe-core: target/browser has none, see .ci/run");
+    }
+    script
 }
 
 /// Another user's page, which shows the request that it got.
