@@ -8,13 +8,13 @@ mod node_watch;
 pub(crate) mod testing;
 
 use std::{
-    sync::Arc,
+    ops::Deref,
     time::{Duration, Instant},
 };
 
 use confirmed::Confirmed;
 pub use journal::{Journal, Revision};
-use muster_state::{Change, NodeId, Refusal, Request, State, TypedCommand};
+use muster_state::{Change, CommandEnvelope, NodeId, Refusal, Reply, Request, State, TypedCommand};
 pub use node_watch::NodeWatch;
 use node_watch::NodeWatches;
 use tokio::sync::watch;
@@ -35,7 +35,8 @@ const PROPOSE_WITHIN: Duration = Duration::from_secs(5);
 /// How long a read waits for a majority, for the same reasons.
 const READ_WITHIN: Duration = Duration::from_secs(5);
 
-/// Handle to the replicated truth; cheap to clone.
+/// Handle to the replicated truth; cheap to clone. It adds typed commands, deadlines and watches to
+/// this server's [`Consensus`], whose other methods (`read`, `status`, `now_ms`, …) it has too.
 #[derive(Clone)]
 pub struct Ledger {
     consensus: Consensus<State>,
@@ -98,14 +99,6 @@ impl Ledger {
         Self { fence: Some(term), ..self.clone() }
     }
 
-    /// Whether this server leads, in which term, and may act on it; its state then holds everything
-    /// committed before the term. It can be late by a moment: use [`Ledger::as_leader`] for what
-    /// must not be done late.
-    #[must_use]
-    pub fn leadership(&self) -> watch::Receiver<Option<u64>> {
-        self.consensus.leadership()
-    }
-
     /// Carries out one of Muster's own commands, which are safe to repeat.
     pub async fn propose<V: TypedCommand>(&self, command: V) -> Result<V::Reply, ProposeError> {
         self.carry_out(None, command).await
@@ -138,10 +131,22 @@ impl Ledger {
     }
 
     async fn carry_out<V: TypedCommand>(&self, request: Option<Request>, command: V) -> Result<V::Reply, ProposeError> {
+        let id = request.as_ref().map(|request| request.id.clone()).unwrap_or_default();
+        let reply = self.submit(CommandEnvelope { request, command: command.into() }).await?;
+        // A stored reply of another command comes back when a request id is used for two commands
+        // with the same body.
+        Ok(V::reply(reply).ok_or(Refusal::RequestReused(id))?)
+    }
+
+    /// Proposes a command and waits for its reply. One that some server may not know yet is refused
+    /// here, and never enters the log. It is not generic, so that it is compiled once.
+    async fn submit(&self, envelope: CommandEnvelope) -> Result<Reply, ProposeError> {
         let began = Instant::now();
-        let span = traces::command(command.name());
-        let outcome =
-            self.consensus.perform(self.fence, request, command, PROPOSE_WITHIN).instrument(span.clone()).await;
+        let span = traces::command(envelope.command.name());
+        let outcome = match self.read(|state| state.check_version(&envelope.command)) {
+            Ok(()) => self.propose_fenced(self.fence, envelope, PROPOSE_WITHIN).instrument(span.clone()).await,
+            Err(refusal) => Ok(Err(refusal)),
+        };
         let result = match &outcome {
             Ok(Ok(_)) => Proposal::Done,
             Ok(Err(_)) => Proposal::Refused,
@@ -153,12 +158,6 @@ impl Ledger {
         span.record("result", tracing::field::debug(result));
         metrics::proposal(result, began.elapsed());
         Ok(outcome??)
-    }
-
-    /// Looks at this server's state, which may lie behind the leader's. Keep `look` short: applying
-    /// waits for it.
-    pub fn read<T>(&self, look: impl FnOnce(&State) -> T) -> T {
-        self.consensus.read(look)
     }
 
     /// Looks at state that holds everything acknowledged by anyone before this call (a quorum
@@ -196,38 +195,13 @@ impl Ledger {
     pub fn journal(&self) -> &Journal {
         &self.watches.journal
     }
+}
 
-    /// Whether this server votes, as far as it knows.
-    pub fn votes(&self) -> bool {
-        self.consensus.votes()
-    }
+impl Deref for Ledger {
+    type Target = Consensus<State>;
 
-    /// What this server's state went through in the latest windows of the log, oldest first.
-    #[must_use]
-    pub fn checkpoints(&self) -> watch::Receiver<Arc<[Checkpoint]>> {
-        self.consensus.checkpoints()
-    }
-
-    /// How consensus is doing.
-    pub fn status(&self) -> muster_consensus::Status {
-        self.consensus.status()
-    }
-
-    /// The group of servers itself: who belongs to it, who leads it.
-    pub fn group(&self) -> &Consensus<State> {
+    fn deref(&self) -> &Consensus<State> {
         &self.consensus
-    }
-
-    /// The fleet's time, milliseconds since 1970: compare times in the state with this and nothing
-    /// else. Not within [`Ledger::read`].
-    pub fn now_ms(&self) -> u64 {
-        self.consensus.now_ms()
-    }
-
-    /// What this machine's clock should show, milliseconds since 1970: for certificates, and what
-    /// else is compared with clocks outside of the fleet. Not within [`Ledger::read`].
-    pub fn clock_ms(&self) -> u64 {
-        self.consensus.clock_ms()
     }
 }
 

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
-use muster_consensus::{NoPeers, Options, Peer, fleet};
+use muster_consensus::{NoPeers, Options, Peer};
 use muster_server::ledger::Ledger;
 use muster_state::command::Enrol;
 use muster_state::facts::Facts;
@@ -37,7 +37,7 @@ fn main() -> Result<()> {
 }
 
 async fn measure(home: &Path) -> Result<()> {
-    let consensus = fleet::open(Options::new(home.join("data"), 1), Arc::new(NoPeers)).await?;
+    let consensus = muster_consensus::open(Options::new(home.join("data"), 1), Arc::new(NoPeers)).await?;
     consensus.initialize(Peer { address: "127.0.0.1".to_owned() }).await?;
     consensus.wait_ready(Duration::from_secs(60)).await?;
     let ledger = Ledger::new(consensus.clone());

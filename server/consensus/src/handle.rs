@@ -1,35 +1,47 @@
-//! What other crates call: open, propose, read, watch, stop.
+//! What other crates call: open, read, watch, stop. Proposing is in `pending`.
 
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use muster_state::State;
 use muster_state::planted::{Bug, is_planted};
 use muster_storage::Store;
 use muster_storage::directory::DataDirectory;
 use muster_storage::durable::Counters;
 use muster_storage::snapshots::Snapshots;
 use openraft::error::{Fatal, InitializeError, RaftError};
-use tokio::sync::{Semaphore, oneshot, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 
-use super::batcher;
 use super::changes::Changes;
 use super::clock::keeper::Timekeeper;
-use super::codec::Rendered;
 use super::election_events::ElectionEvents;
-use super::error::{OpenError, ProposeError, ReadError};
+use super::error::{OpenError, ReadError};
 use super::log_store::LogStore;
 use super::machine::Machine;
 use super::network::{Expecting, Links};
 use super::options::{self, Options, Timings};
-use super::parts::{self, Disk, Queues, Running, STOP_WAIT_MAX};
+use super::parts::{self, Disk, Running, STOP_WAIT_MAX};
 use super::peer::PeerHandle;
 use super::peer_liveness::PeerLiveness;
-use super::pending::{Caller, Cancellation, PendingProposals, Waiting};
+use super::pending::{CommandQueue, PendingProposals};
 use super::state_hash::Checkpoint;
 use super::state_machine::{Shared, StateMachine};
 use super::status::Status;
 use super::transport::Transport;
 use super::types::{Peer, Peers, Raft, ServerId};
+
+/// [`Consensus::open`] for the fleet's state. openraft's generic code is then compiled here, once,
+/// and not in each crate that opens one.
+///
+/// # Errors
+/// [`OpenError`].
+pub fn open(options: Options, transport: Arc<dyn Transport<State>>) -> Opening {
+    Box::pin(Consensus::open(options, transport))
+}
+
+/// What [`open`] returns.
+pub type Opening = Pin<Box<dyn Future<Output = Result<Consensus<State>, OpenError>> + Send>>;
 
 /// A handle on this server's consensus; cheap to clone.
 pub struct Consensus<M: Machine> {
@@ -55,8 +67,8 @@ struct Inner<M: Machine> {
     counters: Arc<Counters>,
     liveness: PeerLiveness,
     time: Arc<Timekeeper<M>>,
-    room: Arc<Semaphore>,
-    queues: Queues<M>,
+    queue: CommandQueue<M>,
+    readers: mpsc::Sender<oneshot::Sender<()>>,
     running: Running<M>,
 }
 
@@ -126,8 +138,8 @@ impl<M: Machine> Consensus<M> {
                 counters,
                 liveness,
                 time,
-                room: Arc::new(Semaphore::new(batcher::ROOM_BYTES / batcher::ROOM_UNIT_BYTES)),
-                queues: started.queues,
+                queue: started.queue,
+                readers: started.readers,
                 running: started.running,
             }),
         })
@@ -162,68 +174,6 @@ impl<M: Machine> Consensus<M> {
         self.linearizable_read(within, |_| ()).await
     }
 
-    /// Proposes one command and waits for its reply, at most for `within`; on any server of the
-    /// group. It is carried out once, and what it wrote can be read here when the reply is there.
-    ///
-    /// # Errors
-    /// [`ProposeError`]; [`ProposeError::may_retry`] says which leave no doubt that nothing
-    /// happened.
-    pub async fn propose(&self, command: M::Command, within: Duration) -> Result<M::Reply, ProposeError> {
-        self.propose_fenced(None, command, within).await
-    }
-
-    /// The same for work that only the leader of the term does: if the term is over when the
-    /// command is applied, it is not carried out.
-    ///
-    /// # Errors
-    /// [`ProposeError::Fenced`] and those of [`Consensus::propose`].
-    pub async fn propose_as_leader(
-        &self,
-        term: u64,
-        command: M::Command,
-        within: Duration,
-    ) -> Result<M::Reply, ProposeError> {
-        self.propose_fenced(Some(term), command, within).await
-    }
-
-    pub(super) async fn propose_fenced(
-        &self,
-        fence: Option<u64>,
-        command: M::Command,
-        within: Duration,
-    ) -> Result<M::Reply, ProposeError> {
-        let limit = batcher::COMMAND_BYTES_MAX;
-        let command = Rendered::new(command).map_err(|_| ProposeError::Malformed)?;
-        let bytes = command.bytes();
-        if bytes > limit {
-            return Err(ProposeError::TooLarge { bytes, limit });
-        }
-        let room = self.inner.room.clone().try_acquire_many_owned(batcher::room_units(bytes));
-        let room = room.map_err(|_| ProposeError::Overloaded)?;
-        let (reply, answer) = oneshot::channel();
-        let cancellation = Arc::new(Cancellation::default());
-        let caller = Caller { reply, cancellation: cancellation.clone(), _room: room };
-        self.inner.queues.propose(Waiting { command, fence, caller })?;
-        let answered = tokio::time::timeout(within, answer).await;
-        match answered {
-            Ok(Ok(answer)) => answer,
-            // It left, and came to nothing that is known: nobody can say.
-            _ if !is_planted(Bug::UnknownTakenForNothing) && !cancellation.cancel() => Err(ProposeError::TimedOut),
-            Ok(Err(_)) => Err(ProposeError::Unavailable),
-            Err(_) if !self.is_led(within) => Err(ProposeError::NoLeader),
-            Err(_) => Err(ProposeError::Overloaded),
-        }
-    }
-
-    /// Whether anybody leads, as far as this server knows. If it leads itself, a majority must have
-    /// answered it `within`: one that was cut off stays a leader in its own eyes, and nothing
-    /// leaves it.
-    fn is_led(&self, within: Duration) -> bool {
-        let status = self.status();
-        let has_majority = status.quorum_ack_age_ms.is_some_and(|silent_ms| Duration::from_millis(silent_ms) < within);
-        status.leader.is_some_and(|leader| leader != status.id || has_majority)
-    }
-
     /// Whether this server leads, in which term, and may act on it: its state then holds everything
     /// that was committed before the term. It can be late by a moment: fence what must not be.
     #[must_use]
@@ -248,8 +198,12 @@ impl<M: Machine> Consensus<M> {
         if is_planted(Bug::LocalRead) {
             return Ok(self.read(look));
         }
-        let caught_up = tokio::time::timeout(within, self.inner.queues.catch_up()).await;
-        match caught_up {
+        let next_round = async {
+            let (reader, caught_up) = oneshot::channel();
+            self.inner.readers.send(reader).await.ok()?;
+            caught_up.await.ok()
+        };
+        match tokio::time::timeout(within, next_round).await {
             Ok(Some(())) => Ok(self.read(look)),
             Ok(None) => Err(ReadError::Unavailable),
             Err(_) if self.status().leader.is_none() => Err(ReadError::NotLeader { leader: None }),
@@ -288,7 +242,8 @@ impl<M: Machine> Consensus<M> {
 
     /// The time that an entry would have now, milliseconds since 1970: what times in the state are
     /// compared with. It never stands still and never lies before the state's, and where somebody
-    /// once set the clocks wrong it may be ahead of them.
+    /// once set the clocks wrong it may be ahead of them. Do not call it within
+    /// [`Consensus::read`].
     #[must_use]
     pub fn now_ms(&self) -> u64 {
         self.inner.time.stamp().now_ms
@@ -296,7 +251,7 @@ impl<M: Machine> Consensus<M> {
 
     /// This machine's clock, milliseconds since 1970, put right where a majority of the voters'
     /// clocks say otherwise: for certificates, and whatever else is compared with clocks outside of
-    /// the fleet.
+    /// the fleet. Do not call it within [`Consensus::read`].
     #[must_use]
     pub fn clock_ms(&self) -> u64 {
         self.inner.time.clock_ms()
@@ -320,6 +275,10 @@ impl<M: Machine> Consensus<M> {
         self.inner.shared.tamper(change);
     }
 
+    pub(super) fn queue(&self) -> &CommandQueue<M> {
+        &self.inner.queue
+    }
+
     pub(super) fn raft(&self) -> &Raft<M> {
         &self.inner.raft
     }
@@ -340,7 +299,7 @@ impl<M: Machine> Consensus<M> {
     /// and closes the disk. Idempotent.
     pub async fn shutdown(&self) {
         let Some(mut parts) = self.inner.running.take() else { return };
-        self.inner.queues.close();
+        self.inner.queue.close();
         parts.answer_what_waits().await;
         self.hand_over_to_any().await;
         self.last_snapshot().await;

@@ -1,16 +1,18 @@
 //! One Raft group over one state machine: propose a command, read state, watch changes.
 //!
 //! ```text
-//! propose ──> batcher ──> openraft ──> log_store ──> storage        (durable)
-//!                             └──────> state_machine ──> reply, changes
+//! pending ──> proposer ──> openraft ──> log_store ──> storage        (durable)
+//!    ↑                         └──────> state_machine ──> changes
+//!    └──────────────── reply ────────────────┘
 //! ```
 //!
-//! Reading order: [`machine`] (what is replicated; [`fleet`] is the real one), [`handle`] (the
-//! calls of other crates), [`batcher`] (many commands, one entry), [`codec`] (the frozen bytes; the
-//! only conversions), [`log_store`] and [`state_machine`] (openraft's two traits), [`transport`]
-//! (what is asked of a wire) with [`network`] (openraft's side of it) and [`peer`] (the receiving
-//! side), [`membership`] (who belongs to the group), [`election_timer`] (when a server stands for
-//! election), [`supervisor`] (a dead core ends the process).
+//! Reading order: [`machine`] (what is replicated), [`handle`] (open, read, watch, stop), `pending`
+//! (a command from its caller to its reply), `proposer` (many commands, one entry, within the
+//! limits of [`batcher`]), [`codec`] (the frozen bytes; the only conversions), [`log_store`] and
+//! [`state_machine`] (openraft's two traits), [`transport`] (what is asked of a wire) with
+//! [`network`] (openraft's side of it) and [`peer`] (the receiving side), [`membership`] (who
+//! belongs to the group), `election_timer` (when a server stands for election), `supervisor` (a
+//! dead core ends the process).
 //!
 //! Absent on purpose: what a command means (`muster-state`), who may send it (`api`), bytes and
 //! connections between servers (`peers`), wall-clock reads outside [`clock`].
@@ -25,7 +27,6 @@ pub mod codec;
 mod election_events;
 mod election_timer;
 mod error;
-pub mod fleet;
 pub mod handle;
 mod leadership;
 mod log_cache;
@@ -58,8 +59,7 @@ pub mod types;
 pub use changes::{Changes, Update};
 pub use clock::{Clock, SystemClock};
 pub use error::{ForwardError, OpenError, ProposeError, ReadError};
-pub use fleet::Fleet;
-pub use handle::Consensus;
+pub use handle::{Consensus, Opening, open};
 pub use machine::{Applied, Machine};
 pub use membership::MembershipError;
 pub use options::{Options, Timings};

@@ -1,8 +1,7 @@
-//! What runs beside openraft: the tasks, the queues into them, and the order in which all of it
-//! ends.
+//! What runs beside openraft: the tasks, and the order in which all of it ends.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use muster_storage::directory::DataDirectory;
@@ -14,17 +13,15 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{JoinError, JoinHandle};
 use tokio_util::sync::CancellationToken;
 
-use super::batcher;
 use super::clock::keeper::Timekeeper;
 use super::election_events::ElectionEvents;
 use super::election_timer::ElectionTimer;
-use super::error::ProposeError;
 use super::leadership::Leadership;
 use super::machine::Machine;
 use super::network::Expecting;
 use super::options::Timings;
 use super::peer_liveness::PeerLiveness;
-use super::pending::{PendingProposals, Waiting};
+use super::pending::{CommandQueue, PendingProposals};
 use super::proposer::{ARRIVED_MAX, Arrived, Proposer};
 use super::reads::{READS_MAX, Reads};
 use super::state_machine::Shared;
@@ -34,34 +31,6 @@ use super::types::Raft;
 
 /// How long each part may take to stop before the others go on without it.
 pub(super) const STOP_WAIT_MAX: Duration = Duration::from_secs(10);
-
-/// The ways into the tasks, until they are closed.
-pub(super) struct Queues<M: Machine> {
-    proposals: RwLock<Option<mpsc::Sender<Waiting<M>>>>,
-    reads: mpsc::Sender<oneshot::Sender<()>>,
-}
-
-impl<M: Machine> Queues<M> {
-    /// Hands a command to the proposer.
-    pub(super) fn propose(&self, waiting: Waiting<M>) -> Result<(), ProposeError> {
-        let proposals = self.proposals.read().unwrap_or_else(PoisonError::into_inner);
-        let proposals = proposals.as_ref().ok_or(ProposeError::Unavailable)?;
-        // There is as much room in the queue as there are units, so it is never full.
-        proposals.try_send(waiting).map_err(|_| ProposeError::Unavailable)
-    }
-
-    /// Waits for the next round of reads; nothing if this server stops.
-    pub(super) async fn catch_up(&self) -> Option<()> {
-        let (reader, caught_up) = oneshot::channel();
-        self.reads.send(reader).await.ok()?;
-        caught_up.await.ok()
-    }
-
-    /// Takes no more commands.
-    pub(super) fn close(&self) {
-        self.proposals.write().unwrap_or_else(PoisonError::into_inner).take();
-    }
-}
 
 /// What is on the disk, and who owns it.
 pub(super) struct Disk {
@@ -81,7 +50,7 @@ pub(super) struct Parts {
 }
 
 impl Parts {
-    /// Waits until everything that was proposed is answered. Close the queues before.
+    /// Waits until everything that was proposed is answered. Close the queue before.
     pub(super) async fn answer_what_waits(&mut self) {
         self.closing.cancel();
         ended("the proposer", &mut self.proposer).await;
@@ -149,7 +118,8 @@ pub(super) struct Tasks<'a, M: Machine> {
 
 /// The ways into the tasks, what they tell, and the tasks.
 pub(super) struct Started<M: Machine> {
-    pub(super) queues: Queues<M>,
+    pub(super) queue: CommandQueue<M>,
+    pub(super) readers: mpsc::Sender<oneshot::Sender<()>>,
     pub(super) arrivals: mpsc::Sender<Arrived<M>>,
     pub(super) leadership: watch::Receiver<Option<u64>>,
     /// Set while leadership is being handed over.
@@ -166,7 +136,7 @@ impl<M: Machine> Tasks<'_, M> {
         snapshots: Snapshots,
         disk: Disk,
     ) -> Started<M> {
-        let (proposals, local) = mpsc::channel(batcher::ROOM_BYTES / batcher::ROOM_UNIT_BYTES);
+        let (commands, local) = CommandQueue::new();
         let (arrivals, arrived) = mpsc::channel(ARRIVED_MAX);
         let (readers, queue) = mpsc::channel(READS_MAX);
         let (term, leadership) = watch::channel(None);
@@ -212,14 +182,13 @@ impl<M: Machine> Tasks<'_, M> {
             closing,
             stopping,
         };
-        let queues = Queues { proposals: RwLock::new(Some(proposals)), reads: readers };
         let running = Running {
             parts: Mutex::new(Some(parts)),
             raft: self.raft.clone(),
             runtime: Handle::current(),
             process: process::simulated(),
         };
-        Started { queues, arrivals, leadership, handing_over, running }
+        Started { queue: commands, readers, arrivals, leadership, handing_over, running }
     }
 }
 

@@ -1,20 +1,106 @@
-//! This server's proposals without a reply. Replies come with the log: when an entry is applied,
-//! the callers of this server's proposals in it are answered. So a caller that has its reply can
-//! also read what it wrote, on any server.
+//! A command from its caller to its reply: it is queued, packed into a proposal, and answered.
+//!
+//! Replies come with the log: when an entry is applied, the callers of this server's proposals in
+//! it are answered. So a caller that has its reply can also read what it wrote, on any server.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU8, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::time::Duration;
 
 use muster_state::planted::{Bug, is_planted};
-use tokio::sync::{OwnedSemaphorePermit, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
+use super::batcher;
 use super::client_sessions::ClientSessions;
 use super::codec::{self, Rendered};
 use super::error::ProposeError;
+use super::handle::Consensus;
 use super::machine::Machine;
 use super::proposal::{Outcome, Proposal, ProposalId, WINDOW};
 use super::types::ServerId;
+
+impl<M: Machine> Consensus<M> {
+    /// Proposes one command and waits for its reply, at most for `within`; on any server of the
+    /// group. It is carried out once, and what it wrote can be read here when the reply is there.
+    ///
+    /// # Errors
+    /// [`ProposeError`]; [`ProposeError::may_retry`] says which leave no doubt that nothing
+    /// happened.
+    pub async fn propose(&self, command: M::Command, within: Duration) -> Result<M::Reply, ProposeError> {
+        self.propose_fenced(None, command, within).await
+    }
+
+    /// The same with a fence, for work that only the leader of that term does: if the term is over
+    /// when the command is applied, it is not carried out.
+    ///
+    /// # Errors
+    /// [`ProposeError::Fenced`] and those of [`Consensus::propose`].
+    pub async fn propose_fenced(
+        &self,
+        fence: Option<u64>,
+        command: M::Command,
+        within: Duration,
+    ) -> Result<M::Reply, ProposeError> {
+        let limit = batcher::COMMAND_BYTES_MAX;
+        let command = Rendered::new(command).map_err(|_| ProposeError::Malformed)?;
+        let bytes = command.bytes();
+        if bytes > limit {
+            return Err(ProposeError::TooLarge { bytes, limit });
+        }
+        let room = self.queue().room.clone().try_acquire_many_owned(batcher::room_units(bytes));
+        let room = room.map_err(|_| ProposeError::Overloaded)?;
+        let (reply, answer) = oneshot::channel();
+        let cancellation = Arc::new(Cancellation::default());
+        let caller = Caller { reply, cancellation: cancellation.clone(), _room: room };
+        self.queue().push(Waiting { command, fence, caller })?;
+        let answered = tokio::time::timeout(within, answer).await;
+        match answered {
+            Ok(Ok(answer)) => answer,
+            // It left, and came to nothing that is known: nobody can say.
+            _ if !is_planted(Bug::UnknownTakenForNothing) && !cancellation.cancel() => Err(ProposeError::TimedOut),
+            Ok(Err(_)) => Err(ProposeError::Unavailable),
+            Err(_) if !self.is_led(within) => Err(ProposeError::NoLeader),
+            Err(_) => Err(ProposeError::Overloaded),
+        }
+    }
+
+    /// Whether anybody leads, as far as this server knows. If it leads itself, a majority must have
+    /// answered it `within`: one that was cut off stays a leader in its own eyes, and nothing
+    /// leaves it.
+    fn is_led(&self, within: Duration) -> bool {
+        let status = self.status();
+        let has_majority = status.quorum_ack_age_ms.is_some_and(|silent_ms| Duration::from_millis(silent_ms) < within);
+        status.leader.is_some_and(|leader| leader != status.id || has_majority)
+    }
+}
+
+/// The queue of commands for the proposer, until it is closed.
+pub(super) struct CommandQueue<M: Machine> {
+    /// Units of [`batcher::ROOM_BYTES`] that no waiting command holds.
+    pub(super) room: Arc<Semaphore>,
+    sender: RwLock<Option<mpsc::Sender<Waiting<M>>>>,
+}
+
+impl<M: Machine> CommandQueue<M> {
+    /// Returns the queue and the proposer's end of it.
+    pub(super) fn new() -> (Self, mpsc::Receiver<Waiting<M>>) {
+        let units = batcher::ROOM_BYTES / batcher::ROOM_UNIT_BYTES;
+        let (sender, receiver) = mpsc::channel(units);
+        (Self { room: Arc::new(Semaphore::new(units)), sender: RwLock::new(Some(sender)) }, receiver)
+    }
+
+    fn push(&self, waiting: Waiting<M>) -> Result<(), ProposeError> {
+        let sender = self.sender.read().unwrap_or_else(PoisonError::into_inner);
+        // It has a place for each unit of room, so it is never full.
+        sender.as_ref().and_then(|sender| sender.try_send(waiting).ok()).ok_or(ProposeError::Unavailable)
+    }
+
+    /// Takes no more commands.
+    pub(super) fn close(&self) {
+        self.sender.write().unwrap_or_else(PoisonError::into_inner).take();
+    }
+}
 
 /// A command that is in no proposal yet.
 pub(super) struct Waiting<M: Machine> {
@@ -27,9 +113,9 @@ pub(super) struct Waiting<M: Machine> {
 /// Who waits for a reply.
 pub(super) struct Caller<M: Machine> {
     pub(super) reply: oneshot::Sender<Result<M::Reply, ProposeError>>,
-    pub(super) cancellation: Arc<Cancellation>,
-    /// Its share of [`super::batcher::ROOM_BYTES`], until it is answered.
-    pub(super) _room: OwnedSemaphorePermit,
+    cancellation: Arc<Cancellation>,
+    /// Its share of [`batcher::ROOM_BYTES`], until it is answered.
+    _room: OwnedSemaphorePermit,
 }
 
 impl<M: Machine> Caller<M> {
@@ -49,7 +135,7 @@ impl<M: Machine> Caller<M> {
 
 /// Lets a caller cancel its command as long as the command was not sent.
 #[derive(Debug, Default)]
-pub(super) struct Cancellation(AtomicU8);
+struct Cancellation(AtomicU8);
 
 impl Cancellation {
     const QUEUED: u8 = 0;
@@ -57,7 +143,7 @@ impl Cancellation {
     const CANCELLED: u8 = 2;
 
     /// Cancels the command. Returns false if it was sent before: it may yet be carried out.
-    pub(super) fn cancel(&self) -> bool {
+    fn cancel(&self) -> bool {
         self.swap(Self::QUEUED, Self::CANCELLED)
     }
 

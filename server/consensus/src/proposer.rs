@@ -13,27 +13,35 @@
 //! once.
 
 mod batch_delay;
-mod sending;
+mod forwarding;
+mod in_flight;
+mod role;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use muster_state::planted::{Bug, is_planted};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::append_queue::CoreTurn;
+use super::batcher::EntrySize;
 use super::clock::keeper::Timekeeper;
-use super::error::ForwardError;
+use super::codec;
+use super::error::{ForwardError, ProposeError};
 use super::machine::Machine;
 use super::network::Expecting;
 use super::pending::{PendingProposals, Waiting};
 use super::proposal::{Forwarded, Proposal};
 use super::state_machine::Shared;
 use super::transport::Transport;
-use super::types::{LogId, Peer, Raft, ServerId, ServerMetrics};
+use super::types::{LogId, Raft, ServerMetrics};
 use batch_delay::BatchDelay;
-use sending::{EntryEnd, ForwardOutcome, Writing};
+use forwarding::ForwardOutcome;
+use in_flight::{ENTRY_WITHIN, EntryEnd, Waiter, Writing};
+use role::KnownLeader;
 
 /// Entries under way at once: while one is, the commands for the next gather.
 const ENTRIES_IN_FLIGHT: usize = 1;
@@ -58,16 +66,8 @@ pub(super) struct Arrived<M: Machine> {
     pub(super) done: oneshot::Sender<Result<Forwarded, ForwardError>>,
 }
 
-/// Who leads, as this server sees it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum KnownLeader {
-    /// This server, in this term, and its state holds all that was committed before.
-    Leads(u64),
-    /// Another.
-    Follows(ServerId, Peer),
-    /// Nobody.
-    Nobody,
-}
+/// The proposals of one entry, each with its fence.
+type Proposals<M> = Vec<(Option<u64>, Proposal<M>)>;
 
 /// What the task needs.
 pub(super) struct Proposer<M: Machine> {
@@ -166,70 +166,108 @@ impl<M: Machine> Running<M> {
         }
     }
 
-    /// Nobody is owed anything, or nobody can give it.
-    fn is_idle(&self) -> bool {
-        let nothing_waits = self.queued.is_empty() && self.parts.local.is_empty() && self.parts.pending.is_empty();
-        self.role == KnownLeader::Nobody || nothing_waits && self.entries.is_empty()
-    }
-
-    /// Lets go of commands that were given up while nobody leads: they would take the room of those
-    /// that are not.
-    fn tidy(&mut self) {
-        while let Ok(waiting) = self.parts.local.try_recv() {
-            self.queued.push_back(waiting);
-        }
-        self.queued.retain(|waiting| !waiting.caller.reply.is_closed());
-    }
-
-    /// Takes nothing more from other servers: they would keep this one from ever having answered
-    /// everything. They try again.
-    fn close_to_others(&mut self) {
-        self.parts.arrived.close();
-        while let Some(arrived) = self.held.take().or_else(|| self.parts.arrived.try_recv().ok()) {
-            // Its sender may have given up.
-            let _ = arrived.done.send(Err(ForwardError::Unavailable));
-        }
-    }
-
-    /// Sees who leads now. What this server wrote as a leader that it is no more may or may not be
-    /// in the log.
-    fn look_around(&mut self) {
-        let role = self.role_now();
-        if role != self.role {
-            self.role = role;
-            self.paused_until = None;
-            self.abandon_entries();
-        }
-        if self.role == KnownLeader::Nobody {
-            self.tidy();
-        }
-        if self.parts.closing.is_cancelled() {
-            self.close_to_others();
-        }
-        if self.paused_until.is_some_and(|until| until <= Instant::now()) {
-            self.paused_until = None;
-        }
-        if !matches!(self.role, KnownLeader::Leads(_))
-            && let Some(arrived) = self.held.take()
-        {
-            let leader = self.group.borrow().current_leader;
-            let _ = arrived.done.send(Err(ForwardError::NotLeader { leader }));
-        }
-    }
-
-    fn role_now(&mut self) -> KnownLeader {
-        let leads = *self.parts.leadership.borrow_and_update();
-        let handing_over = *self.parts.handing_over.borrow_and_update();
-        let group = self.group.borrow_and_update();
-        match (leads, group.current_leader) {
-            (Some(_), _) if handing_over => KnownLeader::Nobody,
-            (Some(term), _) => KnownLeader::Leads(term),
-            (None, Some(leader)) if leader != group.id => {
-                let peer = group.membership_config.membership().get_node(&leader);
-                peer.map_or(KnownLeader::Nobody, |peer| KnownLeader::Follows(leader, peer.clone()))
+    /// Sends as much as there is and as may be under way.
+    async fn send_what_waits(&mut self) {
+        self.goes_at = None;
+        while self.may_send() && !self.waits_for_more() {
+            let waiting = self.waiting();
+            let sent = match self.role.clone() {
+                KnownLeader::Leads(term) => self.write_entry(term).await,
+                KnownLeader::Follows(leader, peer) => self.forward_proposal(leader, peer),
+                KnownLeader::Nobody => false,
+            };
+            if !sent {
+                return;
             }
-            _ => KnownLeader::Nobody,
+            self.batch_delay.sent(waiting.saturating_sub(self.waiting()));
         }
+    }
+
+    /// Puts what waits into one entry and hands it to openraft. False if nothing waits.
+    async fn write_entry(&mut self, term: u64) -> bool {
+        let (mut proposals, mut waiters, mut size) = (Vec::new(), Vec::new(), EntrySize::default());
+        // In turns, so that neither starves the other when there is more than an entry takes.
+        self.own_first = !self.own_first;
+        if self.own_first {
+            self.add_own(term, &mut size, &mut proposals, &mut waiters);
+        }
+        self.add_arrived(&mut size, &mut proposals, &mut waiters);
+        if !self.own_first {
+            self.add_own(term, &mut size, &mut proposals, &mut waiters);
+        }
+        if proposals.is_empty() {
+            return false;
+        }
+        let batch = codec::batch(self.parts.time.stamp(), &proposals);
+        let appended = batch.appended();
+        let until = Instant::now() + ENTRY_WITHIN;
+        match self.parts.raft.client_write_ff(batch).await {
+            Ok(answer) => {
+                self.entries.push_back(Writing { answer, appended, waiters, until, turn: CoreTurn::default() })
+            }
+            // The core is gone; this task ends with the next turn.
+            Err(_) => self.answer_waiters(waiters, &EntryEnd::Unknown),
+        }
+        true
+    }
+
+    fn add_own(&mut self, term: u64, size: &mut EntrySize, proposals: &mut Proposals<M>, waiters: &mut Vec<Waiter>) {
+        while let Some(sequence) = self.again.pop_first() {
+            let Some((fence, proposal)) = self.parts.pending.send(sequence) else { continue };
+            if fence.is_some_and(|fence| fence != term) {
+                self.parts.pending.refuse(sequence, &ProposeError::Fenced);
+            } else if size.add(1, proposal.commands().len(), proposal.bytes()) {
+                proposals.push((fence, proposal));
+                waiters.push(Waiter::Own(sequence));
+            } else {
+                self.again.insert(sequence);
+                return;
+            }
+        }
+        while self.parts.pending.has_room() {
+            let Some((fence, waiting)) = self.take_batch(Some(term), size) else { return };
+            let sequence = self.parts.pending.pack(fence, waiting);
+            let Some(sent) = self.parts.pending.send(sequence) else { continue };
+            proposals.push(sent);
+            waiters.push(Waiter::Own(sequence));
+        }
+    }
+
+    fn add_arrived(&mut self, size: &mut EntrySize, proposals: &mut Proposals<M>, waiters: &mut Vec<Waiter>) {
+        while let Some(arrived) = self.held.take().or_else(|| self.parts.arrived.try_recv().ok()) {
+            let Arrived { proposal, done } = arrived;
+            if done.is_closed() {
+                // Its sender waits no longer, and sends it again if it must.
+                continue;
+            }
+            if !size.add(1, proposal.commands().len(), proposal.bytes()) {
+                self.held = Some(Arrived { proposal, done });
+                return;
+            }
+            self.parts.expecting.note(proposal.id.server);
+            proposals.push((None, proposal));
+            waiters.push(Waiter::Peer(done));
+        }
+    }
+
+    /// Takes waiting commands with the same fence, as many as fit. Refuses those with a fence of
+    /// another term than `term`.
+    fn take_batch(&mut self, term: Option<u64>, size: &mut EntrySize) -> Option<(Option<u64>, Vec<Waiting<M>>)> {
+        let mut taken: Option<(Option<u64>, Vec<Waiting<M>>)> = None;
+        while let Some(waiting) = self.next_waiting() {
+            if waiting.fence.is_some() && waiting.fence != term && !is_planted(Bug::FenceIgnored) {
+                waiting.caller.answer(Err(ProposeError::Fenced));
+                continue;
+            }
+            let alike = taken.as_ref().is_none_or(|(fence, _)| *fence == waiting.fence);
+            let proposals = usize::from(taken.is_none());
+            if !alike || !size.add(proposals, 1, waiting.command.bytes()) {
+                self.queued.push_front(waiting);
+                break;
+            }
+            taken.get_or_insert_with(|| (waiting.fence, Vec::new())).1.push(waiting);
+        }
+        taken
     }
 
     /// Whether there is a place for one more entry or proposal of this server's own.
@@ -271,7 +309,7 @@ impl<M: Machine> Running<M> {
             ended = forward_ends.recv() => {
                 ended.map_or(Event::CoreGone, |(sequence, outcome)| Event::ForwardEnded(sequence, outcome))
             }
-            ended = sending::front(&parts.raft, entries) => Event::EntryEnded(ended),
+            ended = in_flight::front(&parts.raft, entries) => Event::EntryEnded(ended),
             changed = parts.leadership.changed() => if changed.is_ok() { Event::Look } else { Event::CoreGone },
             changed = parts.handing_over.changed() => if changed.is_ok() { Event::Look } else { Event::CoreGone },
             changed = group.changed() => if changed.is_ok() { Event::Look } else { Event::CoreGone },

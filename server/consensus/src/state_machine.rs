@@ -1,35 +1,39 @@
-//! openraft's state machine: applies entries in memory, saves and installs snapshots.
+//! openraft's state machine: applies committed entries to the state in memory, and answers those
+//! who wait for them. The fleet's [`State`] is made a [`Machine`] here.
 //!
 //! State is not durable by itself: at start it is rebuilt from the newest whole snapshot and the
 //! log after it.
+
+mod snapshot;
 
 use std::collections::BTreeSet;
 use std::io::Cursor;
 use std::sync::{Arc, OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use muster_state::Stamp;
 use muster_state::planted::{Bug, is_planted};
-use muster_storage::process::{EndOnPanic, blocking, end};
-use muster_storage::{
-    self,
-    snapshots::{self, Snapshots},
-};
+use muster_state::version::{self, Version};
+use muster_state::{Change, CommandEnvelope, Refusal, Reply, Stamp, State};
+use muster_storage::process::{self, EndOnPanic, blocking, end};
+use muster_storage::snapshots::Snapshots;
 use openraft::storage::RaftStateMachine;
-use openraft::{EntryPayload, RaftSnapshotBuilder, StorageIOError};
+use openraft::{EntryPayload, StorageIOError};
+use sha2::Sha256;
 use tokio::sync::watch;
 
 use super::changes::{Changes, Update, Watchers};
 use super::client_sessions::ClientSessions;
+use super::clock::{Clock as _, SystemClock};
 use super::codec;
 use super::error::OpenError;
 use super::log_progress::LogProgress;
-use super::machine::Machine;
+use super::machine::{Applied, Machine};
 use super::pending::PendingProposals;
 use super::proposal::Outcome;
 use super::state_hash::{Checkpoint, StateHashes};
 use super::types::{
     Entry, LogId, Membership, Part, ServerId, Snapshot, SnapshotMeta, StorageError, StoredMembership, TypeConfig,
 };
+use snapshot::{SnapshotBuilder, reaches, restore, save, unsaved};
 
 /// State and how far it got, shared between the applying task and readers.
 pub struct Shared<M: Machine> {
@@ -249,14 +253,6 @@ impl<M: Machine> StateMachine<M> {
     }
 }
 
-fn restore<M: Machine>(meta: &SnapshotMeta, state: &[u8]) -> Result<Current<M>, codec::Error> {
-    let (sessions, left, machine) = codec::parse_state::<M>(state)?;
-    let machine = M::from_snapshot(machine).map_err(|detail| codec::Error::form("a snapshot's state", detail))?;
-    let membership = meta.last_membership.clone();
-    let (last_applied, hashes) = (meta.last_log_id, StateHashes::after(meta.last_log_id.map(|id| id.index)));
-    Ok(Current { machine, last_applied, membership, left, sessions, hashes })
-}
-
 impl<M: Machine> RaftStateMachine<TypeConfig<M>> for StateMachine<M> {
     type SnapshotBuilder = SnapshotBuilder<M>;
 
@@ -318,49 +314,52 @@ impl<M: Machine> RaftStateMachine<TypeConfig<M>> for StateMachine<M> {
     }
 }
 
-/// Renders and saves one snapshot beside the running machine.
-pub struct SnapshotBuilder<M: Machine> {
-    current: Arc<Current<M>>,
-    snapshots: Snapshots,
-    saved: watch::Sender<Option<u64>>,
-}
+impl Machine for State {
+    type Command = CommandEnvelope;
+    type Reply = Result<Reply, Refusal>;
+    type Change = Change;
 
-impl<M: Machine> RaftSnapshotBuilder<TypeConfig<M>> for SnapshotBuilder<M> {
-    async fn build_snapshot(&mut self) -> Result<Snapshot<M>, StorageError> {
-        let current = self.current.clone();
-        let meta = codec::snapshot_meta(current.last_applied, current.membership.clone());
-        let rendered = blocking(move || {
-            let machine = current.machine.to_snapshot().map_err(|detail| codec::Error::form("the state", detail))?;
-            codec::render_state(&current.sessions, &current.left, &machine)
-        });
-        let state = rendered.await.map_err(|error| unsaved(&meta, &error))?;
-        save(self.snapshots.clone(), &meta, state.clone()).await;
-        reaches(&self.saved, meta.last_log_id);
-        Ok(Snapshot::<M> { meta, snapshot: Box::new(Cursor::new(state)) })
+    fn apply(&mut self, _index: u64, stamp: Stamp, envelope: CommandEnvelope) -> Applied<Self::Reply, Change> {
+        let muster_state::Applied { reply, changes } = Self::apply(self, planted_time(stamp), envelope);
+        Applied { reply, changes }
+    }
+
+    fn needed(envelope: &CommandEnvelope) -> Version {
+        version::needed(&envelope.command)
+    }
+
+    fn check_version(&self) -> Result<(), String> {
+        self.version.check().map_err(|unknown| unknown.to_string())
+    }
+
+    fn latest(&self) -> Stamp {
+        Stamp { now_ms: self.now_ms }
+    }
+
+    fn hash_changed(&self, changes: &BTreeSet<Change>, hash: &mut Sha256) {
+        Self::hash_changed(self, changes, hash);
+    }
+
+    fn hash_part(&self, part: u64, hash: &mut Sha256) {
+        Self::hash_part(self, part, hash);
+    }
+
+    fn to_snapshot(&self) -> Result<Vec<u8>, String> {
+        Self::to_snapshot(self).map_err(|error| error.to_string())
+    }
+
+    fn from_snapshot(bytes: &[u8]) -> Result<Self, String> {
+        Self::from_snapshot(bytes).map_err(|error| error.to_string())
     }
 }
 
-/// Durable on return: only then may openraft purge the log. A disk that fails ends the process at
-/// once; told through openraft it would end it too, but others would be acknowledged meanwhile.
-fn save(snapshots: Snapshots, meta: &SnapshotMeta, state: Vec<u8>) -> impl Future<Output = ()> + Send + use<> {
-    let index = meta.last_log_id.map_or(0, |id| id.index);
-    let snapshot = snapshots::Snapshot { index, meta: codec::render_meta(meta), state };
-    let saved = move || snapshots.save(&snapshot).unwrap_or_else(|error| muster_storage::end("a snapshot", &error));
-    blocking(saved)
-}
-
-/// A snapshot up to this entry is durable. One that a leader sent may have overtaken it.
-fn reaches(saved: &watch::Sender<Option<u64>>, last: Option<LogId>) {
-    let index = last.map(|id| id.index);
-    saved.send_if_modified(|saved| {
-        let is_further = *saved < index;
-        *saved = (*saved).max(index);
-        is_further
-    });
-}
-
-fn unsaved(meta: &SnapshotMeta, error: &(impl std::error::Error + 'static)) -> StorageError {
-    StorageIOError::write_snapshot(Some(meta.signature()), error).into()
+/// The entry's time, unless a bug is planted.
+fn planted_time(stamp: Stamp) -> Stamp {
+    if is_planted(Bug::ClockInApply) {
+        return Stamp { now_ms: SystemClock.now_ms() };
+    }
+    let chance = process::simulated().filter(|_| is_planted(Bug::ChanceInApply));
+    chance.map_or(stamp, |process| Stamp { now_ms: stamp.now_ms + process.random() % 2 })
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 use muster_consensus::mesh::{LONG, Mesh, until};
-use muster_consensus::{Consensus, Options, Peer, ServerId, fleet};
+use muster_consensus::{Consensus, Options, Peer, ServerId};
 use muster_secrets::seal::SealKey;
 use muster_state::{Bytes, Reason, command::*, record::ServerUrls, version};
 use muster_storage::process::Simulated;
@@ -67,7 +67,7 @@ fn mk_record(server: u8) -> RecordServer {
 
 async fn open(mesh: &Mesh<State>, id: ServerId) -> Server {
     let home = tempfile::tempdir().unwrap();
-    let consensus = fleet::open(Options::new(home.path(), id), Arc::new(mesh.end(id))).await.unwrap();
+    let consensus = muster_consensus::open(Options::new(home.path(), id), Arc::new(mesh.end(id))).await.unwrap();
     mesh.connect(id, consensus.peer());
     let ledger = Ledger::new(consensus.clone());
     Server { consensus, ledger, process: Arc::default(), _home: home }

@@ -6,7 +6,7 @@ use rustls::{pki_types::UnixTime, time_provider::TimeProvider};
 
 use crate::ledger::Ledger;
 
-/// [`Ledger::clock_ms`]: a server whose own clock has leapt goes on letting in whom the others
+/// `Ledger::clock_ms`: a server whose own clock has leapt goes on letting in whom the others
 /// let in.
 pub struct FleetClock(pub Ledger);
 

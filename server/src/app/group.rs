@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use anyhow::Context as _;
-use muster_consensus::{Consensus, Peer, fleet};
+use muster_consensus::{Consensus, Peer};
 use muster_state::State;
 use muster_trust::CurrentVerifier;
 use rustls::time_provider::TimeProvider;
@@ -47,7 +47,7 @@ pub(super) async fn open(config: &Config, id: u64) -> anyhow::Result<Group> {
     let (access, memory) = (RaftAccess::default(), Memory::default());
     let client = Client::new(access.clone(), memory.clone());
     let options = muster_consensus::Options::new(&config.server.data_dir, id);
-    let consensus = fleet::open(options, Arc::new(client.clone())).await?;
+    let consensus = muster_consensus::open(options, Arc::new(client.clone())).await?;
     let ledger = Ledger::new(consensus.clone());
     Ok(Group { consensus, ledger, client, access, memory, hangs_up: CancellationToken::new() })
 }

@@ -80,7 +80,7 @@ pub(super) async fn run(stage: Stage, sessions: Sessions, reporter: HealthReport
         tick.tick().await;
         let HealthInputs { sealed, ledger, shown, serves } = stage.0.borrow().clone();
         metrics::sealed(sealed.is_some());
-        let status = ledger.as_ref().map(Ledger::status);
+        let status = ledger.as_ref().map(|ledger| ledger.status());
         let silence = ledger.as_ref().and_then(Ledger::unconfirmed_for).filter(|_| serves);
         let mut checks = checks(status.as_ref(), sealed, serves, silence);
         if let (Some(ledger), Some(status), Some(shown)) = (&ledger, &status, shown) {

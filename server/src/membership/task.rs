@@ -73,15 +73,15 @@ async fn carry_out(server: &Server, steps: Vec<Step>, told: &mut String) -> bool
 }
 
 async fn take(server: &Server, step: &Step) -> Result<(), OperationError> {
-    let (ledger, group) = (&server.ledger, server.ledger.group());
+    let ledger = &server.ledger;
     let peer = |address: &String| Peer { address: address.clone() };
     match step {
-        Step::FinishJoint => group.finish_joint().await?,
-        Step::HandOver { to } => group.hand_over_leadership(*to).await?,
-        Step::AddLearner { server, address } => group.add_learner(*server, peer(address)).await?,
-        Step::SetAddress { server, address } => group.set_peer(*server, peer(address)).await?,
-        Step::ChangeVoters(voters) => group.change_voters(voters.clone()).await?,
-        Step::RemoveMember(server) => group.remove(*server).await?,
+        Step::FinishJoint => ledger.finish_joint().await?,
+        Step::HandOver { to } => ledger.hand_over_leadership(*to).await?,
+        Step::AddLearner { server, address } => ledger.add_learner(*server, peer(address)).await?,
+        Step::SetAddress { server, address } => ledger.set_peer(*server, peer(address)).await?,
+        Step::ChangeVoters(voters) => ledger.change_voters(voters.clone()).await?,
+        Step::RemoveMember(server) => ledger.remove(*server).await?,
         Step::HandDataKeys(to) => hand_data_keys::run(server, *to).await?,
         Step::StartEpoch => drop(start_epoch::run(server, None).await?),
         Step::ResealSecrets => reseal_secrets::run(server).await?,

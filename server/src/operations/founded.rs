@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use muster_consensus::{Consensus, NoPeers, fleet};
+use muster_consensus::{Consensus, NoPeers};
 use muster_secrets::pki::{CurrentAnchors, LeafTerms};
 use muster_secrets::seal::{OwnKeys, SealKey};
 use muster_state::State;
@@ -37,7 +37,8 @@ pub(crate) struct Founded {
 impl Founded {
     pub(crate) async fn start(places: UrlSettings) -> Self {
         let home = tempfile::tempdir().unwrap();
-        let consensus = fleet::open(muster_consensus::Options::new(home.path(), 1), Arc::new(NoPeers)).await.unwrap();
+        let consensus =
+            muster_consensus::open(muster_consensus::Options::new(home.path(), 1), Arc::new(NoPeers)).await.unwrap();
         consensus.initialize(muster_consensus::Peer { address: "127.0.0.1:1".into() }).await.unwrap();
         consensus.wait_ready(SOON).await.unwrap();
         let ledger = Ledger::new(consensus.clone());

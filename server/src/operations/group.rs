@@ -45,7 +45,7 @@ pub async fn look(server: &Server) -> (Status, Result<(), ReadError>) {
 pub async fn hand_over(server: &Server, to: u64) -> Result<(), OperationError> {
     let own = server.ledger.status();
     if own.role == Role::Leader {
-        return Ok(server.ledger.group().hand_over_leadership(to).await?);
+        return Ok(server.ledger.hand_over_leadership(to).await?);
     }
     let (leader, peer) = other_leader(&own)?;
     match server.peers.hand_over(leader, &peer, to, HAND_OVER_WITHIN).await {
@@ -80,7 +80,7 @@ pub async fn take_snapshot(server: &Server) -> Result<u64, OperationError> {
     if let Some(index) = made() {
         return Ok(index);
     }
-    server.ledger.group().trigger_snapshot().await?;
+    server.ledger.trigger_snapshot().await?;
     let there = async {
         loop {
             if let Some(index) = made() {

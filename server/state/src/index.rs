@@ -10,7 +10,7 @@ use std::{
 };
 
 use crate::{
-    ClusterId, Digest, NodeId, NodeName,
+    ClusterId, Digest, NodeId, NodeName, Refusal, State,
     facts::Facts,
     limits,
     record::{Node, RemovedNode, Role, Standing},
@@ -32,6 +32,32 @@ pub(crate) struct Index {
     queue: BTreeMap<String, usize>,
     queued: usize,
     removed: removed::Removed,
+}
+
+/// Nodes are added, changed and taken away through these, so that the index follows.
+impl State {
+    /// Adds a node.
+    pub(crate) fn put_node(&mut self, node: Node) {
+        self.index.add(&node);
+        self.nodes.insert(node.id.clone(), node);
+    }
+
+    /// Takes a node away.
+    pub(crate) fn take_node(&mut self, id: &NodeId) -> Option<Node> {
+        let node = self.nodes.remove(id)?;
+        self.index.remove(&node);
+        self.left_certified_until_ms = self.left_certified_until_ms.max(node.identity.certified_until_ms());
+        Some(node)
+    }
+
+    /// Changes what a node is known by: its keys, its standing, what it claims.
+    pub(crate) fn change_node<T>(&mut self, id: &NodeId, change: impl FnOnce(&mut Node) -> T) -> Result<T, Refusal> {
+        let node = self.nodes.get_mut(id).ok_or_else(|| Refusal::not_found("node", id))?;
+        self.index.remove(node);
+        let done = change(node);
+        self.index.add(node);
+        Ok(done)
+    }
 }
 
 /// A mark of hardware that no two machines should share, in lower case. The order is that of their

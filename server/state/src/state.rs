@@ -1,4 +1,4 @@
-//! The state itself and the one way in: [`State::apply`], which only dispatches.
+//! The state itself and the one way in: [`State::apply`], which hands each command to its rule.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, Command, CommandEnvelope, NodeId, NodeName, Phase, Reason, Refusal, Reply, TokenId, TypedCommand,
+    audit::Action,
     bytes::Digest,
     command::Request,
     index::Index,
@@ -17,7 +18,7 @@ use crate::{
         Operator, PhaseEntry, RemovedNode, Rollback, ServerRecord, ServerStanding, ServerToken, Standing,
     },
     version::Version,
-    weight::Weight,
+    weight::{Weight, bytes_of},
 };
 
 /// When a command was proposed. Set in one place, by the proposing leader, from what a majority of
@@ -174,6 +175,26 @@ impl State {
         reply
     }
 
+    /// Every command passes here: its version and the size of the state are checked, its own rule
+    /// is applied, and what it changed is noted for the audit log.
+    fn carry_out(&mut self, request: Option<&Request>, command: Command, context: Context) -> Result<Reply, Refusal> {
+        self.check_version(&command)?;
+        self.check_room(&command, context)?;
+        let (bytes, action) = (bytes_of(&command), Action::of(self, request, &command));
+        let made = crate::made::of(request, &command);
+        let reply = command.apply(self, context)?;
+        if !self.changes.is_empty() {
+            if let Some((operator, made)) = made {
+                self.note_made(&operator, made);
+            }
+            if let Some(action) = action {
+                self.audit(action, &reply);
+            }
+            self.note_change(bytes, context);
+        }
+        Ok(reply)
+    }
+
     /// Drops replies that are too old, and the oldest of too many.
     fn forget_replies(&mut self) {
         while let Some((at_ms, key)) = self.replies_by_age.first() {
@@ -190,29 +211,6 @@ impl State {
     pub(crate) fn reindex(&mut self) {
         self.replies_by_age = self.replies.iter().map(|(key, stored)| (stored.at_ms, key.clone())).collect();
         self.index = Index::of(&self.nodes, &self.removed_nodes);
-    }
-
-    /// Adds a node.
-    pub(crate) fn put_node(&mut self, node: Node) {
-        self.index.add(&node);
-        self.nodes.insert(node.id.clone(), node);
-    }
-
-    /// Takes a node away.
-    pub(crate) fn take_node(&mut self, id: &NodeId) -> Option<Node> {
-        let node = self.nodes.remove(id)?;
-        self.index.remove(&node);
-        self.left_certified_until_ms = self.left_certified_until_ms.max(node.identity.certified_until_ms());
-        Some(node)
-    }
-
-    /// Changes what a node is known by: its keys, its standing, what it claims.
-    pub(crate) fn change_node<T>(&mut self, id: &NodeId, change: impl FnOnce(&mut Node) -> T) -> Result<T, Refusal> {
-        let node = self.nodes.get_mut(id).ok_or_else(|| Refusal::not_found("node", id))?;
-        self.index.remove(node);
-        let done = change(node);
-        self.index.add(node);
-        Ok(done)
     }
 
     /// The node of that name in that cluster, without a walk through all of them.

@@ -10,7 +10,7 @@ use std::io;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Command, Refusal, Reply, Request, State, audit::Action, limits, state::Context};
+use crate::{Command, Refusal, State, limits, state::Context};
 
 /// What is known of the size of the state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,32 +68,8 @@ impl Effect {
 }
 
 impl State {
-    /// Carries out a command, if there is room for it.
-    pub(crate) fn carry_out(
-        &mut self,
-        request: Option<&Request>,
-        command: Command,
-        context: Context,
-    ) -> Result<Reply, Refusal> {
-        self.check_version(&command)?;
-        self.check_room(&command, context)?;
-        let (bytes, action) = (bytes_of(&command), Action::of(self, request, &command));
-        let made = crate::made::of(request, &command);
-        let reply = command.apply(self, context)?;
-        if !self.changes.is_empty() {
-            if let Some((operator, made)) = made {
-                self.note_made(&operator, made);
-            }
-            if let Some(action) = action {
-                self.audit(action, &reply);
-            }
-            self.note_change(bytes, context);
-        }
-        Ok(reply)
-    }
-
     /// Refuses a command for which the state is too large.
-    fn check_room(&mut self, command: &Command, Context { now_ms, room }: Context) -> Result<(), Refusal> {
+    pub(crate) fn check_room(&mut self, command: &Command, Context { now_ms, room }: Context) -> Result<(), Refusal> {
         if self.weight.bytes <= Effect::Unasked.limit(room) {
             return Ok(());
         }
@@ -107,7 +83,7 @@ impl State {
     }
 
     /// Notes that a command of so many bytes has changed something.
-    fn note_change(&mut self, bytes: u64, Context { now_ms, room }: Context) {
+    pub(crate) fn note_change(&mut self, bytes: u64, Context { now_ms, room }: Context) {
         self.weight.since = self.weight.since.saturating_add(bytes);
         // Rarely enough that it costs next to nothing beside those commands.
         if self.weight.since >= (room / 64).max(self.weight.bytes / 16) {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use muster_consensus::{NoPeers, Options, fleet};
+use muster_consensus::{NoPeers, Options};
 use muster_secrets::pki::kubeconfig::{Kubeconfig, Login};
 use muster_secrets::seal::{KeySource, OwnKeys, Sealer, Surroundings};
 use muster_server::operations::keyring;
@@ -79,7 +79,7 @@ pub async fn state_of(data_dir: &Path, id: u64) -> Result<State> {
     let copy = tempfile::tempdir()?;
     let copied = copy.path().join("data");
     copy_tree(data_dir, &copied)?;
-    let consensus = fleet::open(Options::new(&copied, id), Arc::new(NoPeers)).await?;
+    let consensus = muster_consensus::open(Options::new(&copied, id), Arc::new(NoPeers)).await?;
     consensus.wait_ready(READY_WITHIN).await.context("the log did not become ready")?;
     let state = consensus.read(State::clone);
     consensus.shutdown().await;

@@ -43,7 +43,7 @@ pub async fn conduct(consensus: Consensus<State>, id: ServerId, start: u64, acti
         muster_storage::process::spawn(async move {
             // Some come late, when another leads or this one does again.
             tokio::time::sleep(PAUSE * (number % 8)).await;
-            let done = consensus.propose_as_leader(term, commands::fenced(&mark), WITHIN).await;
+            let done = consensus.propose_fenced(Some(term), commands::fenced(&mark), WITHIN).await;
             let expected = match done {
                 Ok(Ok(_)) => (1, 1),
                 // Refused, or it surely never was carried out.

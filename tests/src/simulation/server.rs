@@ -5,7 +5,7 @@ use std::future::Future;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use muster_consensus::{Consensus, OpenError, Options, ServerId, Status, fleet};
+use muster_consensus::{Consensus, OpenError, Options, ServerId, Status};
 use muster_state::State;
 use muster_storage::process::spawn_in;
 use tempfile::TempDir;
@@ -120,7 +120,7 @@ impl Server {
             let wire = Wire { from: self.id, network: self.network.clone() };
             (process, self.options(), wire)
         };
-        let opening = spawn_in(process.clone(), fleet::open(options, Arc::new(wire)));
+        let opening = spawn_in(process.clone(), muster_consensus::open(options, Arc::new(wire)));
         match opening.await {
             // It died while it opened.
             Err(_) => Ok(()),

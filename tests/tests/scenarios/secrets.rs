@@ -8,7 +8,7 @@ use std::process::Command;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result, ensure};
-use muster_consensus::{NoPeers, Options, Peer, fleet};
+use muster_consensus::{NoPeers, Options, Peer};
 use muster_tests::secrets::Inventory;
 use muster_tests::{
     ClusterFile, Enrolment, HttpsClient, Machine, Reply, SOON, Sampler, Server, WebAuthority, eventually,
@@ -295,7 +295,7 @@ fn size_of(path: &Path) -> u64 {
 async fn a_scan_that_knows_no_secret_does_not_pass() -> Result<()> {
     let home = tempfile::tempdir()?;
     let data = home.path().join("data");
-    let consensus = fleet::open(Options::new(&data, 1), Arc::new(NoPeers)).await?;
+    let consensus = muster_consensus::open(Options::new(&data, 1), Arc::new(NoPeers)).await?;
     consensus.initialize(Peer { address: "127.0.0.1".to_owned() }).await?;
     consensus.wait_ready(std::time::Duration::from_secs(30)).await?;
     consensus.shutdown().await;

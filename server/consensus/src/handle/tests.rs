@@ -5,7 +5,7 @@ use tempfile::TempDir;
 use super::*;
 use crate::machine::test_machine::{TestMachine, Write};
 use crate::transport::NoPeers;
-use crate::{Clock, Role, Update};
+use crate::{Clock, ProposeError, Role, Update, batcher};
 
 const LONG: Duration = Duration::from_secs(20);
 
@@ -142,11 +142,11 @@ async fn a_command_beyond_the_bound_is_refused_and_the_largest_is_not() {
 async fn more_waiting_commands_than_there_is_room_for_are_refused_at_once() {
     let home = tempfile::tempdir().unwrap();
     let consensus = open(&home).await;
-    let taken = consensus.inner.room.clone().try_acquire_many_owned(4096).unwrap();
+    let taken = consensus.inner.queue.room.clone().try_acquire_many_owned(4096).unwrap();
     assert_eq!(write(&consensus, "a").await, Err(ProposeError::Overloaded));
     drop(taken);
     assert_eq!(write(&consensus, "a").await, Ok(1));
-    assert_eq!(consensus.inner.room.available_permits(), 4096, "an answered command gives its room back");
+    assert_eq!(consensus.inner.queue.room.available_permits(), 4096, "an answered command gives its room back");
     consensus.shutdown().await;
 }
 
@@ -234,8 +234,8 @@ async fn a_leader_may_act_in_its_own_term_only() {
     let home = tempfile::tempdir().unwrap();
     let consensus = open(&home).await;
     let term = consensus.leadership().wait_for(Option::is_some).await.unwrap().unwrap();
-    assert_eq!(consensus.propose_as_leader(term, Write::new("a"), LONG).await, Ok(1));
-    let late = consensus.propose_as_leader(term - 1, Write::new("b"), LONG).await;
+    assert_eq!(consensus.propose_fenced(Some(term), Write::new("a"), LONG).await, Ok(1));
+    let late = consensus.propose_fenced(Some(term - 1), Write::new("b"), LONG).await;
     assert_eq!(late, Err(ProposeError::Fenced));
     assert_eq!(texts(&consensus), ["a"]);
     let mut leadership = consensus.leadership();

@@ -1,5 +1,3 @@
-use tokio::sync::Semaphore;
-
 use super::*;
 use crate::machine::test_machine::{TestMachine, Write};
 

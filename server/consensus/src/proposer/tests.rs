@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use super::*;
 use crate::machine::test_machine::{TestMachine, Write};
 use crate::mesh::{Group, LONG, peer, texts, until, write};
-use crate::{Consensus, ProposeError, Role as Standing};
+use crate::{Consensus, Role as Standing};
 
 const MANY: u64 = 1_000_000;
 const SOON: Duration = Duration::from_millis(300);
@@ -162,7 +162,7 @@ async fn a_leader_in_a_minority_may_not_act_and_what_it_did_late_is_refused_by_t
     group.mesh.isolate(1);
     let late = tokio::spawn({
         let old = old.clone();
-        async move { old.propose_as_leader(term, Write::new("late"), LONG).await }
+        async move { old.propose_fenced(Some(term), Write::new("late"), LONG).await }
     });
     leadership.wait_for(Option::is_none).await.unwrap();
     assert_eq!(old.status().role, Standing::Leader, "as far as it knows");

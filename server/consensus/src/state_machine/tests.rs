@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use openraft::CommittedLeaderId;
+use openraft::{CommittedLeaderId, RaftSnapshotBuilder as _};
 use tempfile::TempDir;
 
 use super::*;

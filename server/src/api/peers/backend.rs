@@ -49,7 +49,7 @@ impl Backend for Server {
     }
 
     async fn hand_over(&self, to: u64) -> Result<(), MembershipError> {
-        self.ledger.group().hand_over_leadership(to).await
+        self.ledger.hand_over_leadership(to).await
     }
 
     async fn enrol(&self, _: u64, proof: ProofAsk) -> Result<Enrolled, SignError> {

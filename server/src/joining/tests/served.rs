@@ -162,7 +162,7 @@ async fn a_token_lets_one_server_ask_and_a_second_one_is_an_alarm() {
 async fn a_host_without_a_token_or_with_one_that_it_made_up_writes_nothing_into_the_log() {
     let served = Served::start().await;
     served.token("aaaaaaaa").await;
-    let last_index = async || served.server.ledger.group().peer().promised().await.unwrap().0;
+    let last_index = async || served.server.ledger.peer().promised().await.unwrap().0;
     let before = last_index().await;
     let guessed = Zeroizing::new(format!("mst-aaaaaaaa-{}", "b".repeat(32)));
     for token in [None, Some(&guessed)] {

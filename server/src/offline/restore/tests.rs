@@ -3,7 +3,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_consensus::{NoPeers, fleet};
+use muster_consensus::NoPeers;
 
 use super::*;
 use crate::operations::restore_fleet::tests::mk_contents;
@@ -31,7 +31,7 @@ impl Host {
 async fn a_server_opens_what_was_restored_as_the_first_of_the_new_fleet() {
     let host = Host::new();
     let restored = fill(&host.config, mk_contents()).await.unwrap();
-    let consensus = fleet::open(Options::new(host.data_dir(), FOUNDER), Arc::new(NoPeers)).await.unwrap();
+    let consensus = muster_consensus::open(Options::new(host.data_dir(), FOUNDER), Arc::new(NoPeers)).await.unwrap();
     consensus.wait_ready(Duration::from_secs(20)).await.unwrap();
     let state = consensus.read(State::clone);
     assert_eq!(state.fleet.as_ref().map(|fleet| &fleet.id), Some(&restored.fleet));

@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
-use muster_consensus::{Consensus, NoPeers, fleet};
+use muster_consensus::{Consensus, NoPeers};
 use muster_proto::admin::v1::{
     ApplyClusterRequest, ApproveNodeRequest, ListNodesRequest, Node, NodeRequest,
     admin_service_server::AdminService as _,
@@ -60,7 +60,8 @@ impl Served {
 
     /// Another server of the fleet, one that does not vote: it belongs to no group yet.
     pub(super) async fn relay(&self, home: &std::path::Path) -> (Admin, Consensus<muster_state::State>) {
-        let consensus = fleet::open(muster_consensus::Options::new(home, 2), Arc::new(NoPeers)).await.unwrap();
+        let consensus =
+            muster_consensus::open(muster_consensus::Options::new(home, 2), Arc::new(NoPeers)).await.unwrap();
         let server = Server { ledger: Ledger::new(consensus.clone()), ..self.server().clone() };
         (Admin { server }, consensus)
     }

@@ -1,0 +1,112 @@
+//! A server that follows sends its proposals to the leader.
+
+use std::time::Duration;
+
+use muster_storage::process;
+use tokio::sync::watch;
+
+use super::{REFUSED_PAUSE, Running};
+use crate::batcher::EntrySize;
+use crate::error::{ForwardError, ProposeError};
+use crate::machine::Machine;
+use crate::proposal::Forwarded;
+use crate::transport::{TransportError, in_time};
+use crate::types::{Peer, ServerId, ServerMetrics};
+
+/// How long the leader may take over a proposal before it is sent again. A leader that is gone is
+/// noticed sooner.
+const FORWARD_WITHIN: Duration = Duration::from_secs(5);
+
+/// After a leader was not reached, or had no room.
+const UNREACHED_PAUSE: Duration = Duration::from_millis(50);
+
+/// How it went to forward a proposal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ForwardOutcome {
+    /// The leader has carried it out.
+    CarriedOut,
+    /// The leader did not take it.
+    Refused,
+    /// Some server may have it in its log.
+    Unknown,
+    /// No leader will ever take it.
+    Malformed,
+}
+
+impl<M: Machine> Running<M> {
+    /// Sends one proposal to the leader. False if nothing waits.
+    pub(super) fn forward_proposal(&mut self, leader: ServerId, peer: Peer) -> bool {
+        let Some(sequence) = self.again.pop_first().or_else(|| self.pack_for_leader()) else { return false };
+        let Some((fence, proposal)) = self.parts.pending.send(sequence) else { return true };
+        if fence.is_some() {
+            self.parts.pending.refuse(sequence, &ProposeError::Fenced);
+            return true;
+        }
+        self.parts.pending.is_sent(sequence);
+        self.forwarding += 1;
+        let (transport, group, ended) = (self.parts.transport.clone(), self.group.clone(), self.forwards_ended.clone());
+        process::spawn(async move {
+            let (mut here, mut there) = (group.clone(), group);
+            let answer = tokio::select! {
+                biased;
+                answer = in_time(FORWARD_WITHIN, transport.forward(leader, &peer, proposal, FORWARD_WITHIN)) => Some(answer),
+                () = moved(&mut there, leader) => None,
+            };
+            let (outcome, pause) = forward_outcome(answer.as_ref());
+            // A new leader is worth an attempt at once.
+            let _ = tokio::time::timeout(pause, moved(&mut here, leader)).await;
+            // There is room for each, and a task that has ended needs none.
+            let _ = ended.send((sequence, outcome)).await;
+        });
+        true
+    }
+
+    fn pack_for_leader(&mut self) -> Option<u64> {
+        if !self.parts.pending.has_room() {
+            return None;
+        }
+        let (fence, waiting) = self.take_batch(None, &mut EntrySize::default())?;
+        Some(self.parts.pending.pack(fence, waiting))
+    }
+
+    pub(super) fn forward_ended(&mut self, sequence: u64, outcome: ForwardOutcome) {
+        self.forwarding -= 1;
+        let pending = &self.parts.pending;
+        match outcome {
+            // It is answered, or will be with the entries that are on their way here.
+            ForwardOutcome::CarriedOut => return,
+            ForwardOutcome::Refused => {}
+            ForwardOutcome::Unknown => pending.may_be_in_a_log(sequence),
+            ForwardOutcome::Malformed => return pending.refuse(sequence, &ProposeError::Malformed),
+        }
+        self.again.insert(sequence);
+    }
+}
+
+/// Waits until somebody else leads than `leader`, or nobody.
+async fn moved(group: &mut watch::Receiver<ServerMetrics>, leader: ServerId) {
+    // A core that is gone leads nobody either.
+    let _ = group.wait_for(|group| group.current_leader != Some(leader)).await;
+}
+
+/// Returns what the answer to a forwarded proposal means, and how long to wait before it is sent
+/// again. Without an answer the leader has changed.
+fn forward_outcome(
+    answer: Option<&Result<Result<Forwarded, ForwardError>, TransportError>>,
+) -> (ForwardOutcome, Duration) {
+    match answer {
+        Some(Ok(Ok(_))) => (ForwardOutcome::CarriedOut, Duration::ZERO),
+        Some(Ok(Err(ForwardError::NotLeader { .. } | ForwardError::Unavailable))) => {
+            (ForwardOutcome::Refused, REFUSED_PAUSE)
+        }
+        Some(Ok(Err(ForwardError::Overloaded)) | Err(TransportError::Refused(_) | TransportError::TooLarge { .. })) => {
+            (ForwardOutcome::Refused, UNREACHED_PAUSE)
+        }
+        Some(Ok(Err(ForwardError::Malformed))) => (ForwardOutcome::Malformed, Duration::ZERO),
+        Some(Ok(Err(ForwardError::Unknown))) => (ForwardOutcome::Unknown, REFUSED_PAUSE),
+        Some(Err(TransportError::Unreachable(_) | TransportError::TimedOut)) => {
+            (ForwardOutcome::Unknown, UNREACHED_PAUSE)
+        }
+        None => (ForwardOutcome::Unknown, Duration::ZERO),
+    }
+}

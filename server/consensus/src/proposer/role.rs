@@ -1,0 +1,87 @@
+//! Who leads, and what becomes of waiting commands when that changes or this server stops.
+
+use tokio::time::Instant;
+
+use super::Running;
+use crate::error::ForwardError;
+use crate::machine::Machine;
+use crate::types::{Peer, ServerId};
+
+/// Who leads, as this server sees it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum KnownLeader {
+    /// This server, in this term, and its state holds all that was committed before.
+    Leads(u64),
+    /// Another.
+    Follows(ServerId, Peer),
+    /// Nobody.
+    Nobody,
+}
+
+impl<M: Machine> Running<M> {
+    /// Nobody is owed anything, or nobody can give it.
+    pub(super) fn is_idle(&self) -> bool {
+        let nothing_waits = self.queued.is_empty() && self.parts.local.is_empty() && self.parts.pending.is_empty();
+        self.role == KnownLeader::Nobody || nothing_waits && self.entries.is_empty()
+    }
+
+    /// Lets go of commands that were given up while nobody leads: they would take the room of those
+    /// that are not.
+    fn tidy(&mut self) {
+        while let Ok(waiting) = self.parts.local.try_recv() {
+            self.queued.push_back(waiting);
+        }
+        self.queued.retain(|waiting| !waiting.caller.reply.is_closed());
+    }
+
+    /// Takes nothing more from other servers: they would keep this one from ever having answered
+    /// everything. They try again.
+    fn close_to_others(&mut self) {
+        self.parts.arrived.close();
+        while let Some(arrived) = self.held.take().or_else(|| self.parts.arrived.try_recv().ok()) {
+            // Its sender may have given up.
+            let _ = arrived.done.send(Err(ForwardError::Unavailable));
+        }
+    }
+
+    /// Sees who leads now. What this server wrote as a leader that it is no more may or may not be
+    /// in the log.
+    pub(super) fn look_around(&mut self) {
+        let role = self.role_now();
+        if role != self.role {
+            self.role = role;
+            self.paused_until = None;
+            self.abandon_entries();
+        }
+        if self.role == KnownLeader::Nobody {
+            self.tidy();
+        }
+        if self.parts.closing.is_cancelled() {
+            self.close_to_others();
+        }
+        if self.paused_until.is_some_and(|until| until <= Instant::now()) {
+            self.paused_until = None;
+        }
+        if !matches!(self.role, KnownLeader::Leads(_))
+            && let Some(arrived) = self.held.take()
+        {
+            let leader = self.group.borrow().current_leader;
+            let _ = arrived.done.send(Err(ForwardError::NotLeader { leader }));
+        }
+    }
+
+    fn role_now(&mut self) -> KnownLeader {
+        let leads = *self.parts.leadership.borrow_and_update();
+        let handing_over = *self.parts.handing_over.borrow_and_update();
+        let group = self.group.borrow_and_update();
+        match (leads, group.current_leader) {
+            (Some(_), _) if handing_over => KnownLeader::Nobody,
+            (Some(term), _) => KnownLeader::Leads(term),
+            (None, Some(leader)) if leader != group.id => {
+                let peer = group.membership_config.membership().get_node(&leader);
+                peer.map_or(KnownLeader::Nobody, |peer| KnownLeader::Follows(leader, peer.clone()))
+            }
+            _ => KnownLeader::Nobody,
+        }
+    }
+}

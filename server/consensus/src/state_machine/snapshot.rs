@@ -1,0 +1,72 @@
+//! Makes a snapshot of the state and saves it, and makes the state of a snapshot.
+
+use std::io::Cursor;
+use std::sync::Arc;
+
+use muster_storage::process::blocking;
+use muster_storage::snapshots::{self, Snapshots};
+use openraft::{RaftSnapshotBuilder, StorageIOError};
+use tokio::sync::watch;
+
+use super::Current;
+use crate::codec;
+use crate::machine::Machine;
+use crate::state_hash::StateHashes;
+use crate::types::{LogId, Snapshot, SnapshotMeta, StorageError, TypeConfig};
+
+pub(super) fn restore<M: Machine>(meta: &SnapshotMeta, state: &[u8]) -> Result<Current<M>, codec::Error> {
+    let (sessions, left, machine) = codec::parse_state::<M>(state)?;
+    let machine = M::from_snapshot(machine).map_err(|detail| codec::Error::form("a snapshot's state", detail))?;
+    let membership = meta.last_membership.clone();
+    let (last_applied, hashes) = (meta.last_log_id, StateHashes::after(meta.last_log_id.map(|id| id.index)));
+    Ok(Current { machine, last_applied, membership, left, sessions, hashes })
+}
+
+/// Renders and saves one snapshot beside the running machine.
+pub struct SnapshotBuilder<M: Machine> {
+    pub(super) current: Arc<Current<M>>,
+    pub(super) snapshots: Snapshots,
+    pub(super) saved: watch::Sender<Option<u64>>,
+}
+
+impl<M: Machine> RaftSnapshotBuilder<TypeConfig<M>> for SnapshotBuilder<M> {
+    async fn build_snapshot(&mut self) -> Result<Snapshot<M>, StorageError> {
+        let current = self.current.clone();
+        let meta = codec::snapshot_meta(current.last_applied, current.membership.clone());
+        let rendered = blocking(move || {
+            let machine = current.machine.to_snapshot().map_err(|detail| codec::Error::form("the state", detail))?;
+            codec::render_state(&current.sessions, &current.left, &machine)
+        });
+        let state = rendered.await.map_err(|error| unsaved(&meta, &error))?;
+        save(self.snapshots.clone(), &meta, state.clone()).await;
+        reaches(&self.saved, meta.last_log_id);
+        Ok(Snapshot::<M> { meta, snapshot: Box::new(Cursor::new(state)) })
+    }
+}
+
+/// Durable on return: only then may openraft purge the log. A disk that fails ends the process at
+/// once; told through openraft it would end it too, but others would be acknowledged meanwhile.
+pub(super) fn save(
+    snapshots: Snapshots,
+    meta: &SnapshotMeta,
+    state: Vec<u8>,
+) -> impl Future<Output = ()> + Send + use<> {
+    let index = meta.last_log_id.map_or(0, |id| id.index);
+    let snapshot = snapshots::Snapshot { index, meta: codec::render_meta(meta), state };
+    let saved = move || snapshots.save(&snapshot).unwrap_or_else(|error| muster_storage::end("a snapshot", &error));
+    blocking(saved)
+}
+
+/// A snapshot up to this entry is durable. One that a leader sent may have overtaken it.
+pub(super) fn reaches(saved: &watch::Sender<Option<u64>>, last: Option<LogId>) {
+    let index = last.map(|id| id.index);
+    saved.send_if_modified(|saved| {
+        let is_further = *saved < index;
+        *saved = (*saved).max(index);
+        is_further
+    });
+}
+
+pub(super) fn unsaved(meta: &SnapshotMeta, error: &(impl std::error::Error + 'static)) -> StorageError {
+    StorageIOError::write_snapshot(Some(meta.signature()), error).into()
+}
