@@ -1,0 +1,2518 @@
+impl serde::Serialize for Challenge {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.nonce.is_empty() {
+            len += 1;
+        }
+        if !self.fleet.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.Challenge", len)?;
+        if !self.nonce.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("nonce", pbjson::private::base64::encode(&self.nonce).as_str())?;
+        }
+        if !self.fleet.is_empty() {
+            struct_ser.serialize_field("fleet", &self.fleet)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Challenge {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "nonce",
+            "fleet",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Nonce,
+            Fleet,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "nonce" => Ok(GeneratedField::Nonce),
+                            "fleet" => Ok(GeneratedField::Fleet),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Challenge;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.enrolment.v1.Challenge")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Challenge, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut nonce__ = None;
+                let mut fleet__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Nonce => {
+                            if nonce__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nonce"));
+                            }
+                            nonce__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Fleet => {
+                            if fleet__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("fleet"));
+                            }
+                            fleet__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(Challenge {
+                    nonce: nonce__.unwrap_or_default(),
+                    fleet: fleet__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.enrolment.v1.Challenge", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for EnrolRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.message.is_some() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.EnrolRequest", len)?;
+        if let Some(v) = self.message.as_ref() {
+            match v {
+                enrol_request::Message::Hello(v) => {
+                    struct_ser.serialize_field("hello", v)?;
+                }
+                enrol_request::Message::Proof(v) => {
+                    struct_ser.serialize_field("proof", v)?;
+                }
+            }
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for EnrolRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "hello",
+            "proof",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Hello,
+            Proof,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "hello" => Ok(GeneratedField::Hello),
+                            "proof" => Ok(GeneratedField::Proof),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = EnrolRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.enrolment.v1.EnrolRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<EnrolRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut message__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Hello => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("hello"));
+                            }
+                            message__ = map_.next_value::<::std::option::Option<_>>()?.map(enrol_request::Message::Hello)
+;
+                        }
+                        GeneratedField::Proof => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("proof"));
+                            }
+                            message__ = map_.next_value::<::std::option::Option<_>>()?.map(enrol_request::Message::Proof)
+;
+                        }
+                    }
+                }
+                Ok(EnrolRequest {
+                    message: message__,
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.enrolment.v1.EnrolRequest", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for EnrolResponse {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.message.is_some() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.EnrolResponse", len)?;
+        if let Some(v) = self.message.as_ref() {
+            match v {
+                enrol_response::Message::Challenge(v) => {
+                    struct_ser.serialize_field("challenge", v)?;
+                }
+                enrol_response::Message::Pending(v) => {
+                    struct_ser.serialize_field("pending", v)?;
+                }
+                enrol_response::Message::Issued(v) => {
+                    struct_ser.serialize_field("issued", v)?;
+                }
+                enrol_response::Message::Refused(v) => {
+                    struct_ser.serialize_field("refused", v)?;
+                }
+            }
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for EnrolResponse {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "challenge",
+            "pending",
+            "issued",
+            "refused",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Challenge,
+            Pending,
+            Issued,
+            Refused,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "challenge" => Ok(GeneratedField::Challenge),
+                            "pending" => Ok(GeneratedField::Pending),
+                            "issued" => Ok(GeneratedField::Issued),
+                            "refused" => Ok(GeneratedField::Refused),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = EnrolResponse;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.enrolment.v1.EnrolResponse")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<EnrolResponse, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut message__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Challenge => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("challenge"));
+                            }
+                            message__ = map_.next_value::<::std::option::Option<_>>()?.map(enrol_response::Message::Challenge)
+;
+                        }
+                        GeneratedField::Pending => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pending"));
+                            }
+                            message__ = map_.next_value::<::std::option::Option<_>>()?.map(enrol_response::Message::Pending)
+;
+                        }
+                        GeneratedField::Issued => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("issued"));
+                            }
+                            message__ = map_.next_value::<::std::option::Option<_>>()?.map(enrol_response::Message::Issued)
+;
+                        }
+                        GeneratedField::Refused => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("refused"));
+                            }
+                            message__ = map_.next_value::<::std::option::Option<_>>()?.map(enrol_response::Message::Refused)
+;
+                        }
+                    }
+                }
+                Ok(EnrolResponse {
+                    message: message__,
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.enrolment.v1.EnrolResponse", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for Hello {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.agent_version.is_empty() {
+            len += 1;
+        }
+        if self.protocol != 0 {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.Hello", len)?;
+        if !self.agent_version.is_empty() {
+            struct_ser.serialize_field("agentVersion", &self.agent_version)?;
+        }
+        if self.protocol != 0 {
+            struct_ser.serialize_field("protocol", &self.protocol)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Hello {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "agent_version",
+            "agentVersion",
+            "protocol",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            AgentVersion,
+            Protocol,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "agentVersion" | "agent_version" => Ok(GeneratedField::AgentVersion),
+                            "protocol" => Ok(GeneratedField::Protocol),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Hello;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.enrolment.v1.Hello")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Hello, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut agent_version__ = None;
+                let mut protocol__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::AgentVersion => {
+                            if agent_version__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("agentVersion"));
+                            }
+                            agent_version__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Protocol => {
+                            if protocol__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("protocol"));
+                            }
+                            protocol__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(Hello {
+                    agent_version: agent_version__.unwrap_or_default(),
+                    protocol: protocol__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.enrolment.v1.Hello", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for Issued {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.node_id.is_empty() {
+            len += 1;
+        }
+        if !self.fleet.is_empty() {
+            len += 1;
+        }
+        if !self.certificate_chain.is_empty() {
+            len += 1;
+        }
+        if !self.fleet_root.is_empty() {
+            len += 1;
+        }
+        if !self.node_urls.is_empty() {
+            len += 1;
+        }
+        if self.generation != 0 {
+            len += 1;
+        }
+        if !self.enrolment_urls.is_empty() {
+            len += 1;
+        }
+        if !self.former_root.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.Issued", len)?;
+        if !self.node_id.is_empty() {
+            struct_ser.serialize_field("nodeId", &self.node_id)?;
+        }
+        if !self.fleet.is_empty() {
+            struct_ser.serialize_field("fleet", &self.fleet)?;
+        }
+        if !self.certificate_chain.is_empty() {
+            struct_ser.serialize_field("certificateChain", &self.certificate_chain.iter().map(pbjson::private::base64::encode).collect::<Vec<_>>())?;
+        }
+        if !self.fleet_root.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("fleetRoot", pbjson::private::base64::encode(&self.fleet_root).as_str())?;
+        }
+        if !self.node_urls.is_empty() {
+            struct_ser.serialize_field("nodeUrls", &self.node_urls)?;
+        }
+        if self.generation != 0 {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("generation", ToString::to_string(&self.generation).as_str())?;
+        }
+        if !self.enrolment_urls.is_empty() {
+            struct_ser.serialize_field("enrolmentUrls", &self.enrolment_urls)?;
+        }
+        if !self.former_root.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("formerRoot", pbjson::private::base64::encode(&self.former_root).as_str())?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Issued {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "node_id",
+            "nodeId",
+            "fleet",
+            "certificate_chain",
+            "certificateChain",
+            "fleet_root",
+            "fleetRoot",
+            "node_urls",
+            "nodeUrls",
+            "generation",
+            "enrolment_urls",
+            "enrolmentUrls",
+            "former_root",
+            "formerRoot",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            NodeId,
+            Fleet,
+            CertificateChain,
+            FleetRoot,
+            NodeUrls,
+            Generation,
+            EnrolmentUrls,
+            FormerRoot,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "nodeId" | "node_id" => Ok(GeneratedField::NodeId),
+                            "fleet" => Ok(GeneratedField::Fleet),
+                            "certificateChain" | "certificate_chain" => Ok(GeneratedField::CertificateChain),
+                            "fleetRoot" | "fleet_root" => Ok(GeneratedField::FleetRoot),
+                            "nodeUrls" | "node_urls" => Ok(GeneratedField::NodeUrls),
+                            "generation" => Ok(GeneratedField::Generation),
+                            "enrolmentUrls" | "enrolment_urls" => Ok(GeneratedField::EnrolmentUrls),
+                            "formerRoot" | "former_root" => Ok(GeneratedField::FormerRoot),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Issued;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.enrolment.v1.Issued")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Issued, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut node_id__ = None;
+                let mut fleet__ = None;
+                let mut certificate_chain__ = None;
+                let mut fleet_root__ = None;
+                let mut node_urls__ = None;
+                let mut generation__ = None;
+                let mut enrolment_urls__ = None;
+                let mut former_root__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::NodeId => {
+                            if node_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodeId"));
+                            }
+                            node_id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Fleet => {
+                            if fleet__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("fleet"));
+                            }
+                            fleet__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::CertificateChain => {
+                            if certificate_chain__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("certificateChain"));
+                            }
+                            certificate_chain__ = 
+                                Some(map_.next_value::<Vec<::pbjson::private::BytesDeserialize<_>>>()?
+                                    .into_iter().map(|x| x.0).collect())
+                            ;
+                        }
+                        GeneratedField::FleetRoot => {
+                            if fleet_root__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("fleetRoot"));
+                            }
+                            fleet_root__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::NodeUrls => {
+                            if node_urls__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodeUrls"));
+                            }
+                            node_urls__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Generation => {
+                            if generation__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("generation"));
+                            }
+                            generation__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::EnrolmentUrls => {
+                            if enrolment_urls__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("enrolmentUrls"));
+                            }
+                            enrolment_urls__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::FormerRoot => {
+                            if former_root__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("formerRoot"));
+                            }
+                            former_root__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(Issued {
+                    node_id: node_id__.unwrap_or_default(),
+                    fleet: fleet__.unwrap_or_default(),
+                    certificate_chain: certificate_chain__.unwrap_or_default(),
+                    fleet_root: fleet_root__.unwrap_or_default(),
+                    node_urls: node_urls__.unwrap_or_default(),
+                    generation: generation__.unwrap_or_default(),
+                    enrolment_urls: enrolment_urls__.unwrap_or_default(),
+                    former_root: former_root__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.enrolment.v1.Issued", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for JoinServerResponse {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.message.is_some() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.JoinServerResponse", len)?;
+        if let Some(v) = self.message.as_ref() {
+            match v {
+                join_server_response::Message::Challenge(v) => {
+                    struct_ser.serialize_field("challenge", v)?;
+                }
+                join_server_response::Message::Pending(v) => {
+                    struct_ser.serialize_field("pending", v)?;
+                }
+                join_server_response::Message::Admitted(v) => {
+                    struct_ser.serialize_field("admitted", v)?;
+                }
+                join_server_response::Message::Refused(v) => {
+                    struct_ser.serialize_field("refused", v)?;
+                }
+            }
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for JoinServerResponse {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "challenge",
+            "pending",
+            "admitted",
+            "refused",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Challenge,
+            Pending,
+            Admitted,
+            Refused,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "challenge" => Ok(GeneratedField::Challenge),
+                            "pending" => Ok(GeneratedField::Pending),
+                            "admitted" => Ok(GeneratedField::Admitted),
+                            "refused" => Ok(GeneratedField::Refused),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = JoinServerResponse;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.enrolment.v1.JoinServerResponse")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<JoinServerResponse, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut message__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Challenge => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("challenge"));
+                            }
+                            message__ = map_.next_value::<::std::option::Option<_>>()?.map(join_server_response::Message::Challenge)
+;
+                        }
+                        GeneratedField::Pending => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pending"));
+                            }
+                            message__ = map_.next_value::<::std::option::Option<_>>()?.map(join_server_response::Message::Pending)
+;
+                        }
+                        GeneratedField::Admitted => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("admitted"));
+                            }
+                            message__ = map_.next_value::<::std::option::Option<_>>()?.map(join_server_response::Message::Admitted)
+;
+                        }
+                        GeneratedField::Refused => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("refused"));
+                            }
+                            message__ = map_.next_value::<::std::option::Option<_>>()?.map(join_server_response::Message::Refused)
+;
+                        }
+                    }
+                }
+                Ok(JoinServerResponse {
+                    message: message__,
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.enrolment.v1.JoinServerResponse", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for KnownServer {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.id != 0 {
+            len += 1;
+        }
+        if !self.peer_address.is_empty() {
+            len += 1;
+        }
+        if !self.enrolment_urls.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.KnownServer", len)?;
+        if self.id != 0 {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("id", ToString::to_string(&self.id).as_str())?;
+        }
+        if !self.peer_address.is_empty() {
+            struct_ser.serialize_field("peerAddress", &self.peer_address)?;
+        }
+        if !self.enrolment_urls.is_empty() {
+            struct_ser.serialize_field("enrolmentUrls", &self.enrolment_urls)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for KnownServer {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "id",
+            "peer_address",
+            "peerAddress",
+            "enrolment_urls",
+            "enrolmentUrls",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Id,
+            PeerAddress,
+            EnrolmentUrls,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "id" => Ok(GeneratedField::Id),
+                            "peerAddress" | "peer_address" => Ok(GeneratedField::PeerAddress),
+                            "enrolmentUrls" | "enrolment_urls" => Ok(GeneratedField::EnrolmentUrls),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = KnownServer;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.enrolment.v1.KnownServer")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<KnownServer, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut id__ = None;
+                let mut peer_address__ = None;
+                let mut enrolment_urls__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Id => {
+                            if id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("id"));
+                            }
+                            id__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::PeerAddress => {
+                            if peer_address__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("peerAddress"));
+                            }
+                            peer_address__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::EnrolmentUrls => {
+                            if enrolment_urls__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("enrolmentUrls"));
+                            }
+                            enrolment_urls__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(KnownServer {
+                    id: id__.unwrap_or_default(),
+                    peer_address: peer_address__.unwrap_or_default(),
+                    enrolment_urls: enrolment_urls__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.enrolment.v1.KnownServer", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for Pending {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.node_id.is_empty() {
+            len += 1;
+        }
+        if !self.key_fingerprint.is_empty() {
+            len += 1;
+        }
+        if !self.message.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.Pending", len)?;
+        if !self.node_id.is_empty() {
+            struct_ser.serialize_field("nodeId", &self.node_id)?;
+        }
+        if !self.key_fingerprint.is_empty() {
+            struct_ser.serialize_field("keyFingerprint", &self.key_fingerprint)?;
+        }
+        if !self.message.is_empty() {
+            struct_ser.serialize_field("message", &self.message)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Pending {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "node_id",
+            "nodeId",
+            "key_fingerprint",
+            "keyFingerprint",
+            "message",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            NodeId,
+            KeyFingerprint,
+            Message,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "nodeId" | "node_id" => Ok(GeneratedField::NodeId),
+                            "keyFingerprint" | "key_fingerprint" => Ok(GeneratedField::KeyFingerprint),
+                            "message" => Ok(GeneratedField::Message),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Pending;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.enrolment.v1.Pending")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Pending, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut node_id__ = None;
+                let mut key_fingerprint__ = None;
+                let mut message__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::NodeId => {
+                            if node_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodeId"));
+                            }
+                            node_id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::KeyFingerprint => {
+                            if key_fingerprint__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("keyFingerprint"));
+                            }
+                            key_fingerprint__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Message => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("message"));
+                            }
+                            message__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(Pending {
+                    node_id: node_id__.unwrap_or_default(),
+                    key_fingerprint: key_fingerprint__.unwrap_or_default(),
+                    message: message__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.enrolment.v1.Pending", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for Phase {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        let variant = match self {
+            Self::Unspecified => "Unspecified",
+            Self::Discovered => "Discovered",
+            Self::PendingApproval => "PendingApproval",
+            Self::Denied => "Denied",
+            Self::Approved => "Approved",
+            Self::Preflight => "Preflight",
+            Self::WaitingForInit => "WaitingForInit",
+            Self::Initialising => "Initialising",
+            Self::WaitingForCustodian => "WaitingForCustodian",
+            Self::Preparing => "Preparing",
+            Self::WaitingForEtcdPermit => "WaitingForEtcdPermit",
+            Self::JoiningEtcd => "JoiningEtcd",
+            Self::Joining => "Joining",
+            Self::WaitingForNodeReady => "WaitingForNodeReady",
+            Self::Ready => "Ready",
+            Self::Failed => "Failed",
+            Self::Locked => "Locked",
+        };
+        serializer.serialize_str(variant)
+    }
+}
+impl<'de> serde::Deserialize<'de> for Phase {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "Unspecified",
+            "Discovered",
+            "PendingApproval",
+            "Denied",
+            "Approved",
+            "Preflight",
+            "WaitingForInit",
+            "Initialising",
+            "WaitingForCustodian",
+            "Preparing",
+            "WaitingForEtcdPermit",
+            "JoiningEtcd",
+            "Joining",
+            "WaitingForNodeReady",
+            "Ready",
+            "Failed",
+            "Locked",
+        ];
+
+        struct GeneratedVisitor;
+
+        impl serde::de::Visitor<'_> for GeneratedVisitor {
+            type Value = Phase;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                write!(formatter, "expected one of: {:?}", &FIELDS)
+            }
+
+            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
+                    })
+            }
+
+            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
+                    })
+            }
+
+            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                match value {
+                    "Unspecified" => Ok(Phase::Unspecified),
+                    "Discovered" => Ok(Phase::Discovered),
+                    "PendingApproval" => Ok(Phase::PendingApproval),
+                    "Denied" => Ok(Phase::Denied),
+                    "Approved" => Ok(Phase::Approved),
+                    "Preflight" => Ok(Phase::Preflight),
+                    "WaitingForInit" => Ok(Phase::WaitingForInit),
+                    "Initialising" => Ok(Phase::Initialising),
+                    "WaitingForCustodian" => Ok(Phase::WaitingForCustodian),
+                    "Preparing" => Ok(Phase::Preparing),
+                    "WaitingForEtcdPermit" => Ok(Phase::WaitingForEtcdPermit),
+                    "JoiningEtcd" => Ok(Phase::JoiningEtcd),
+                    "Joining" => Ok(Phase::Joining),
+                    "WaitingForNodeReady" => Ok(Phase::WaitingForNodeReady),
+                    "Ready" => Ok(Phase::Ready),
+                    "Failed" => Ok(Phase::Failed),
+                    "Locked" => Ok(Phase::Locked),
+                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
+                }
+            }
+        }
+        deserializer.deserialize_any(GeneratedVisitor)
+    }
+}
+impl serde::Serialize for Proof {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.statement.is_empty() {
+            len += 1;
+        }
+        if !self.signature.is_empty() {
+            len += 1;
+        }
+        if self.token.is_some() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.Proof", len)?;
+        if !self.statement.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("statement", pbjson::private::base64::encode(&self.statement).as_str())?;
+        }
+        if !self.signature.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("signature", pbjson::private::base64::encode(&self.signature).as_str())?;
+        }
+        if let Some(v) = self.token.as_ref() {
+            struct_ser.serialize_field("token", v)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Proof {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "statement",
+            "signature",
+            "token",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Statement,
+            Signature,
+            Token,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "statement" => Ok(GeneratedField::Statement),
+                            "signature" => Ok(GeneratedField::Signature),
+                            "token" => Ok(GeneratedField::Token),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Proof;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.enrolment.v1.Proof")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Proof, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut statement__ = None;
+                let mut signature__ = None;
+                let mut token__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Statement => {
+                            if statement__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("statement"));
+                            }
+                            statement__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Signature => {
+                            if signature__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("signature"));
+                            }
+                            signature__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Token => {
+                            if token__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("token"));
+                            }
+                            token__ = map_.next_value()?;
+                        }
+                    }
+                }
+                Ok(Proof {
+                    statement: statement__.unwrap_or_default(),
+                    signature: signature__.unwrap_or_default(),
+                    token: token__,
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.enrolment.v1.Proof", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for Refused {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.reason != 0 {
+            len += 1;
+        }
+        if !self.message.is_empty() {
+            len += 1;
+        }
+        if self.retryable {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.Refused", len)?;
+        if self.reason != 0 {
+            let v = refused::Reason::try_from(self.reason)
+                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.reason)))?;
+            struct_ser.serialize_field("reason", &v)?;
+        }
+        if !self.message.is_empty() {
+            struct_ser.serialize_field("message", &self.message)?;
+        }
+        if self.retryable {
+            struct_ser.serialize_field("retryable", &self.retryable)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Refused {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "reason",
+            "message",
+            "retryable",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Reason,
+            Message,
+            Retryable,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "reason" => Ok(GeneratedField::Reason),
+                            "message" => Ok(GeneratedField::Message),
+                            "retryable" => Ok(GeneratedField::Retryable),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Refused;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.enrolment.v1.Refused")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Refused, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut reason__ = None;
+                let mut message__ = None;
+                let mut retryable__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Reason => {
+                            if reason__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("reason"));
+                            }
+                            reason__ = Some(map_.next_value::<refused::Reason>()? as i32);
+                        }
+                        GeneratedField::Message => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("message"));
+                            }
+                            message__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Retryable => {
+                            if retryable__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("retryable"));
+                            }
+                            retryable__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(Refused {
+                    reason: reason__.unwrap_or_default(),
+                    message: message__.unwrap_or_default(),
+                    retryable: retryable__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.enrolment.v1.Refused", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for refused::Reason {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        let variant = match self {
+            Self::Unspecified => "Unspecified",
+            Self::Other => "Other",
+            Self::TokenUnknown => "TokenUnknown",
+            Self::TokenExpired => "TokenExpired",
+            Self::TokenSpent => "TokenSpent",
+            Self::TokenRevoked => "TokenRevoked",
+            Self::NotYourToken => "NotYourToken",
+            Self::NameTaken => "NameTaken",
+            Self::Denied => "Denied",
+            Self::Locked => "Locked",
+            Self::QueueFull => "QueueFull",
+            Self::NoRoom => "NoRoom",
+            Self::KeyOfAnother => "KeyOfAnother",
+            Self::DuplicateHardware => "DuplicateHardware",
+            Self::BadStatement => "BadStatement",
+            Self::BadCertificateRequest => "BadCertificateRequest",
+            Self::Invalid => "Invalid",
+            Self::NotFound => "NotFound",
+            Self::Exists => "Exists",
+            Self::Unavailable => "Unavailable",
+            Self::Probe => "Probe",
+            Self::ServerTokenUnknown => "ServerTokenUnknown",
+            Self::ServerTokenExpired => "ServerTokenExpired",
+            Self::ServerTokenSpent => "ServerTokenSpent",
+            Self::ServerRemoved => "ServerRemoved",
+            Self::ServerStanding => "ServerStanding",
+            Self::FingerprintDiffers => "FingerprintDiffers",
+            Self::ProgramTooOld => "ProgramTooOld",
+        };
+        serializer.serialize_str(variant)
+    }
+}
+impl<'de> serde::Deserialize<'de> for refused::Reason {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "Unspecified",
+            "Other",
+            "TokenUnknown",
+            "TokenExpired",
+            "TokenSpent",
+            "TokenRevoked",
+            "NotYourToken",
+            "NameTaken",
+            "Denied",
+            "Locked",
+            "QueueFull",
+            "NoRoom",
+            "KeyOfAnother",
+            "DuplicateHardware",
+            "BadStatement",
+            "BadCertificateRequest",
+            "Invalid",
+            "NotFound",
+            "Exists",
+            "Unavailable",
+            "Probe",
+            "ServerTokenUnknown",
+            "ServerTokenExpired",
+            "ServerTokenSpent",
+            "ServerRemoved",
+            "ServerStanding",
+            "FingerprintDiffers",
+            "ProgramTooOld",
+        ];
+
+        struct GeneratedVisitor;
+
+        impl serde::de::Visitor<'_> for GeneratedVisitor {
+            type Value = refused::Reason;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                write!(formatter, "expected one of: {:?}", &FIELDS)
+            }
+
+            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
+                    })
+            }
+
+            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
+                    })
+            }
+
+            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                match value {
+                    "Unspecified" => Ok(refused::Reason::Unspecified),
+                    "Other" => Ok(refused::Reason::Other),
+                    "TokenUnknown" => Ok(refused::Reason::TokenUnknown),
+                    "TokenExpired" => Ok(refused::Reason::TokenExpired),
+                    "TokenSpent" => Ok(refused::Reason::TokenSpent),
+                    "TokenRevoked" => Ok(refused::Reason::TokenRevoked),
+                    "NotYourToken" => Ok(refused::Reason::NotYourToken),
+                    "NameTaken" => Ok(refused::Reason::NameTaken),
+                    "Denied" => Ok(refused::Reason::Denied),
+                    "Locked" => Ok(refused::Reason::Locked),
+                    "QueueFull" => Ok(refused::Reason::QueueFull),
+                    "NoRoom" => Ok(refused::Reason::NoRoom),
+                    "KeyOfAnother" => Ok(refused::Reason::KeyOfAnother),
+                    "DuplicateHardware" => Ok(refused::Reason::DuplicateHardware),
+                    "BadStatement" => Ok(refused::Reason::BadStatement),
+                    "BadCertificateRequest" => Ok(refused::Reason::BadCertificateRequest),
+                    "Invalid" => Ok(refused::Reason::Invalid),
+                    "NotFound" => Ok(refused::Reason::NotFound),
+                    "Exists" => Ok(refused::Reason::Exists),
+                    "Unavailable" => Ok(refused::Reason::Unavailable),
+                    "Probe" => Ok(refused::Reason::Probe),
+                    "ServerTokenUnknown" => Ok(refused::Reason::ServerTokenUnknown),
+                    "ServerTokenExpired" => Ok(refused::Reason::ServerTokenExpired),
+                    "ServerTokenSpent" => Ok(refused::Reason::ServerTokenSpent),
+                    "ServerRemoved" => Ok(refused::Reason::ServerRemoved),
+                    "ServerStanding" => Ok(refused::Reason::ServerStanding),
+                    "FingerprintDiffers" => Ok(refused::Reason::FingerprintDiffers),
+                    "ProgramTooOld" => Ok(refused::Reason::ProgramTooOld),
+                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
+                }
+            }
+        }
+        deserializer.deserialize_any(GeneratedVisitor)
+    }
+}
+impl serde::Serialize for ServerAdmitted {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.server_id != 0 {
+            len += 1;
+        }
+        if !self.fleet.is_empty() {
+            len += 1;
+        }
+        if !self.certificate_chain.is_empty() {
+            len += 1;
+        }
+        if !self.fleet_root.is_empty() {
+            len += 1;
+        }
+        if !self.intermediates.is_empty() {
+            len += 1;
+        }
+        if !self.servers.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.ServerAdmitted", len)?;
+        if self.server_id != 0 {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("serverId", ToString::to_string(&self.server_id).as_str())?;
+        }
+        if !self.fleet.is_empty() {
+            struct_ser.serialize_field("fleet", &self.fleet)?;
+        }
+        if !self.certificate_chain.is_empty() {
+            struct_ser.serialize_field("certificateChain", &self.certificate_chain.iter().map(pbjson::private::base64::encode).collect::<Vec<_>>())?;
+        }
+        if !self.fleet_root.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("fleetRoot", pbjson::private::base64::encode(&self.fleet_root).as_str())?;
+        }
+        if !self.intermediates.is_empty() {
+            let v: std::collections::HashMap<_, _> = self.intermediates.iter()
+                .map(|(k, v)| (k, pbjson::private::base64::encode(v))).collect();
+            struct_ser.serialize_field("intermediates", &v)?;
+        }
+        if !self.servers.is_empty() {
+            struct_ser.serialize_field("servers", &self.servers)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ServerAdmitted {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "server_id",
+            "serverId",
+            "fleet",
+            "certificate_chain",
+            "certificateChain",
+            "fleet_root",
+            "fleetRoot",
+            "intermediates",
+            "servers",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            ServerId,
+            Fleet,
+            CertificateChain,
+            FleetRoot,
+            Intermediates,
+            Servers,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "serverId" | "server_id" => Ok(GeneratedField::ServerId),
+                            "fleet" => Ok(GeneratedField::Fleet),
+                            "certificateChain" | "certificate_chain" => Ok(GeneratedField::CertificateChain),
+                            "fleetRoot" | "fleet_root" => Ok(GeneratedField::FleetRoot),
+                            "intermediates" => Ok(GeneratedField::Intermediates),
+                            "servers" => Ok(GeneratedField::Servers),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ServerAdmitted;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.enrolment.v1.ServerAdmitted")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ServerAdmitted, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut server_id__ = None;
+                let mut fleet__ = None;
+                let mut certificate_chain__ = None;
+                let mut fleet_root__ = None;
+                let mut intermediates__ = None;
+                let mut servers__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::ServerId => {
+                            if server_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("serverId"));
+                            }
+                            server_id__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Fleet => {
+                            if fleet__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("fleet"));
+                            }
+                            fleet__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::CertificateChain => {
+                            if certificate_chain__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("certificateChain"));
+                            }
+                            certificate_chain__ = 
+                                Some(map_.next_value::<Vec<::pbjson::private::BytesDeserialize<_>>>()?
+                                    .into_iter().map(|x| x.0).collect())
+                            ;
+                        }
+                        GeneratedField::FleetRoot => {
+                            if fleet_root__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("fleetRoot"));
+                            }
+                            fleet_root__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Intermediates => {
+                            if intermediates__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("intermediates"));
+                            }
+                            intermediates__ = Some(
+                                map_.next_value::<std::collections::BTreeMap<_, ::pbjson::private::BytesDeserialize<_>>>()?
+                                    .into_iter().map(|(k,v)| (k, v.0)).collect()
+                            );
+                        }
+                        GeneratedField::Servers => {
+                            if servers__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("servers"));
+                            }
+                            servers__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(ServerAdmitted {
+                    server_id: server_id__.unwrap_or_default(),
+                    fleet: fleet__.unwrap_or_default(),
+                    certificate_chain: certificate_chain__.unwrap_or_default(),
+                    fleet_root: fleet_root__.unwrap_or_default(),
+                    intermediates: intermediates__.unwrap_or_default(),
+                    servers: servers__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.enrolment.v1.ServerAdmitted", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for ServerPending {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.server_id != 0 {
+            len += 1;
+        }
+        if !self.key_fingerprint.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.ServerPending", len)?;
+        if self.server_id != 0 {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("serverId", ToString::to_string(&self.server_id).as_str())?;
+        }
+        if !self.key_fingerprint.is_empty() {
+            struct_ser.serialize_field("keyFingerprint", &self.key_fingerprint)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ServerPending {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "server_id",
+            "serverId",
+            "key_fingerprint",
+            "keyFingerprint",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            ServerId,
+            KeyFingerprint,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "serverId" | "server_id" => Ok(GeneratedField::ServerId),
+                            "keyFingerprint" | "key_fingerprint" => Ok(GeneratedField::KeyFingerprint),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ServerPending;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.enrolment.v1.ServerPending")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ServerPending, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut server_id__ = None;
+                let mut key_fingerprint__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::ServerId => {
+                            if server_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("serverId"));
+                            }
+                            server_id__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::KeyFingerprint => {
+                            if key_fingerprint__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("keyFingerprint"));
+                            }
+                            key_fingerprint__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(ServerPending {
+                    server_id: server_id__.unwrap_or_default(),
+                    key_fingerprint: key_fingerprint__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.enrolment.v1.ServerPending", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for ServerStatement {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.nonce.is_empty() {
+            len += 1;
+        }
+        if !self.fleet.is_empty() {
+            len += 1;
+        }
+        if !self.csr_der.is_empty() {
+            len += 1;
+        }
+        if !self.sealing_public_key.is_empty() {
+            len += 1;
+        }
+        if !self.peer_address.is_empty() {
+            len += 1;
+        }
+        if !self.enrolment_urls.is_empty() {
+            len += 1;
+        }
+        if !self.node_urls.is_empty() {
+            len += 1;
+        }
+        if !self.operator_urls.is_empty() {
+            len += 1;
+        }
+        if !self.version.is_empty() {
+            len += 1;
+        }
+        if self.knows_state != 0 {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.ServerStatement", len)?;
+        if !self.nonce.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("nonce", pbjson::private::base64::encode(&self.nonce).as_str())?;
+        }
+        if !self.fleet.is_empty() {
+            struct_ser.serialize_field("fleet", &self.fleet)?;
+        }
+        if !self.csr_der.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("csrDer", pbjson::private::base64::encode(&self.csr_der).as_str())?;
+        }
+        if !self.sealing_public_key.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("sealingPublicKey", pbjson::private::base64::encode(&self.sealing_public_key).as_str())?;
+        }
+        if !self.peer_address.is_empty() {
+            struct_ser.serialize_field("peerAddress", &self.peer_address)?;
+        }
+        if !self.enrolment_urls.is_empty() {
+            struct_ser.serialize_field("enrolmentUrls", &self.enrolment_urls)?;
+        }
+        if !self.node_urls.is_empty() {
+            struct_ser.serialize_field("nodeUrls", &self.node_urls)?;
+        }
+        if !self.operator_urls.is_empty() {
+            struct_ser.serialize_field("operatorUrls", &self.operator_urls)?;
+        }
+        if !self.version.is_empty() {
+            struct_ser.serialize_field("version", &self.version)?;
+        }
+        if self.knows_state != 0 {
+            struct_ser.serialize_field("knowsState", &self.knows_state)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ServerStatement {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "nonce",
+            "fleet",
+            "csr_der",
+            "csrDer",
+            "sealing_public_key",
+            "sealingPublicKey",
+            "peer_address",
+            "peerAddress",
+            "enrolment_urls",
+            "enrolmentUrls",
+            "node_urls",
+            "nodeUrls",
+            "operator_urls",
+            "operatorUrls",
+            "version",
+            "knows_state",
+            "knowsState",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Nonce,
+            Fleet,
+            CsrDer,
+            SealingPublicKey,
+            PeerAddress,
+            EnrolmentUrls,
+            NodeUrls,
+            OperatorUrls,
+            Version,
+            KnowsState,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "nonce" => Ok(GeneratedField::Nonce),
+                            "fleet" => Ok(GeneratedField::Fleet),
+                            "csrDer" | "csr_der" => Ok(GeneratedField::CsrDer),
+                            "sealingPublicKey" | "sealing_public_key" => Ok(GeneratedField::SealingPublicKey),
+                            "peerAddress" | "peer_address" => Ok(GeneratedField::PeerAddress),
+                            "enrolmentUrls" | "enrolment_urls" => Ok(GeneratedField::EnrolmentUrls),
+                            "nodeUrls" | "node_urls" => Ok(GeneratedField::NodeUrls),
+                            "operatorUrls" | "operator_urls" => Ok(GeneratedField::OperatorUrls),
+                            "version" => Ok(GeneratedField::Version),
+                            "knowsState" | "knows_state" => Ok(GeneratedField::KnowsState),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ServerStatement;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.enrolment.v1.ServerStatement")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ServerStatement, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut nonce__ = None;
+                let mut fleet__ = None;
+                let mut csr_der__ = None;
+                let mut sealing_public_key__ = None;
+                let mut peer_address__ = None;
+                let mut enrolment_urls__ = None;
+                let mut node_urls__ = None;
+                let mut operator_urls__ = None;
+                let mut version__ = None;
+                let mut knows_state__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Nonce => {
+                            if nonce__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nonce"));
+                            }
+                            nonce__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Fleet => {
+                            if fleet__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("fleet"));
+                            }
+                            fleet__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::CsrDer => {
+                            if csr_der__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("csrDer"));
+                            }
+                            csr_der__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::SealingPublicKey => {
+                            if sealing_public_key__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("sealingPublicKey"));
+                            }
+                            sealing_public_key__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::PeerAddress => {
+                            if peer_address__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("peerAddress"));
+                            }
+                            peer_address__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::EnrolmentUrls => {
+                            if enrolment_urls__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("enrolmentUrls"));
+                            }
+                            enrolment_urls__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::NodeUrls => {
+                            if node_urls__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodeUrls"));
+                            }
+                            node_urls__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::OperatorUrls => {
+                            if operator_urls__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("operatorUrls"));
+                            }
+                            operator_urls__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Version => {
+                            if version__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("version"));
+                            }
+                            version__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::KnowsState => {
+                            if knows_state__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("knowsState"));
+                            }
+                            knows_state__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(ServerStatement {
+                    nonce: nonce__.unwrap_or_default(),
+                    fleet: fleet__.unwrap_or_default(),
+                    csr_der: csr_der__.unwrap_or_default(),
+                    sealing_public_key: sealing_public_key__.unwrap_or_default(),
+                    peer_address: peer_address__.unwrap_or_default(),
+                    enrolment_urls: enrolment_urls__.unwrap_or_default(),
+                    node_urls: node_urls__.unwrap_or_default(),
+                    operator_urls: operator_urls__.unwrap_or_default(),
+                    version: version__.unwrap_or_default(),
+                    knows_state: knows_state__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.enrolment.v1.ServerStatement", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for Statement {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.nonce.is_empty() {
+            len += 1;
+        }
+        if !self.fleet.is_empty() {
+            len += 1;
+        }
+        if !self.csr_der.is_empty() {
+            len += 1;
+        }
+        if !self.sealing_public_key.is_empty() {
+            len += 1;
+        }
+        if self.facts.is_some() {
+            len += 1;
+        }
+        if !self.certificate.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.Statement", len)?;
+        if !self.nonce.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("nonce", pbjson::private::base64::encode(&self.nonce).as_str())?;
+        }
+        if !self.fleet.is_empty() {
+            struct_ser.serialize_field("fleet", &self.fleet)?;
+        }
+        if !self.csr_der.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("csrDer", pbjson::private::base64::encode(&self.csr_der).as_str())?;
+        }
+        if !self.sealing_public_key.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("sealingPublicKey", pbjson::private::base64::encode(&self.sealing_public_key).as_str())?;
+        }
+        if let Some(v) = self.facts.as_ref() {
+            struct_ser.serialize_field("facts", v)?;
+        }
+        if !self.certificate.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("certificate", pbjson::private::base64::encode(&self.certificate).as_str())?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Statement {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "nonce",
+            "fleet",
+            "csr_der",
+            "csrDer",
+            "sealing_public_key",
+            "sealingPublicKey",
+            "facts",
+            "certificate",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Nonce,
+            Fleet,
+            CsrDer,
+            SealingPublicKey,
+            Facts,
+            Certificate,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "nonce" => Ok(GeneratedField::Nonce),
+                            "fleet" => Ok(GeneratedField::Fleet),
+                            "csrDer" | "csr_der" => Ok(GeneratedField::CsrDer),
+                            "sealingPublicKey" | "sealing_public_key" => Ok(GeneratedField::SealingPublicKey),
+                            "facts" => Ok(GeneratedField::Facts),
+                            "certificate" => Ok(GeneratedField::Certificate),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Statement;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.enrolment.v1.Statement")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Statement, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut nonce__ = None;
+                let mut fleet__ = None;
+                let mut csr_der__ = None;
+                let mut sealing_public_key__ = None;
+                let mut facts__ = None;
+                let mut certificate__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Nonce => {
+                            if nonce__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nonce"));
+                            }
+                            nonce__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Fleet => {
+                            if fleet__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("fleet"));
+                            }
+                            fleet__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::CsrDer => {
+                            if csr_der__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("csrDer"));
+                            }
+                            csr_der__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::SealingPublicKey => {
+                            if sealing_public_key__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("sealingPublicKey"));
+                            }
+                            sealing_public_key__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Facts => {
+                            if facts__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("facts"));
+                            }
+                            facts__ = map_.next_value()?;
+                        }
+                        GeneratedField::Certificate => {
+                            if certificate__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("certificate"));
+                            }
+                            certificate__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(Statement {
+                    nonce: nonce__.unwrap_or_default(),
+                    fleet: fleet__.unwrap_or_default(),
+                    csr_der: csr_der__.unwrap_or_default(),
+                    sealing_public_key: sealing_public_key__.unwrap_or_default(),
+                    facts: facts__,
+                    certificate: certificate__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.enrolment.v1.Statement", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for TokenProof {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.id.is_empty() {
+            len += 1;
+        }
+        if !self.public_key.is_empty() {
+            len += 1;
+        }
+        if !self.signature.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.TokenProof", len)?;
+        if !self.id.is_empty() {
+            struct_ser.serialize_field("id", &self.id)?;
+        }
+        if !self.public_key.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("publicKey", pbjson::private::base64::encode(&self.public_key).as_str())?;
+        }
+        if !self.signature.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("signature", pbjson::private::base64::encode(&self.signature).as_str())?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for TokenProof {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "id",
+            "public_key",
+            "publicKey",
+            "signature",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Id,
+            PublicKey,
+            Signature,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "id" => Ok(GeneratedField::Id),
+                            "publicKey" | "public_key" => Ok(GeneratedField::PublicKey),
+                            "signature" => Ok(GeneratedField::Signature),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = TokenProof;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.enrolment.v1.TokenProof")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<TokenProof, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut id__ = None;
+                let mut public_key__ = None;
+                let mut signature__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Id => {
+                            if id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("id"));
+                            }
+                            id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::PublicKey => {
+                            if public_key__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("publicKey"));
+                            }
+                            public_key__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Signature => {
+                            if signature__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("signature"));
+                            }
+                            signature__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(TokenProof {
+                    id: id__.unwrap_or_default(),
+                    public_key: public_key__.unwrap_or_default(),
+                    signature: signature__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.enrolment.v1.TokenProof", FIELDS, GeneratedVisitor)
+    }
+}
