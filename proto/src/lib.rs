@@ -2,11 +2,14 @@
 //! to and from the domain live in the server's `api/wire` and in the agent's `wire`.
 //!
 //! JSON of these messages (`-o json`) is protobuf's canonical mapping.
+//!
+//! The files in `generated` are made by `proto/generate`; CONTRIBUTING.md says how.
 
 mod cluster_spec;
 mod codec;
 mod json;
 mod redacted;
+mod timestamp;
 
 pub use json::{FactsJson, Json, PreflightJson};
 
@@ -14,8 +17,8 @@ pub use json::{FactsJson, Json, PreflightJson};
 pub mod enrolment {
     /// Version 1.
     pub mod v1 {
-        tonic::include_proto!("muster.enrolment.v1");
-        include!(concat!(env!("OUT_DIR"), "/muster.enrolment.v1.serde.rs"));
+        include!("generated/zz_generated.muster.enrolment.v1.rs");
+        include!("generated/zz_generated.muster.enrolment.v1.serde.rs");
     }
 }
 
@@ -24,8 +27,8 @@ pub mod join {
     /// Version 1.
     #[expect(clippy::large_enum_variant, reason = "generated: a message is decoded into it and taken apart at once")]
     pub mod v1 {
-        tonic::include_proto!("muster.join.v1");
-        include!(concat!(env!("OUT_DIR"), "/muster.join.v1.serde.rs"));
+        include!("generated/zz_generated.muster.join.v1.rs");
+        include!("generated/zz_generated.muster.join.v1.serde.rs");
     }
 }
 
@@ -34,8 +37,8 @@ pub mod admin {
     /// Version 1.
     #[expect(clippy::large_enum_variant, reason = "generated: a message is decoded into it and taken apart at once")]
     pub mod v1 {
-        tonic::include_proto!("muster.admin.v1");
-        include!(concat!(env!("OUT_DIR"), "/muster.admin.v1.serde.rs"));
+        include!("generated/zz_generated.muster.admin.v1.rs");
+        include!("generated/zz_generated.muster.admin.v1.serde.rs");
     }
 }
 
@@ -45,7 +48,7 @@ pub mod internal {
     pub mod raft {
         /// Version 1.
         pub mod v1 {
-            tonic::include_proto!("muster.internal.raft.v1");
+            include!("generated/zz_generated.muster.internal.raft.v1.rs");
         }
     }
 }
@@ -53,12 +56,11 @@ pub mod internal {
 /// What Muster uses of etcd's own API (`etcdserverpb`): members listed and taken out, and the
 /// health of each.
 pub mod etcd {
-    tonic::include_proto!("etcdserverpb");
+    include!("generated/zz_generated.etcdserverpb.rs");
 }
 
 /// Serialized `FileDescriptorSet` of all of the above, for reflection and for the access table's
 /// tests.
-pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/muster.bin"));
+pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!("generated/zz_generated.muster.bin");
 
-/// Protobuf timestamps with their canonical JSON form.
-pub use pbjson_types::Timestamp;
+pub use timestamp::Timestamp;

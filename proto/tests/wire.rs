@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeSet, fs, path::PathBuf};
 
-use muster_proto::FILE_DESCRIPTOR_SET;
+use muster_proto::{FILE_DESCRIPTOR_SET, Timestamp};
 use prost::Message as _;
 use prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorSet};
 
@@ -58,6 +58,19 @@ fn what_programs_say_to_each_other_keeps_its_meaning() {
     }
     let new: Vec<_> = now.difference(&kept).collect();
     assert!(new.is_empty(), "new; MUSTER_BLESS=1 adds it to tests/wire.txt: {new:#?}");
+}
+
+#[test]
+fn a_timestamp_has_the_bytes_and_the_json_of_protobuf() {
+    let (seconds, nanos) = (1_795_348_800, 250_000_000);
+    let time = Timestamp { seconds, nanos };
+    assert_eq!(time.encode_to_vec(), prost_types::Timestamp { seconds, nanos }.encode_to_vec());
+    assert_eq!(serde_json::to_string(&time).unwrap(), r#""2026-11-22T12:00:00.250+00:00""#);
+    assert_eq!(serde_json::from_str::<Timestamp>(r#""2026-11-22T13:00:00.25+01:00""#).unwrap(), time);
+    assert!(serde_json::from_str::<Timestamp>(r#""noon""#).is_err());
+    for out_of_range in [Timestamp { seconds, nanos: -1 }, Timestamp { seconds: i64::MAX, nanos }] {
+        assert!(serde_json::to_string(&out_of_range).is_err());
+    }
 }
 
 #[expect(clippy::disallowed_methods, reason = "the one word that lets a test write")]

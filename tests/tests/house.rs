@@ -213,6 +213,16 @@ fn contracts_and_trust_know_neither_server_nor_agent() {
     }
 }
 
+/// Each of these costs every first build seconds, and no program needs it. The last two come back
+/// with `cargo update`: CONTRIBUTING.md says what to do then.
+#[test]
+fn the_programs_are_built_without_code_generators_and_other_slow_tools() {
+    let packages = graph::below("muster-server", "normal,build");
+    assert!(packages.contains("muster-agent"), "{packages:?}");
+    let banned = ["protox", "prost-build", "pbjson-build", "object", "darling"];
+    assert_none("the programs depend on", foreign(&packages, &banned));
+}
+
 #[test]
 fn there_is_one_crypto_provider() {
     let packages = graph::below_all("normal,build,dev");

@@ -40,7 +40,7 @@ pub fn all() -> Vec<Tracked> {
     paths.into_iter().map(read).collect()
 }
 
-/// Every Rust source file.
+/// Every Rust source file that is written by hand.
 pub fn rust() -> Vec<Tracked> {
-    all().into_iter().filter(|file| file.path.ends_with(".rs")).collect()
+    all().into_iter().filter(|file| file.path.ends_with(".rs") && !file.path.contains("zz_generated")).collect()
 }

@@ -1,4 +1,7 @@
-//! Compiles the .proto files with protox: pure Rust, no protoc on the machine.
+//! Compiles the .proto files with protox: pure Rust, no protoc on the machine. `tests/generated.rs`
+//! compares the result with what is committed.
+//!
+//! This is a build script so that the features of these packages do not reach the programs.
 
 use std::{env, error::Error, path::PathBuf};
 
@@ -11,7 +14,7 @@ const FILES: [&str; 5] = [
 ];
 
 /// Messages that carry a secret, or what may be one: their `Debug` is written by hand in
-/// `src/redacted.rs`.
+/// `proto/src/redacted.rs`.
 const SECRET: [&str; 12] = [
     ".muster.enrolment.v1.Proof",
     ".muster.join.v1.StepPayload",
@@ -30,15 +33,17 @@ const SECRET: [&str; 12] = [
 #[expect(clippy::disallowed_methods, reason = "cargo tells a build script where to write by the environment")]
 fn main() -> Result<(), Box<dyn Error>> {
     let out = PathBuf::from(env::var("OUT_DIR")?);
-    let files = protox::compile(FILES, ["."])?;
-    let descriptors = prost::Message::encode_to_vec(&files);
+    let files = protox::compile(FILES, [".."])?;
+    let mut without_comments = files.clone();
+    without_comments.file.iter_mut().for_each(|file| file.source_code_info = None);
+    let descriptors = prost::Message::encode_to_vec(&without_comments);
     std::fs::write(out.join("muster.bin"), &descriptors)?;
     tonic_prost_build::configure()
         .btree_map(".")
         .skip_debug(SECRET)
         .compile_well_known_types(true)
         .codec_path("crate::codec::SmallBuffers")
-        .extern_path(".google.protobuf", "::pbjson_types")
+        .extern_path(".google.protobuf", "crate")
         .extern_path(".muster.enrolment.v1.Facts", "crate::FactsJson")
         .extern_path(".muster.join.v1.Preflight", "crate::PreflightJson")
         .compile_fds(files)?;
@@ -48,7 +53,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .exclude([".muster.admin.v1.ClusterSpec", ".muster.enrolment.v1.Facts", ".muster.join.v1.Preflight"])
         .build(&[".muster.enrolment.v1", ".muster.join.v1", ".muster.admin.v1"])?;
     for file in FILES {
-        println!("cargo:rerun-if-changed={file}");
+        println!("cargo:rerun-if-changed=../{file}");
     }
     Ok(())
 }

@@ -1,0 +1,41 @@
+//! The code in `proto/src/generated` is what the .proto files give now. `MUSTER_BLESS=1` writes it
+//! anew.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::Path;
+
+/// By this, tools know a file that nobody edits.
+const PREFIX: &str = "zz_generated.";
+
+/// The files of a folder by their names, each after `prefix`; none if there is no such folder.
+fn files(folder: &Path, prefix: &str) -> BTreeMap<String, Vec<u8>> {
+    let entries = fs::read_dir(folder).into_iter().flatten().map(Result::unwrap);
+    entries.map(|entry| (format!("{prefix}{}", entry.file_name().display()), fs::read(entry.path()).unwrap())).collect()
+}
+
+#[test]
+fn the_committed_code_is_what_the_proto_files_give() {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../src/generated");
+    let (fresh, committed) = (files(Path::new(env!("OUT_DIR")), PREFIX), files(&folder, ""));
+    assert!(!fresh.is_empty(), "the build script wrote nothing");
+    let differing: BTreeSet<&String> =
+        fresh.keys().chain(committed.keys()).filter(|name| fresh.get(*name) != committed.get(*name)).collect();
+    if !is_blessed() {
+        let command = "MUSTER_BLESS=1 cargo test --workspace --test generated";
+        assert!(differing.is_empty(), "out of date, `{command}` writes them anew: {differing:#?}");
+        return;
+    }
+    fs::create_dir_all(&folder).unwrap();
+    for name in differing {
+        match fresh.get(name) {
+            Some(bytes) => fs::write(folder.join(name), bytes).unwrap(),
+            None => fs::remove_file(folder.join(name)).unwrap(),
+        }
+    }
+}
+
+#[expect(clippy::disallowed_methods, reason = "the one word that lets a test write")]
+fn is_blessed() -> bool {
+    std::env::var_os("MUSTER_BLESS").is_some_and(|word| word == "1")
+}
