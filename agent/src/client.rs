@@ -6,7 +6,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hyper_util::rt::TokioIo;
+use muster_proto::Connector;
 use muster_trust::VerifyError;
 use rustls::ClientConfig;
 use rustls_pki_types::{CertificateDer, ServerName};
@@ -14,8 +14,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
-use tonic::transport::{Channel, Endpoint, Uri};
-use tower::service_fn;
+use tonic::transport::{Channel, Endpoint};
 
 use crate::url::ServerUrl;
 
@@ -113,13 +112,7 @@ async fn channel(address: &str, stream: TlsStream<TcpStream>) -> Result<Channel,
         .http2_keep_alive_interval(KEEP_ALIVE)
         .keep_alive_timeout(KEEP_ALIVE_LIMIT)
         .keep_alive_while_idle(true);
-    let mut ready = Some(stream);
-    // One connection, one channel: a second one would be a reconnect that nobody has noticed.
-    let connector = service_fn(move |_: Uri| {
-        let stream = ready.take().ok_or_else(|| io::Error::from(io::ErrorKind::NotConnected));
-        async move { stream.map(TokioIo::new) }
-    });
-    endpoint.connect_with_connector(connector).await.map_err(http)
+    Connector::once(stream, "not connected").connect(endpoint).await.map_err(http)
 }
 
 async fn dial(address: &str, name: ServerName<'static>, config: Arc<ClientConfig>) -> io::Result<TlsStream<TcpStream>> {

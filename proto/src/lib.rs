@@ -5,6 +5,7 @@
 //!
 //! The files in `generated` are made by `proto/generate`; CONTRIBUTING.md says how.
 
+mod channel;
 mod cluster_spec;
 mod codec;
 mod json;
@@ -63,4 +64,5 @@ pub mod etcd {
 /// tests.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!("generated/zz_generated.muster.bin");
 
+pub use channel::{Connector, Stream};
 pub use timestamp::Timestamp;

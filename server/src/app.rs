@@ -18,6 +18,7 @@ pub use listeners::memory;
 use std::{sync::Arc, time::Duration};
 
 use anyhow::Context as _;
+use futures_util::FutureExt as _;
 use muster_secrets::pki::CurrentAnchors;
 use muster_state::{Bytes, Change, FleetId, record::Fleet};
 use muster_trust::{Role, SpiffeId};
@@ -293,7 +294,7 @@ impl Running {
     /// Runs a task until shutdown, on the threads for work.
     fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         let _entered = self.work.enter();
-        self.tasks.spawn(self.shutdown.clone().run_until_cancelled_owned(task));
+        self.tasks.spawn(self.shutdown.clone().run_until_cancelled_owned(task.boxed()));
     }
 
     /// Starts a listener for clients on the threads for work.
@@ -302,7 +303,7 @@ impl Running {
         start: impl FnOnce() -> anyhow::Result<F>,
     ) -> anyhow::Result<()> {
         let _entered = self.work.enter();
-        self.tasks.spawn(start()?);
+        self.tasks.spawn(start()?.boxed());
         Ok(())
     }
 

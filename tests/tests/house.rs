@@ -105,6 +105,7 @@ const WIRE_TYPES: &[(&str, &str)] = &[
     ("server/src/web/grpc.rs", "reads the names of RPCs from the descriptors"),
     ("agent/src/wire", "conversions"),
     ("agent/src/session", "tonic's client"),
+    ("agent/src/client.rs", "makes tonic's channel"),
     ("agent/src/etcd.rs", "the one call of etcd's own API"),
     ("server/src/kubernetes/etcd/client.rs", "etcd's own API, of which the leader uses three calls"),
     ("tests/", "scenarios speak the wire"),

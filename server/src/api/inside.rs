@@ -3,14 +3,13 @@
 
 use std::io;
 
-use hyper_util::rt::TokioIo;
+use muster_proto::Connector;
 use muster_trust::Peer;
 use tokio::{io::duplex, runtime::Handle};
 use tonic::{
     service::Routes,
     transport::{Channel, Endpoint, Server},
 };
-use tower::service_fn;
 
 use super::listener::Accepted;
 use crate::web::grpc::GrpcMetrics;
@@ -37,7 +36,7 @@ impl Inside {
     #[must_use]
     pub fn channel(&self, operator: &Peer) -> Channel {
         let (inside, operator) = (self.clone(), operator.clone());
-        let connect = service_fn(move |_| {
+        let connector = Connector::new(move |_| {
             let (near, far) = duplex(ON_THE_WAY);
             let accepted = Accepted::from_inside(far, operator.clone());
             let served = Server::builder()
@@ -45,8 +44,8 @@ impl Inside {
                 .add_routes(inside.routes.clone())
                 .serve_with_incoming(tokio_stream::once(Ok::<_, io::Error>(accepted)));
             inside.runtime.spawn(served);
-            async { Ok::<_, io::Error>(TokioIo::new(near)) }
+            async { Ok(near) }
         });
-        Endpoint::from_static("http://inside").connect_with_connector_lazy(connect)
+        connector.connect_lazy(&Endpoint::from_static("http://inside"))
     }
 }

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, error::Error as StdError, io, sync::Arc, time::Duration};
 
-use hyper_util::rt::TokioIo;
 use muster_common::{errors::in_one_line, program};
+use muster_proto::Connector;
 use muster_proto::enrolment::v1::{
     Challenge, EnrolRequest, Hello, Proof, ServerAdmitted, ServerPending, ServerStatement, TokenProof,
     enrol_request::Message as Said, enrolment_service_client::EnrolmentServiceClient,
@@ -239,17 +239,11 @@ impl Applicant<'_> {
         };
         let dialled = timeout(DIAL_WITHIN, dial(url, TlsConnector::from(Arc::new(tls)))).await;
         let stream = dialled.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map_err(|err| failed(&err))?;
-        let mut stream = Some(TokioIo::new(stream));
-        // One connection, one channel: a second one would be a conversation that nobody began.
-        let once = tower::service_fn(move |_: Uri| {
-            let stream = stream.take().ok_or_else(|| io::Error::new(io::ErrorKind::NotConnected, HUNG_UP));
-            async move { stream }
-        });
         let endpoint = Endpoint::from(url.clone())
             .http2_keep_alive_interval(KEEP_ALIVE)
             .keep_alive_timeout(KEEP_ALIVE_WITHIN)
             .keep_alive_while_idle(true);
-        endpoint.connect_with_connector(once).await.map_err(|err| failed(&err))
+        Connector::once(stream, HUNG_UP).connect(endpoint).await.map_err(|err| failed(&err))
     }
 }
 

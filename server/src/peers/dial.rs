@@ -5,9 +5,9 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hyper_util::rt::TokioIo;
 use muster_common::errors::in_one_line;
 use muster_consensus::types::{Peer, ServerId};
+use muster_proto::Connector;
 use muster_trust::{CurrentVerifier, IdentityCell, ServerVerifier, VerifyError, client_config_with};
 use rustls::time_provider::TimeProvider;
 use rustls_pki_types::ServerName;
@@ -102,11 +102,6 @@ async fn in_time<T>(target: &Target, dialling: impl Future<Output = Result<T, St
 async fn connect(target: &Target) -> Result<Dialled, String> {
     let stream = secured(target, target.credentials.servers.get()).await?;
     let to_voter = shown(&stream)?.votes;
-    let mut stream = Some(TokioIo::new(stream));
-    let once = tower::service_fn(move |_| {
-        let stream = stream.take().ok_or_else(|| io::Error::new(io::ErrorKind::NotConnected, HUNG_UP));
-        async move { stream }
-    });
     // The authority of the requests. Nothing is decided by it, and an address need not be a valid
     // one.
     let endpoint = Endpoint::from_static("https://server.muster")
@@ -115,7 +110,7 @@ async fn connect(target: &Target) -> Result<Dialled, String> {
         .http2_keep_alive_interval(KEEP_ALIVE)
         .keep_alive_timeout(KEEP_ALIVE_WITHIN)
         .keep_alive_while_idle(true);
-    let channel = endpoint.connect_with_connector(once).await.map_err(|error| chain(&error))?;
+    let channel = Connector::once(stream, HUNG_UP).connect(endpoint).await.map_err(|error| chain(&error))?;
     Ok(Dialled { channel, to_voter })
 }
 

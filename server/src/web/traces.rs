@@ -131,6 +131,6 @@ pub fn call(service: &str, method: &str, headers: &HeaderMap) -> Span {
 }
 
 /// A span for one command, from proposing it to its reply.
-pub fn command(name: &'static str) -> Span {
+pub fn command(name: &str) -> Span {
     tracing::info_span!(target: TARGET, "command", otel.name = name, result = tracing::field::Empty)
 }

@@ -47,6 +47,8 @@ where
     F: Future + Send + 'static,
     F::Output: Send + 'static,
 {
+    // Boxed, so that tokio's code for a task is compiled once for each output, not for each future.
+    let future: Pin<Box<dyn Future<Output = F::Output> + Send>> = Box::pin(future);
     match simulated() {
         Some(process) => spawn_in(process, future),
         None => tokio::spawn(future),

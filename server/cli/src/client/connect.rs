@@ -8,8 +8,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use http::Uri;
-use hyper_util::rt::TokioIo;
 use muster_common::errors::{causes, in_one_line};
+use muster_proto::Connector;
 use muster_trust::{Anchor, IdentityCell, Peer, Pin, ServerVerifier, TlsIdentity, client_config_with, successor};
 use rustls::ClientConfig;
 use rustls_pki_types::pem::{self, PemObject as _};
@@ -128,15 +128,15 @@ pub(super) async fn connect(server: &Uri, tls: Arc<Tls>, limit: Duration) -> Res
         .http2_keep_alive_interval(KEEP_ALIVE)
         .keep_alive_timeout(KEEP_ALIVE_MAX)
         .keep_alive_while_idle(true);
-    let connector = tower::service_fn(move |uri: Uri| {
+    let connector = Connector::new(move |uri: Uri| {
         let tls = Arc::clone(&tls);
         async move {
             let stream = dial(&uri, tls.config.clone()).await?;
             tls.note(stream.get_ref().1.peer_certificates().unwrap_or_default());
-            Ok::<_, std::io::Error>(TokioIo::new(stream))
+            Ok(stream)
         }
     });
-    endpoint.connect_with_connector(connector).await.map_err(|error| failure_of(server, &error))
+    connector.connect(endpoint).await.map_err(|error| failure_of(server, &error))
 }
 
 /// Why a server hangs up on this operator, if it refuses the certificate. It judges that after the

@@ -8,6 +8,7 @@ use std::time::Duration;
 use http::Uri;
 use muster_proto::admin::v1::admin_service_client::AdminServiceClient;
 use muster_trust::Pin;
+use tonic::metadata::MetadataMap;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
@@ -35,6 +36,9 @@ const FROM_RELAY: &str = "stale: a relay answers, and no voter vouches for it. I
 
 /// A client of the admin API.
 pub type Client = AdminServiceClient<Channel>;
+
+/// One call under way. It ends with the metadata of its answer.
+type Calling<'a> = std::pin::Pin<Box<dyn Future<Output = Result<MetadataMap, Status>> + 'a>>;
 
 /// A way to the servers of a context. One connection at a time; the next server is tried when one
 /// says that it cannot serve now.
@@ -188,11 +192,26 @@ impl Session {
     /// # Errors
     /// What the last server said, or why none was reached.
     pub async fn call<T>(&self, call: impl AsyncFn(Client) -> Result<Response<T>, Status>) -> Result<T, Failure> {
+        // The answer is put aside, so that all the rest is compiled once and not for each call.
+        let answer = Cell::new(None);
+        let (call, aside) = (&call, &answer);
+        self.call_each(&|client| {
+            Box::pin(async move {
+                let (metadata, message, _) = call(client).await?.into_parts();
+                aside.set(Some(message));
+                Ok(metadata)
+            })
+        })
+        .await?;
+        Ok(answer.take().expect("a call that succeeds has put its answer aside"))
+    }
+
+    async fn call_each<'a>(&self, call: &dyn Fn(Client) -> Calling<'a>) -> Result<(), Failure> {
         let mut failures: Vec<Failure> = Vec::new();
         let mut silent = None;
         for _ in 0..self.servers.len() {
-            match self.attempt(&call).await {
-                Ok(answer) => return Ok(answer),
+            match self.attempt(call).await {
+                Ok(()) => return Ok(()),
                 Err(NoAnswer::Silent(failure)) => silent = Some(failure),
                 Err(NoAnswer::Failed(failure)) if !matches!(failure.exit, Exit::Unreachable | Exit::Sealed) => {
                     return Err(failure);
@@ -224,7 +243,7 @@ impl Session {
         self.call(&call).await
     }
 
-    async fn attempt<T>(&self, call: &impl AsyncFn(Client) -> Result<Response<T>, Status>) -> Result<T, NoAnswer> {
+    async fn attempt<'a>(&self, call: &dyn Fn(Client) -> Calling<'a>) -> Result<(), NoAnswer> {
         let within = self.share();
         let channel = self.channel(within).await.map_err(NoAnswer::Failed)?;
         let client = AdminServiceClient::new(channel).max_decoding_message_size(MESSAGE_MAX);
@@ -233,9 +252,9 @@ impl Session {
             self.warn_once(&self.has_said_relay, FROM_RELAY);
         }
         match answer {
-            Ok(Ok(response)) => {
-                self.hear(ResponseMetadata::of(response.metadata()));
-                Ok(response.into_inner())
+            Ok(Ok(metadata)) => {
+                self.hear(ResponseMetadata::of(&metadata));
+                Ok(())
             }
             Ok(Err(status)) => Err(NoAnswer::Failed(self.refused(&status).await)),
             Err(_) => Err(NoAnswer::Silent(

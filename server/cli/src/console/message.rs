@@ -38,7 +38,7 @@ pub(crate) fn json_line(document: &impl Serialize) -> Result<String, Failure> {
 /// YAML with the same content.
 pub(crate) fn yaml(document: &impl Serialize) -> Result<String, Failure> {
     // By way of JSON, because that is what the protobuf mapping is defined for.
-    let value = serde_json::to_value(document).map_err(|error| unwritable(&error))?;
+    let value: serde_json::Value = serde_json::from_str(&json_line(document)?).map_err(|error| unwritable(&error))?;
     serde_saphyr::to_string(&value).map_err(|error| unwritable(&error))
 }
 

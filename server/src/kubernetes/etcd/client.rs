@@ -3,7 +3,6 @@
 
 use std::{
     collections::BTreeMap,
-    io,
     sync::{
         Arc, Mutex, PoisonError,
         atomic::{AtomicUsize, Ordering},
@@ -12,7 +11,7 @@ use std::{
 };
 
 use http::Uri;
-use hyper_util::rt::TokioIo;
+use muster_proto::Connector;
 use muster_proto::etcd::{
     Member, MemberListRequest, MemberRemoveRequest, StatusRequest, StatusResponse, cluster_client::ClusterClient,
     maintenance_client::MaintenanceClient,
@@ -28,7 +27,6 @@ use tonic::{
     Code, Status,
     transport::{Channel, Endpoint},
 };
-use tower::service_fn;
 
 use crate::kubernetes::transport::{self, Target};
 
@@ -276,13 +274,7 @@ pub(super) async fn connect(tls: &TlsConnector, target: &Target) -> Result<Chann
     // "http": tonic must not try TLS a second time.
     let host = if target.host.contains(':') { format!("[{}]", target.host) } else { target.host.clone() };
     let endpoint = Endpoint::from_shared(format!("http://{host}:{}", target.port)).map_err(|err| err.to_string())?;
-    // One connection, one channel: a second one would be a reconnect that nobody has noticed.
-    let mut ready = Some(stream);
-    let connector = service_fn(move |_: Uri| {
-        let stream = ready.take().ok_or_else(|| io::Error::from(io::ErrorKind::NotConnected));
-        async move { stream.map(TokioIo::new) }
-    });
-    endpoint.connect_with_connector(connector).await.map_err(|err| err.to_string())
+    Connector::once(stream, "not connected").connect(endpoint).await.map_err(|err| err.to_string())
 }
 
 #[cfg(test)]
