@@ -1,6 +1,5 @@
-//! Gives openraft one `AppendEntries` at a time. Its own queue has no bound, and a disk that hangs
-//! keeps its core from emptying it, while whoever waits for an answer gives up and sends the same
-//! again.
+//! Passes one `AppendEntries` at a time to openraft. openraft's own queue is unbounded: if the disk
+//! hangs, its core stops emptying the queue while the leader keeps timing out and resending.
 
 use tokio::sync::{Mutex, oneshot};
 
@@ -11,13 +10,13 @@ use super::types::Raft;
 /// The queue in front of openraft's.
 #[derive(Default)]
 pub(super) struct AppendQueue {
-    /// Set while openraft has a message, and still set when its sender gave that up.
+    /// Set while openraft processes a message. Stays set if the caller was cancelled meanwhile.
     last: Mutex<Option<CoreTurn>>,
 }
 
 impl AppendQueue {
-    /// Hands a message over once openraft is done with the one before, and waits for the answer.
-    /// Dropping this gives the message up.
+    /// Waits until openraft has processed the previous message, then passes this one and waits for
+    /// the response. Dropping the future abandons the message.
     pub(super) async fn append<M: Machine>(&self, raft: &Raft<M>, rpc: Append<M>) -> Appended {
         let mut last = self.last.lock().await;
         if let Some(given_up) = last.as_mut() {
@@ -30,22 +29,22 @@ impl AppendQueue {
     }
 }
 
-/// Says when openraft's core has come past what it was given before.
+/// Signals when openraft's core has processed all messages that were sent to it earlier.
 #[derive(Default)]
 pub(super) struct CoreTurn(Option<oneshot::Receiver<()>>);
 
 impl CoreTurn {
-    /// Waits for that. May be dropped and called again.
+    /// Waits for the signal. Cancel-safe: may be dropped and called again.
     pub(super) async fn wait<M: Machine>(&mut self, raft: &Raft<M>) {
         let turned = self.0.get_or_insert_with(|| {
             let (tell, turned) = oneshot::channel();
             raft.external_request(move |_| {
-                // Whoever asked may have gone.
+                // The receiver may have been dropped.
                 let _ = tell.send(());
             });
             turned
         });
-        // If openraft is gone, the next call says so.
+        // If openraft has stopped, the next call to it reports that.
         let _ = turned.await;
         self.0 = None;
     }

@@ -1,34 +1,34 @@
-//! Group commit above Raft: what one entry takes.
+//! Group commit on top of Raft: the limits of one log entry.
 //!
 //! openraft appends one entry per fsync inside its core loop, so one entry per command would mean
-//! one fsync per command. While one entry is on its way the next commands gather, and where many
-//! callers wait for their turn a moment longer (see [`super::proposer`]); a lone command goes at
-//! once.
+//! one fsync per command. While one entry is in flight, the next commands are collected. With many
+//! callers they are collected a little longer (see [`super::proposer`]); a single command is sent
+//! at once.
 
 use muster_storage::record::PAYLOAD_BYTES_MAX;
 
 use super::codec;
 
-/// Commands in one entry at most. Applying them holds the state's lock once; at 256 that stays near
-/// a millisecond.
+/// Maximum commands per entry. The state is locked once to apply them all; for 256 commands that
+/// takes about a millisecond.
 pub const ENTRY_COMMANDS_MAX: usize = 256;
 
 /// Proposals in one entry at most: their headers must fit beside the commands.
 pub const ENTRY_PROPOSALS_MAX: usize = 64;
 
-/// Bytes of one entry beyond which nothing further is added. An entry is one fsync and one message
+/// Nothing more is added to an entry beyond this many bytes. An entry is one fsync and one message
 /// to each peer; at 256 KiB neither delays a heartbeat.
 pub const ENTRY_BYTES_TARGET: usize = 256 * 1024;
 
 /// The largest command in bytes: alone in its entry it still fits one record.
 pub const COMMAND_BYTES_MAX: usize = PAYLOAD_BYTES_MAX - codec::BATCH_OVERHEAD_BYTES;
 
-/// Bytes of commands that may wait, counted in units of [`ROOM_UNIT_BYTES`] so that small ones are
-/// bounded by number too: 16 MiB or 4,096 commands, about a second of work on a small machine. Who
-/// would wait longer is better told so at once.
+/// Capacity of the queue of commands, in bytes. It is counted in units of [`ROOM_UNIT_BYTES`],
+/// which also limits the number of small commands: 16 MiB or 4,096 commands, about a second of work
+/// on a small machine. Further commands are rejected at once.
 pub const ROOM_BYTES: usize = 16 * 1024 * 1024;
 
-/// The least that a waiting command counts for, in bytes.
+/// Every queued command counts as at least this many bytes.
 pub const ROOM_UNIT_BYTES: usize = 4 * 1024;
 
 /// Units of room that a command of this size takes.
@@ -45,7 +45,8 @@ pub(super) struct EntrySize {
 }
 
 impl EntrySize {
-    /// Adds that much and returns true if it still fits. An empty one takes anything.
+    /// Adds these amounts if they fit, and returns whether they did. An empty entry accepts any
+    /// size.
     pub(super) fn add(&mut self, proposals: usize, commands: usize, bytes: usize) -> bool {
         let fits = self.proposals + proposals <= ENTRY_PROPOSALS_MAX
             && self.commands + commands <= ENTRY_COMMANDS_MAX

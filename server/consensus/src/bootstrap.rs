@@ -16,15 +16,15 @@ use super::machine::Machine;
 use super::options::Options;
 use super::types::{LogId, Membership, Peer, Peers, ServerId, StoredMembership, Vote};
 
-/// Term and index of the entry that the first snapshot stands for. There is no such entry: the log
-/// begins after it.
+/// Term and index of the last entry covered by the first snapshot. That entry never existed: the
+/// log begins after it.
 const TERM: u64 = 1;
 const INDEX: u64 = 1;
 
 impl<M: Machine> Consensus<M> {
-    /// Fills an empty data directory so that [`Consensus::open`] finds a group of this one server
-    /// whose state is `machine`, as if a log had led to it and was purged. All of it is durable on
-    /// return; after an error the directory is of no use.
+    /// Fills an empty data directory so that [`Consensus::open`] finds a single-server group with
+    /// the state `machine`, as if its log had been purged after a snapshot. Everything is durable
+    /// on return. After an error the directory is unusable.
     ///
     /// # Errors
     /// [`OpenError::Settings`] if the directory has a log already, and those of storage.
@@ -38,7 +38,7 @@ impl<M: Machine> Consensus<M> {
             drop(store);
             Err(OpenError::Settings(format!("{} has a log already", data_dir.display())))
         };
-        // In any case: nothing may write to the directory any more when this returns.
+        // Also after an error: nothing may write to the directory once this function has returned.
         process::blocking(move || {
             thread.join();
             drop(directory);
@@ -62,7 +62,7 @@ async fn fill<M: Machine>(
     let state = codec::render_state::<M>(&ClientSessions::default(), &BTreeSet::new(), &state)?;
     let snapshot = Snapshot { index: INDEX, meta: codec::render_meta(&meta), state };
     let snapshots = Snapshots::open(directory.snapshots()?)?;
-    // The snapshot first: a log that begins after it must never be without it.
+    // Save the snapshot first: a purged log must never exist without its snapshot.
     process::blocking(move || snapshots.save(&snapshot)).await?;
     store.save_vote(codec::render_vote(&Vote::new(TERM, id))).await?;
     store.purge(PurgePoint { index: INDEX, detail: codec::render_log_id(&last) }).await?;

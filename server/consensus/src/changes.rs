@@ -1,8 +1,8 @@
-//! What watchers are told: every change that concerns them in order, or that they missed some and
-//! must look at the state anew.
+//! Notifications for watchers. A watcher gets every relevant change in order, or is told that it
+//! missed some and must read the state again.
 //!
-//! A watcher is not woken for other changes: a server has a dozen tasks that wait for what changes
-//! once a month, and hundreds of commands a second.
+//! Other changes do not wake a watcher: a server applies hundreds of commands a second, and has a
+//! dozen tasks that wait for rare changes.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,8 +12,8 @@ use tokio::sync::mpsc::{self, error::TrySendError};
 
 use super::machine::Machine;
 
-/// Entries a watcher may be behind. One that is further behind resynchronises from state, which
-/// costs one read, while a longer queue would cost memory for each of thousands of streams.
+/// How many entries a watcher may lag behind. Beyond that it resynchronises from the state, which
+/// costs one read. A longer queue would cost memory for each of thousands of streams.
 pub const WATCHER_ENTRIES_MAX: usize = 1024;
 
 /// One item of a watch.
@@ -27,8 +27,8 @@ pub enum Update<M: Machine> {
         /// The changes, in order; at least one concerns the watcher.
         changes: Arc<[M::Change]>,
     },
-    /// Changes were missed, because the watcher was slow or the state came whole from another
-    /// server: read the state anew.
+    /// Changes were missed, because the watcher was slow or a snapshot was installed. Read the
+    /// state again.
     Resync,
 }
 
@@ -53,7 +53,7 @@ impl<M: Machine> Changes<M> {
     /// Waits for the next item; `None` once this server's consensus has stopped.
     pub async fn next(&mut self) -> Option<Update<M>> {
         if self.missed.swap(false, Ordering::AcqRel) {
-            // The state holds them all.
+            // Drop the queued updates: the state already contains them.
             while self.updates.try_recv().is_ok() {}
             return Some(Update::Resync);
         }
@@ -61,9 +61,9 @@ impl<M: Machine> Changes<M> {
     }
 }
 
-/// All who watch.
+/// The set of watchers.
 pub(super) struct Watchers<M: Machine> {
-    // Held while they are told, which waits for nobody.
+    // Locked while watchers are notified, which never blocks.
     all: Mutex<Vec<Watcher<M>>>,
 }
 
@@ -94,7 +94,7 @@ impl<M: Machine> Watchers<M> {
         Changes { updates, missed }
     }
 
-    /// Tells the watchers that an update concerns, without waiting for any.
+    /// Sends an update to the watchers that it concerns. Never blocks.
     pub(super) fn tell(&self, update: &Update<M>) {
         for watcher in self.all().iter() {
             let is_concerned = match update {
@@ -103,8 +103,8 @@ impl<M: Machine> Watchers<M> {
             };
             if is_concerned && let Err(TrySendError::Full(update)) = watcher.updates.try_send(update.clone()) {
                 watcher.missed.store(true, Ordering::Release);
-                // Once more: if the watcher has just emptied its queue, it sleeps and would not see
-                // the mark.
+                // Try again: the watcher may have just emptied its queue and gone to sleep without
+                // seeing the `missed` flag.
                 let _ = watcher.updates.try_send(update);
             }
         }

@@ -1,6 +1,6 @@
-//! Client sessions (Raft dissertation, section 6.3): which proposals of each server were carried
-//! out, with their replies, so that one that is sent again is answered and not repeated. Part of
-//! the replicated state and of snapshots; at most [`WINDOW`] proposals for each member.
+//! Client sessions (Raft dissertation, section 6.3): the applied proposals of each server and their
+//! replies. A proposal that is sent again gets the stored replies and is not applied twice. Part of
+//! the replicated state and of snapshots; at most [`WINDOW`] proposals per member.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ pub(super) struct ClientSessions<M: Machine> {
 /// The session of one server.
 #[derive(Clone)]
 pub(super) struct Session<R> {
-    /// The latest start of the server that proposed anything.
+    /// The latest generation (start count) in which the server proposed anything.
     pub(super) generation: u64,
     /// Replies below this number are forgotten.
     pub(super) first_pending: u64,
@@ -39,7 +39,7 @@ impl<R> Session<R> {
 
     fn remember(&mut self, sequence: u64, replies: Arc<[R]>) {
         self.replies.insert(sequence, replies);
-        // A server that keeps to its window never comes here.
+        // Never happens for a server that respects the window.
         while self.replies.len() as u64 > WINDOW {
             let lowest = self.replies.keys().next().map_or(0, |lowest| lowest + 1);
             self.forget_below(lowest);
@@ -48,9 +48,9 @@ impl<R> Session<R> {
 }
 
 impl<M: Machine> ClientSessions<M> {
-    /// Carries a proposal out once. Returns the stored replies if it was carried out before;
-    /// refuses it if its sender is no member or has started again since, or if it was meant for
-    /// another term than `term`, that of its entry.
+    /// Applies a proposal at most once; a duplicate gets the stored replies. Rejects the proposal
+    /// if its sender is not a member or has restarted since, or if it is fenced to a term other
+    /// than `term`, the term of its entry.
     pub(super) fn apply_once(
         &mut self,
         header: &ProposalHeader,
@@ -81,7 +81,7 @@ impl<M: Machine> ClientSessions<M> {
                 Outcome::Done(replies)
             }
         };
-        // A wrong number would cost only the server that sent it.
+        // A wrong `first_pending` harms only the server that sent it.
         session.forget_below(id.first_pending);
         outcome
     }

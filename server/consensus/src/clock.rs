@@ -1,15 +1,15 @@
-//! What time it is for the fleet: what a majority of the voters' clocks say, so that one that is
-//! wrong moves nothing.
+//! The fleet's time. It follows the clocks of a majority of the voters, so a single wrong clock has
+//! no effect.
 //!
-//! Reading order: this file (a machine's own clock), [`reckoning`] (pure: from clocks that may be
-//! wrong to the fleet's time), [`keeper`] (asks the other servers, and tells stamps).
+//! Reading order: this file (a machine's own clock), [`reckoning`] (pure: computes the fleet's time
+//! from clocks that may be wrong), [`keeper`] (queries the other servers and provides timestamps).
 
 pub(super) mod keeper;
 mod reckoning;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// A machine's clock, which anybody may set wrong and right again at any moment.
+/// A machine's wall clock. It may be wrong, and may jump at any moment.
 pub trait Clock: Send + Sync + 'static {
     /// Milliseconds since 1970.
     fn now_ms(&self) -> u64;

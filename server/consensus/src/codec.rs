@@ -45,7 +45,7 @@ const BATCH: u8 = 1;
 const MEMBERSHIP: u8 = 2;
 const ENTRY_HEAD_BYTES: usize = 1 + 1 + 8;
 
-/// Stored bytes that this program does not understand. Never quotes them: they may be secret.
+/// Stored bytes that this program cannot decode. The error never quotes them: they may be secret.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// Another version of this program wrote them.
@@ -56,7 +56,7 @@ pub enum Error {
         /// The number found.
         found: u64,
     },
-    /// Only later programs can apply it.
+    /// Only a newer version of this program can apply the entry.
     #[error(
         "a log entry needs version {needed} of the state, and this program knows {} at most: install the one that the other servers run \
          (`muster server list`), or a later one",
@@ -66,7 +66,7 @@ pub enum Error {
         /// What a program must know to apply it.
         needed: Version,
     },
-    /// They have no known form.
+    /// The bytes are malformed.
     #[error("{what} cannot be read: {detail}")]
     Form {
         /// The record that can't be read.
@@ -82,8 +82,8 @@ impl Error {
     }
 }
 
-/// Bytes of an entry beside its commands, at most, if it has one proposal: its head, the stamp, the
-/// header.
+/// Maximum bytes of an entry with one proposal, not counting its commands: the entry's head, the
+/// timestamp and the proposal's header.
 pub const BATCH_OVERHEAD_BYTES: usize = 384;
 
 /// The payload of the storage record for an entry.
@@ -108,7 +108,7 @@ fn needed<M: Machine>(entry: &Entry<M>) -> Version {
     commands.map(M::needed).max().unwrap_or(version::FIRST)
 }
 
-/// Finds out whether only later programs can apply one of these entries.
+/// Checks that this program is new enough to apply all of these entries.
 ///
 /// # Errors
 /// [`Error::Newer`].
@@ -189,7 +189,7 @@ pub fn parse_log_id(bytes: &[u8]) -> Result<LogId, Error> {
     from_formatted("a log position", bytes).map(|form: PositionForm| log_id(form.term, form.index))
 }
 
-/// Renders what must be known of a snapshot beside its state.
+/// Renders a snapshot's metadata.
 #[must_use]
 pub fn render_meta(meta: &SnapshotMeta) -> Vec<u8> {
     let MembershipForm { configs, peers } = MembershipForm::new(meta.last_membership.membership());
@@ -215,8 +215,8 @@ pub fn parse_meta(bytes: &[u8]) -> Result<SnapshotMeta, Error> {
     Ok(snapshot_meta(form.last.map(|id| id.log_id()), membership))
 }
 
-/// Names a snapshot after the last entry in it: equal history makes equal bytes, so equal names
-/// mean equal snapshots.
+/// Builds snapshot metadata. The id comes from the last entry in the snapshot: the same history
+/// gives the same bytes, so equal ids mean equal snapshots.
 #[must_use]
 pub fn snapshot_meta(last_log_id: Option<LogId>, last_membership: StoredMembership) -> SnapshotMeta {
     let (term, index) = last_log_id.map_or((0, 0), |id| (id.leader_id.term, id.index));

@@ -1,5 +1,5 @@
-//! What the [election timer](super::election_timer) must know: when a leader was heard last,
-//! whether it is still connected, and how votes were answered.
+//! Inputs of the [election timer](super::election_timer): when a leader was last heard, whether it
+//! is still connected, and the responses to vote requests.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -9,17 +9,16 @@ use tokio::time::{Duration, Instant};
 
 use super::types::{ServerId, Vote};
 
-/// What changes how long a voter waits: an answer to a request for a vote, or a leader that may be
-/// gone.
+/// An event that changes a voter's election timeout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ElectionEvent {
-    /// This candidacy was refused by a voter whose log goes further.
+    /// This server's vote request was rejected by a voter with a more up-to-date log.
     LogTooShort(Vote),
-    /// This candidacy was refused by a voter that had given its vote in that term or a later one,
-    /// and whose log does not go further.
+    /// This server's vote request was rejected by a voter that has already voted in that term or a
+    /// later one. That voter's log is not more up to date.
     VotedAlready(Vote),
-    /// The same, but that voter is a candidate whose log is as long and whose number is higher: of
-    /// two equals that one goes first.
+    /// Like `VotedAlready`, but the logs are equal and the voter chose a candidate with a higher
+    /// id. The higher id retries first.
     EqualCandidate(Vote),
     /// This voter refused a candidate whose log ends earlier than its own.
     RefusedShorterLog,
@@ -27,36 +26,36 @@ pub(super) enum ElectionEvent {
     LeaderDisconnected,
 }
 
-/// Collects them; cheap to clone.
+/// Collects election events; cheap to clone.
 #[derive(Clone, Debug)]
 pub(super) struct ElectionEvents {
-    /// When a leader was heard last. Held for one look or one change.
+    /// When a leader was last heard. Locked only for a single read or write.
     heard: Arc<Mutex<Instant>>,
     last: watch::Sender<Option<ElectionEvent>>,
 }
 
 impl ElectionEvents {
-    /// Nothing yet: a server that has only started gives a leader time to speak.
+    /// Starts as if a leader was just heard, to give the leader time to contact this server.
     pub(super) fn new() -> Self {
         Self { heard: Arc::new(Mutex::new(Instant::now())), last: watch::Sender::new(None) }
     }
 
-    /// A leader has just spoken.
+    /// Records that a message from a leader has just arrived.
     pub(super) fn heard_leader(&self) {
         *self.heard.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
     }
 
-    /// When one spoke last; when this server started, if none did.
+    /// When a leader was last heard, or when this server started if none was.
     pub(super) fn leader_heard_at(&self) -> Instant {
         *self.heard.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// For how long none has spoken.
+    /// Time since a leader was last heard.
     pub(super) fn silence(&self) -> Duration {
         self.leader_heard_at().elapsed()
     }
 
-    /// Another voter answered this server's candidacy.
+    /// Records another voter's response to this server's vote request.
     pub(super) fn answered(&self, asked: &VoteRequest<ServerId>, answer: &VoteResponse<ServerId>) {
         if answer.vote_granted {
             return;
@@ -75,14 +74,14 @@ impl ElectionEvents {
         }
     }
 
-    /// This voter answered another server's candidacy.
+    /// Records this server's response to another candidate's vote request.
     pub(super) fn answers(&self, asked: &VoteRequest<ServerId>, answer: &VoteResponse<ServerId>) {
         if !answer.vote_granted && answer.last_log_id > asked.last_log_id {
             self.last.send_replace(Some(ElectionEvent::RefusedShorterLog));
         }
     }
 
-    /// The leader's connection has ended. It may have made another one, and speaks again then.
+    /// Records that the leader's connection closed. The leader may already have reconnected.
     pub(super) fn leader_disconnected(&self) {
         self.last.send_replace(Some(ElectionEvent::LeaderDisconnected));
     }

@@ -1,21 +1,21 @@
-//! When this voter stands for election.
+//! Decides when this voter starts an election.
 //!
-//! openraft can decide that itself, but does so at ticks of one and a half heartbeats and with a
-//! time-out that is drawn once for the life of the process: two voters that drew alike stand at the
-//! same tick, term after term, and one whose log is too short to win stands as often as the one
-//! that could. Here each wait is drawn anew, and what others answered counts:
+//! openraft's own timer ticks every one and a half heartbeats, and picks its random timeout only
+//! once per process. Two voters with similar timeouts then campaign at the same tick, term after
+//! term. And a voter whose log is too short to win campaigns as often as one that could win. This
+//! timer picks a new random timeout for every wait, and uses the responses to vote requests:
 //!
-//! - who was refused because another has more of the log leaves it to that one for a while;
-//! - who could win, and was refused because the other voted in that term already, tries the next
-//!   term at once; of two equals that stood at the same time, the one with the higher number does;
-//! - who refuses a candidate because of its shorter log, and hears no leader either, stands at
-//!   once;
-//! - who sees that the leader's connection has ended, and hears nothing more of it, stands as soon
-//!   as others may vote for it. The system ends the connections of a process that dies. A leader
-//!   that only stalls keeps them, and has more time.
+//! - A candidate that was rejected by a voter with a longer log waits longer, so that voter can
+//!   win.
+//! - A candidate that was rejected only because the voter had already voted retries at once in the
+//!   next term. Of two simultaneous candidates with equal logs, the one with the higher id does.
+//! - A voter that rejects a candidate with a shorter log, and hears no leader, campaigns at once.
+//! - A voter that sees the leader's connection close, and hears nothing more, campaigns as soon as
+//!   the others' leases allow it. The OS closes the connections of a process that dies. A leader
+//!   that only stalls keeps them open, and gets more time.
 //!
-//! Nobody stands before its transport is open: nobody would hear it, and each try raises its term.
-//! A leader that speaks to it later has to step down for a higher one.
+//! A server does not campaign before its transport is open. No peer would receive the request, each
+//! attempt would raise the term, and the higher term would later force the leader to step down.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,10 +31,10 @@ use super::runtime::Chance;
 use super::transport::Transport;
 use super::types::{Raft, ServerMetrics, Vote};
 
-/// How often the range of waits after a lost election doubles at most.
+/// Maximum number of times the range of the random wait doubles after lost elections.
 const DOUBLINGS_MAX: u32 = 3;
 
-/// The task that stands.
+/// The task that starts elections.
 pub(super) struct ElectionTimer<M: Machine> {
     pub(super) raft: Raft<M>,
     pub(super) transport: Arc<dyn Transport<M>>,
@@ -42,31 +42,32 @@ pub(super) struct ElectionTimer<M: Machine> {
     pub(super) timings: Timings,
 }
 
-/// What a voter waits for.
+/// The election timeout that is currently running.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Wait {
-    /// The vote it gave.
+    /// This server's vote when the wait began.
     vote: Vote,
-    /// Since when; a leader that speaks later begins it anew.
+    /// Start of the wait. A later message from a leader restarts it.
     since: Instant,
-    /// How long without a leader.
+    /// How long to wait without hearing a leader.
     patience: Duration,
-    /// When the leader's connection ended, and how long to wait if it says nothing after that.
+    /// When the leader's connection closed, and the shorter timeout that applies if the leader is
+    /// not heard afterwards.
     disconnected: Option<(Instant, Duration)>,
-    /// Elections in a row that were lost by coming too late.
+    /// Consecutive elections lost because the voters had already voted.
     lost: u32,
-    /// It was prolonged because this process had stood still.
+    /// The wait was already extended once because this process had stalled.
     prolonged: bool,
 }
 
-/// Gives something from nothing up to the duration.
+/// Returns a random duration between zero and the argument.
 type Draw = fn(Duration) -> Duration;
 
 impl Wait {
-    /// With this vote, from `now` on.
+    /// Starts a wait for `vote` at `now`.
     fn begin(vote: Vote, now: Instant, lost: u32, timings: Timings, draw: Draw) -> Self {
         let drawn = timings.election_min + draw(timings.election_max.saturating_sub(timings.election_min));
-        // A leader that stalls comes back.
+        // Give a known leader extra time to recover from a stall.
         let stall = if vote.committed { timings.election_max } else { Duration::ZERO };
         Self { vote, since: now, patience: stall + drawn, disconnected: None, lost, prolonged: false }
     }
@@ -76,13 +77,13 @@ impl Wait {
         self.since.max(heard) + disconnected.map_or(self.patience, |(_, patience)| patience.min(self.patience))
     }
 
-    /// Takes an event in. `silence` is how long no leader was heard.
+    /// Adjusts the wait for an event. `silence` is the time since a leader was last heard.
     fn heed(&mut self, event: ElectionEvent, now: Instant, silence: Duration, timings: Timings, draw: Draw) {
         match event {
             ElectionEvent::LogTooShort(vote) if vote == self.vote => self.patience += 2 * timings.election_max,
             ElectionEvent::VotedAlready(vote) if vote == self.vote => {
                 let range = timings.heartbeat / 2 * 2_u32.pow(self.lost.min(DOUBLINGS_MAX));
-                // Not at once: others may still vote for it.
+                // Wait a little: other voters may still grant this request.
                 (self.since, self.patience) = (now, timings.heartbeat / 4 + draw(range));
                 self.lost += 1;
             }
@@ -94,7 +95,7 @@ impl Wait {
                 (self.since, self.patience) = (now, draw(timings.heartbeat / 2));
             }
             ElectionEvent::LeaderDisconnected if self.vote.committed => {
-                // Others heard it a moment later, and would still refuse.
+                // Others may have heard the leader slightly later, so their leases end later.
                 let after_lease = timings.heartbeat / 2 + draw(timings.heartbeat / 2);
                 self.disconnected = Some((now, timings.lease + after_lease));
             }
@@ -106,8 +107,8 @@ impl Wait {
         }
     }
 
-    /// Whether it is time to stand, after the wait was to end at `until`. If this process itself
-    /// stood still, which says nothing of the leader, it listens for a little longer, once.
+    /// Whether it is time to campaign; the timer was set to fire at `until`. If it fired late, this
+    /// process itself stalled and the leader may be fine, so the wait is extended once.
     fn is_over(&mut self, until: Instant, heard: Instant, now: Instant, timings: Timings) -> bool {
         if self.until(heard) > now {
             return false;
@@ -129,8 +130,8 @@ impl<M: Machine> ElectionTimer<M> {
             () = self.transport.until_open() => {}
             () = async { while group.changed().await.is_ok() {} } => return,
         }
-        // A leader has to hear first that this server is back: it gets the time of a lease,
-        // whatever vote is on the disk.
+        // After a start, the leader needs time to reach this server. So the first wait includes the
+        // extra time for a known leader, whatever vote is on disk.
         let first = |vote| Wait { vote, ..self.wait(Vote { committed: true, ..vote }, 0) };
         let mut wait = vote_of_waiting(&group.borrow()).map(first);
         loop {
@@ -166,14 +167,14 @@ impl<M: Machine> ElectionTimer<M> {
         Wait::begin(vote, Instant::now(), lost, self.timings, draw)
     }
 
-    /// Stands, if it is time. False if openraft is gone.
+    /// Starts an election if the wait is over. Returns false if openraft has stopped.
     async fn stand(&self, waiting: &mut Wait, until: Instant) -> bool {
         if !waiting.is_over(until, self.election_events.leader_heard_at(), Instant::now(), self.timings) {
             return true;
         }
         let (silent_ms, after_term) = (self.election_events.silence().as_millis(), waiting.vote.leader_id.term);
-        // Once for each leader that was lost: without a majority it stands every second, for as
-        // long as that lasts.
+        // Log at info level once per lost leader: without a majority, this server campaigns every
+        // second.
         if waiting.vote.committed {
             tracing::info!(after_term, silent_ms, "no leader is heard; standing for election until there is one");
         } else {
@@ -184,7 +185,7 @@ impl<M: Machine> ElectionTimer<M> {
     }
 }
 
-/// The vote of a server that may have to stand; none of one that leads or does not vote.
+/// This server's vote if it is a follower or candidate that may vote; otherwise `None`.
 fn vote_of_waiting(group: &ServerMetrics) -> Option<Vote> {
     let votes = group.membership_config.membership().voter_ids().any(|id| id == group.id);
     let waits = votes && matches!(group.state, ServerState::Follower | ServerState::Candidate);

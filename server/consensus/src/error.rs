@@ -1,4 +1,4 @@
-//! What can go wrong, by what the caller can do about it.
+//! Errors, grouped by what the caller can do about them.
 
 use openraft::error::Fatal;
 use serde::{Deserialize, Serialize};
@@ -9,13 +9,13 @@ use super::types::ServerId;
 /// Why consensus could not be started. The server must not serve.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// The disk cannot be used, or what lies on it must not be.
+    /// The disk cannot be used, or its data must not be used.
     #[error(transparent)]
     Storage(#[from] muster_storage::Error),
-    /// What lies on the disk was written by another version or is not ours.
+    /// The data on disk was written by another version, or not by this program.
     #[error(transparent)]
     Stored(#[from] codec::Error),
-    /// A setting makes no sense.
+    /// A setting is invalid.
     #[error("the settings of consensus make no sense: {0}")]
     Settings(String),
     /// openraft did not start.
@@ -26,10 +26,10 @@ pub enum OpenError {
 /// Why a command got no reply.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// Nobody leads, and nobody did until the time was up; nothing was proposed.
+    /// There was no leader before the deadline; nothing was proposed.
     #[error("no server leads: a majority of the voters cannot reach each other")]
     NoLeader,
-    /// It was meant for a term that is over; nothing was carried out.
+    /// The command was fenced to a term that has ended; nothing was applied.
     #[error("the term in which this was to be done is over")]
     Fenced,
     /// Too many commands wait; nothing was proposed.
@@ -46,7 +46,7 @@ pub enum ProposeError {
         /// The limit in bytes.
         limit: usize,
     },
-    /// The command has no stored form, which is a bug in it; nothing was proposed.
+    /// The command cannot be serialised, which is a bug; nothing was proposed.
     #[error("the command cannot be stored")]
     Malformed,
     /// There was no answer in time. The command may have been applied, or may be yet.
@@ -55,9 +55,9 @@ pub enum ProposeError {
 }
 
 impl ProposeError {
-    /// True if the same command may be sent again as it is, here or to another server. After
-    /// [`ProposeError::TimedOut`] only a command that its state machine tells apart from a repeat
-    /// may.
+    /// True if the same command may be retried, here or on another server. After
+    /// [`ProposeError::TimedOut`], a retry is safe only if the state machine detects duplicates of
+    /// that command.
     #[must_use]
     pub fn may_retry(&self) -> bool {
         match self {
@@ -67,13 +67,13 @@ impl ProposeError {
     }
 }
 
-/// Why a read is not known to be the latest.
+/// Why a linearizable read failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum ReadError {
     /// Another server leads.
     #[error("this server does not lead{}", leader.map(|id| format!("; server {id} does")).unwrap_or_default())]
     NotLeader {
-        /// Who does, as far as this server knows.
+        /// The leader, as far as this server knows.
         leader: Option<ServerId>,
     },
     /// This server is stopping.
@@ -84,13 +84,13 @@ pub enum ReadError {
     TimedOut,
 }
 
-/// Why the leader, or who was taken for it, did not carry a proposal out.
+/// Why the presumed leader did not apply a forwarded proposal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum ForwardError {
     /// Another server leads; nothing was proposed.
     #[error("this server does not lead{}", leader.map(|id| format!("; server {id} does")).unwrap_or_default())]
     NotLeader {
-        /// Who does, as far as this server knows.
+        /// The leader, as far as this server knows.
         leader: Option<ServerId>,
     },
     /// Too many proposals wait; nothing was proposed.
@@ -99,12 +99,11 @@ pub enum ForwardError {
     /// This server is stopping; nothing was proposed.
     #[error("this server is stopping")]
     Unavailable,
-    /// The proposal is larger than proposals are, or of another server than its sender; nothing was
-    /// proposed.
+    /// The proposal is too large, or names a server other than its sender; nothing was proposed.
     #[error("the proposal is not one that its sender may send")]
     Malformed,
-    /// It was proposed, but leadership was lost or time ran out: it may be applied, or may be yet.
-    /// Send it again.
+    /// The proposal was submitted, but leadership was lost or it timed out. It may have been
+    /// applied, or may still be. Send it again.
     #[error("whether the commands were carried out is not known")]
     Unknown,
 }

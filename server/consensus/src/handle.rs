@@ -145,14 +145,13 @@ impl<M: Machine> Consensus<M> {
         })
     }
 
-    /// Founds a group of this one server. Does nothing, and says so with `false`, if it already
-    /// belongs to one.
+    /// Creates a group that consists of this server. Returns `false` and does nothing if the server
+    /// already belongs to a group.
     ///
     /// # Errors
     /// [`OpenError::Core`].
     pub async fn initialize(&self, peer: Peer) -> Result<bool, OpenError> {
-        // Asked first: openraft logs an attempt on a group that exists as an error, at every
-        // restart.
+        // Check first: otherwise openraft would log an error at every restart.
         if self.inner.raft.is_initialized().await.map_err(core)? {
             return Ok(false);
         }
@@ -165,8 +164,8 @@ impl<M: Machine> Consensus<M> {
         }
     }
 
-    /// Waits until the state here holds everything that was acknowledged before the call. Serve
-    /// nothing before: until then it may lie in the past.
+    /// Waits until the local state contains everything that was acknowledged before the call. Do
+    /// not serve before that: the state may be stale.
     ///
     /// # Errors
     /// [`ReadError`].
@@ -174,16 +173,17 @@ impl<M: Machine> Consensus<M> {
         self.linearizable_read(within, |_| ()).await
     }
 
-    /// Whether this server leads, in which term, and may act on it: its state then holds everything
-    /// that was committed before the term. It can be late by a moment: fence what must not be.
+    /// The term in which this server leads and may act as leader, if any. Its state then contains
+    /// everything committed in earlier terms. The value can be slightly stale: fence commands that
+    /// must not run after the term has ended.
     #[must_use]
     pub fn leadership(&self) -> watch::Receiver<Option<u64>> {
         self.inner.leadership.clone()
     }
 
-    /// Looks at the state of this server. It may lie behind the leader's; use
-    /// [`Consensus::linearizable_read`] for anything that decides about secrets. Keep `look` short:
-    /// applying waits for it.
+    /// Reads this server's state, which may lag behind the leader's. Use
+    /// [`Consensus::linearizable_read`] for any decision about secrets. Keep `look` short: it
+    /// blocks the applying of entries.
     pub fn read<T>(&self, look: impl FnOnce(&M) -> T) -> T {
         look(&self.inner.shared.read().machine)
     }
@@ -218,8 +218,8 @@ impl<M: Machine> Consensus<M> {
         self.inner.shared.watch(concerns)
     }
 
-    /// What this server's state went through in the latest windows of the log, oldest first:
-    /// whoever has the same log has the same, or is wrong.
+    /// Hashes of this server's state for the latest windows of the log, oldest first. Servers with
+    /// the same log must have the same hashes.
     #[must_use]
     pub fn checkpoints(&self) -> watch::Receiver<Arc<[Checkpoint]>> {
         self.inner.shared.checkpoints()
@@ -269,7 +269,7 @@ impl<M: Machine> Consensus<M> {
         self.inner.peer.clone()
     }
 
-    /// Changes this server's state behind consensus' back, as a fault of memory would.
+    /// Changes this server's state without going through the log, to simulate memory corruption.
     #[cfg(any(test, feature = "testing"))]
     pub fn tamper(&self, change: impl FnOnce(&mut M)) {
         self.inner.shared.tamper(change);
@@ -320,7 +320,7 @@ impl<M: Machine> Consensus<M> {
     }
 }
 
-/// A group of one has nobody to wait for: it elects at once instead of after an election time-out.
+/// The only voter of a group starts an election at once, without waiting for the timeout.
 async fn elect_if_alone<M: Machine>(raft: &Raft<M>, id: ServerId) -> Result<(), OpenError> {
     let alone = raft.with_raft_state(move |state| state.membership_state.effective().voter_ids().eq([id]));
     if alone.await.map_err(core)? { raft.trigger().elect().await.map_err(core) } else { Ok(()) }

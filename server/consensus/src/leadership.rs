@@ -1,9 +1,9 @@
-//! Whether this server leads *and* may act on it: its state holds everything that was committed
-//! before its term, and a majority has answered it of late.
+//! Tracks whether this server leads *and* may act as leader: its state contains everything
+//! committed before its term, and a majority has answered it recently.
 //!
-//! That is judged by when the answers came, not by what openraft's core says of them: a disk that
-//! hangs keeps it from saying anything new. It can be late by a moment, and so can whoever acts on
-//! it: what must not be done late is fenced by the term.
+//! The second condition uses the arrival times of responses, not openraft's metrics, which stop
+//! updating when the disk hangs. The result can be slightly stale, so work that must not run after
+//! the term has ended is fenced by the term.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use super::machine::Machine;
 use super::peer_liveness::PeerLiveness;
 use super::types::{LogId, Raft};
 
-/// Between two looks at when a majority answered last.
+/// Interval between checks of when a majority last answered.
 const LOOK: Duration = Duration::from_millis(200);
 
 /// The task that watches.
@@ -23,7 +23,7 @@ pub(super) struct Leadership<M: Machine> {
     pub(super) applied: watch::Receiver<Option<LogId>>,
     pub(super) term: watch::Sender<Option<u64>>,
     pub(super) liveness: PeerLiveness,
-    /// Without a majority for so long, another server may lead.
+    /// After this long without an answer from a majority, another server may be the leader.
     pub(super) lost_after: Duration,
 }
 
@@ -37,8 +37,8 @@ impl<M: Machine> Leadership<M> {
                 let silence = self.liveness.majority_silence(group.membership_config.membership());
                 (group.state == ServerState::Leader, group.vote.leader_id.term, silence)
             };
-            // The first entry of a term is the leader's own, so after it the state holds what was
-            // committed in those before.
+            // Once an entry of this term is applied, the state contains everything committed in
+            // earlier terms.
             let caught_up = self.applied.borrow_and_update().is_some_and(|id| id.leader_id.term == term);
             let may_act = leads && caught_up && silence.is_some_and(|silence| silence <= self.lost_after);
             let now = may_act.then_some(term);

@@ -6,11 +6,11 @@ use std::collections::VecDeque;
 use super::machine::Machine;
 use super::types::Entry;
 
-/// Bytes of encoded entries kept; parsed they take as much again. Peers that lag further behind are
-/// served from disk; entries that were just appended are a few hundred KiB.
+/// Maximum bytes of encoded entries in the cache; the parsed entries take as much again. Peers that
+/// lag further behind are served from disk. Freshly appended entries take a few hundred KiB.
 pub(super) const CACHE_BYTES_MAX: usize = 2 * 1024 * 1024;
 
-/// A run of entries without holes that ends with the last one of the log.
+/// A contiguous range of entries that ends with the last entry of the log.
 pub(super) struct LogCache<M: Machine> {
     entries: VecDeque<(Entry<M>, usize)>,
     bytes: usize,

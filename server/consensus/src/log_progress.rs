@@ -1,9 +1,9 @@
-//! How far this server's log has got: in memory, and on its disk.
+//! The last index of this server's log, in memory and on disk.
 //!
-//! A leader sends its entries to the others while its own disk still writes them, so that both take
-//! the time of one. Until they are on its disk nothing rests on them here: they are not applied,
-//! and nobody is told that they are committed. So what was acknowledged is on the disks of a
-//! majority. A leader that starts again may miss such entries, and must not go on in its old term.
+//! A leader replicates entries in parallel with writing them to its own disk. Until they are on its
+//! disk, it does not apply them or announce them as committed. So acknowledged entries are always
+//! on the disks of a majority. A restarted leader may have lost entries that it had sent, so it
+//! must not continue in its old term.
 
 use muster_state::planted::{Bug, is_planted};
 use tokio::sync::watch;
@@ -42,7 +42,7 @@ impl LogProgress {
         if *self.durable.borrow() >= Some(index) || is_planted(Bug::NotOnOwnDisk) {
             return;
         }
-        // This value holds a sender, so the wait ends with the entry only.
+        // `self` holds a sender, so the channel cannot close during the wait.
         let _ = self.durable.subscribe().wait_for(|durable| *durable >= Some(index)).await;
     }
 

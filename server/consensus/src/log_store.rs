@@ -1,5 +1,5 @@
-//! openraft's log over [`muster_storage`]: says when what is durable, and keeps the newest entries
-//! at hand.
+//! openraft's log storage on top of [`muster_storage`]. Reports when entries are durable, and
+//! caches the newest ones.
 
 use std::fmt::Debug;
 use std::ops::{Bound, RangeBounds};
@@ -61,8 +61,8 @@ impl<M: Machine> LogStore<M> {
     ) -> Result<Self, muster_storage::Error> {
         let mut vote = opened.vote.as_deref().map(codec::parse_vote).transpose().map_err(unreadable)?;
         if let Some(own) = vote.as_mut().filter(|vote| vote.leader_id.voted_for == Some(id)) {
-            // It led, or stood for it. openraft would go on leading, and this log may miss what it
-            // sent to the others: see `LogProgress`.
+            // This server was leader or candidate. openraft would resume leading, but this log may
+            // lack entries that were already sent to others: see `LogProgress`.
             own.committed = false;
         }
         let committed = opened.committed.as_deref().map(codec::parse_log_id).transpose().map_err(unreadable)?;
@@ -91,19 +91,20 @@ impl<M: Machine> LogStore<M> {
         self.last
     }
 
-    /// How far it has got.
+    /// The last index of the log, in memory and on disk.
     pub(super) fn progress(&self) -> LogProgress {
         self.log_progress.clone()
     }
 
-    /// Whether this server leads in the term of that entry: only its leader makes entries of a
-    /// term.
+    /// Whether this server is the leader of the entry's term. Only that leader creates such
+    /// entries.
     fn leads_in_term_of(&self, entry: LogId) -> bool {
         let vote = self.vote.map(|vote| vote.leader_id);
         vote.is_some_and(|vote| vote.voted_for == Some(self.id) && vote.term == entry.leader_id.term)
     }
 
-    /// A Raft server votes before it appends anything but the entry that founds the group.
+    /// Checks that vote and log are consistent. A Raft server saves a vote before it appends any
+    /// entry other than the group's first.
     fn verify(&self) -> Result<(), muster_storage::Error> {
         let Some(last) = self.last else { return Ok(()) };
         let voted = self.vote.map_or(0, |vote| vote.leader_id.term);
@@ -237,8 +238,8 @@ impl<M: Machine> RaftLogStorage<TypeConfig<M>> for LogStore<M> {
     {
         let mut records = Vec::new();
         let mut appended = Vec::new();
-        // What lies at or below the purge point is in the state already; the log may not grow a
-        // second beginning there.
+        // Skip entries at or below the purge point: the state already contains them, and the log
+        // must stay contiguous.
         let begin = self.purged.map_or(0, |purged| purged.index + 1);
         for entry in entries.into_iter().filter(|entry| entry.log_id.index >= begin) {
             let payload = codec::render_entry(&entry);
@@ -253,8 +254,8 @@ impl<M: Machine> RaftLogStorage<TypeConfig<M>> for LogStore<M> {
             return Ok(());
         };
         let newest = newest.log_id;
-        // openraft sends entries out once it is told that they are on the disk. The leader's own
-        // may leave before: see `LogProgress`.
+        // openraft replicates entries once the callback reports them as flushed. The leader calls
+        // it early, to replicate while it writes: see `LogProgress`.
         let (early, late) = if self.leads_in_term_of(newest) { (Some(callback), None) } else { (None, Some(callback)) };
         let log_progress = self.log_progress.clone();
         // On failure the process ends before this could be called.
@@ -287,16 +288,16 @@ impl<M: Machine> RaftLogStorage<TypeConfig<M>> for LogStore<M> {
         Ok(())
     }
 
-    /// openraft asks for this at once when a leader's snapshot has come, while that is still being
-    /// saved. Were the log shorter before the snapshot is durable, a server that loses power in
-    /// between could never start again.
+    /// openraft calls this as soon as a leader's snapshot has arrived, while the snapshot is still
+    /// being saved. Purging must wait until the snapshot is durable. Otherwise a power loss in
+    /// between would leave a server that can never start again.
     async fn purge(&mut self, log_id: LogId) -> Result<(), StorageError> {
         if self.purged >= Some(log_id) {
             return Ok(());
         }
         if !is_planted(Bug::PurgeBeforeSnapshot) {
             let saved = self.saved.wait_for(|saved| *saved >= Some(log_id.index)).await;
-            // Nobody is left who could save one: this server stops.
+            // The state machine, which saves snapshots, is gone: this server is stopping.
             saved.map_err(|error| StorageIOError::write_logs(&error))?;
         }
         let point = PurgePoint { index: log_id.index, detail: codec::render_log_id(&log_id) };

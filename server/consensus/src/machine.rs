@@ -11,7 +11,7 @@ use sha2::Sha256;
 /// What one command did.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Applied<R, C> {
-    /// The answer to whoever proposed it; a refusal is an answer.
+    /// The reply to the proposer. A refusal is also a reply.
     pub reply: R,
     /// What watchers are told, in order.
     pub changes: Vec<C>,
@@ -33,15 +33,15 @@ pub trait Machine: Clone + Default + Send + Sync + 'static {
     /// every server and again at every start.
     fn apply(&mut self, index: u64, stamp: Stamp, command: Self::Command) -> Applied<Self::Reply, Self::Change>;
 
-    /// The version of the state that a program must know to apply this command: an entry of the log
-    /// says it.
+    /// The state version that a program must know to apply this command. It is recorded in the log
+    /// entry.
     fn needed(command: &Self::Command) -> Version {
         let _ = command;
         version::FIRST
     }
 
-    /// Whether this program may go on with this state. A command can have taken it to a version
-    /// that only later programs know.
+    /// Checks that this program supports the state's version. A command may have raised it to a
+    /// version that only newer programs know.
     ///
     /// # Errors
     /// A sentence that says what to install.
@@ -53,15 +53,14 @@ pub trait Machine: Clone + Default + Send + Sync + 'static {
     /// outlives the entry that brought it.
     fn latest(&self) -> Stamp;
 
-    /// Adds the records that these changes concern to the hash by which servers compare their
-    /// states: equal states add equal bytes. A machine that adds nothing is compared by its replies
-    /// alone.
+    /// Adds the changed records to the hash by which servers compare their states. Equal states
+    /// must add equal bytes. If a machine adds nothing, only its replies are compared.
     fn hash_changed(&self, changes: &BTreeSet<Self::Change>, hash: &mut Sha256) {
         let _ = (changes, hash);
     }
 
-    /// Adds a part of the state to that hash, changed or not. Each number is another part, and
-    /// successive numbers reach all of it.
+    /// Adds one part of the state to that hash, whether it changed or not. Successive values of
+    /// `part` cover the whole state.
     fn hash_part(&self, part: u64, hash: &mut Sha256) {
         let _ = (part, hash);
     }
@@ -69,7 +68,7 @@ pub trait Machine: Clone + Default + Send + Sync + 'static {
     /// The whole state as bytes.
     ///
     /// # Errors
-    /// A sentence, without secrets, why there are none.
+    /// A message, without secrets, that says why the state cannot be serialised.
     fn to_snapshot(&self) -> Result<Vec<u8>, String>;
 
     /// The state that gave these bytes.

@@ -1,5 +1,5 @@
-//! Who belongs to the group: joining, voting, leaving, and handing leadership over. All of it is
-//! asked of the leader.
+//! Membership changes: adding, promoting and removing servers, and transferring leadership. Call
+//! these on the leader.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -15,22 +15,22 @@ use super::peer::{leads, read_index};
 use super::transport::in_time;
 use super::types::{Membership, Peer, ServerId};
 
-/// How long a change may take to commit. openraft's own wait has no end.
+/// Timeout for a change to commit. openraft itself would wait forever.
 const CHANGE_WITHIN: Duration = Duration::from_secs(15);
 
-/// How long the next leader may take to stand and win.
+/// Timeout for the next leader to win its election.
 const HAND_OVER_WITHIN: Duration = Duration::from_secs(5);
 
-/// The same when this server stops.
+/// The shorter timeout that applies when this server is stopping.
 const HAND_OVER_AT_STOP_WITHIN: Duration = Duration::from_secs(2);
 
 /// A voter that has been silent for longer is not asked to take over.
 const HAND_OVER_SILENCE_MS: u64 = 500;
 
-/// Entries that a server may be behind to be handed leadership: it catches up in one message.
+/// Maximum lag, in entries, of a server that takes over leadership. It can catch up in one message.
 const HAND_OVER_LAG_MAX: u64 = 64;
 
-/// How long it may take to have the rest, once the leader takes no more.
+/// Timeout for the next leader to catch up after this leader has stopped accepting commands.
 const CATCH_UP_WITHIN: Duration = Duration::from_secs(1);
 
 /// Why the group did not change.
@@ -39,7 +39,7 @@ pub enum MembershipError {
     /// Another server leads; nothing was changed.
     #[error("this server does not lead{}", leader.map(|id| format!("; server {id} does")).unwrap_or_default())]
     NotLeader {
-        /// Who does, as far as this server knows.
+        /// The leader, as far as this server knows.
         leader: Option<ServerId>,
     },
     /// An earlier change is not committed yet; nothing was changed. Try again soon.
@@ -85,14 +85,14 @@ impl<M: Machine> Consensus<M> {
             Some(member) if member.peer == peer && leads(self.raft()) => {
                 self.settled(move |members| members.get_node(&id) == Some(&peer)).await
             }
-            // Safe here, though openraft warns of it: on each connection the wire makes sure that
-            // it reached that server.
+            // openraft warns about `SetNodes`, but it is safe here: the transport verifies the
+            // peer's identity on every connection.
             Some(_) => self.change(ChangeMembers::SetNodes([(id, peer)].into())).await,
         }
     }
 
-    /// Makes exactly these servers voters, through a joint configuration. Who was a voter and is
-    /// not any more stays as a learner.
+    /// Makes exactly these servers voters, through a joint configuration. Former voters stay as
+    /// learners.
     ///
     /// # Errors
     /// [`MembershipError`]; after [`MembershipError::TimedOut`] the group may be left in the joint
@@ -113,9 +113,9 @@ impl<M: Machine> Consensus<M> {
         self.change(ChangeMembers::AddVoterIds(BTreeSet::new())).await
     }
 
-    /// Takes a server out of the group; a voter stops voting first. Does nothing if it is not a
-    /// member. A leader should hand over before it is removed: once it votes no more it steps down,
-    /// and the rest is asked of the next one.
+    /// Removes a server from the group; a voter is demoted first. Does nothing if it is not a
+    /// member. A leader should hand over before it is removed: it steps down when demoted, and the
+    /// next leader must then be asked to finish the removal.
     ///
     /// # Errors
     /// [`MembershipError`].
@@ -141,10 +141,10 @@ impl<M: Machine> Consensus<M> {
 
     /// Hands leadership to a voter that has kept up, and returns when it leads.
     ///
-    /// This is a step-down, for the library has no transfer: this leader begins nothing new, stops
-    /// its heartbeats, waits until followers would vote for another one (their lease) and `to` has
-    /// its whole log, and tells `to` to stand. Commands wait meanwhile, they are not lost. If `to`
-    /// does not win, this server or another one leads again after an election.
+    /// openraft has no leadership transfer, so this leader steps down. It stops proposing and
+    /// sending heartbeats, waits until the followers' leases have expired and `to` has the whole
+    /// log, and then tells `to` to start an election. Commands are delayed meanwhile, not lost. If
+    /// `to` does not win, a normal election follows.
     ///
     /// # Errors
     /// [`MembershipError::CannotLead`], [`MembershipError::TimedOut`];
@@ -162,8 +162,8 @@ impl<M: Machine> Consensus<M> {
             return Err(MembershipError::CannotLead(to));
         };
         let quiet = Quiet::keep(self);
-        // With at most three voters the two of them are a majority, and need nobody whose lease
-        // still runs. A heartbeat may be on its way.
+        // With at most three voters, this server and `to` are a majority, so other leases do not
+        // matter. Otherwise wait for the lease, plus one heartbeat that may be in flight.
         if status.voters().count() > 3 {
             tokio::time::sleep(self.timings().lease + self.timings().heartbeat).await;
         }
@@ -180,8 +180,8 @@ impl<M: Machine> Consensus<M> {
         outcome
     }
 
-    /// Tells `to` to stand, again and again: a leader that was elected a moment ago has a lease as
-    /// well, and votes for nobody before its end.
+    /// Tells `to` repeatedly to start an election, until another server leads. One request may not
+    /// be enough: a newly elected leader has a lease too, and grants no vote until it expires.
     async fn until_another_leads(&self, to: ServerId, peer: &Peer) -> Result<ServerId, MembershipError> {
         let mut metrics = self.raft().metrics();
         loop {
@@ -202,8 +202,8 @@ impl<M: Machine> Consensus<M> {
         }
     }
 
-    /// Waits until the server has all entries of this leader, which takes no more: others vote for
-    /// nobody who has fewer than they.
+    /// Waits until server `id` has all entries of this leader, which has stopped appending. Voters
+    /// reject a candidate whose log is shorter than theirs.
     async fn has_whole_log(&self, id: ServerId) -> bool {
         let mut metrics = self.raft().metrics();
         let has_all = metrics.wait_for(|now| {
@@ -213,8 +213,8 @@ impl<M: Machine> Consensus<M> {
         tokio::time::timeout(CATCH_UP_WITHIN, has_all).await.is_ok_and(|now| now.is_ok())
     }
 
-    /// Hands leadership to whichever voter is best prepared, if this server leads others: a restart
-    /// then costs no election time-out. Tries once, and not for long.
+    /// If this server leads, hands leadership to the responsive voter with the least lag, so that a
+    /// restart does not cost an election timeout. Tries once, with a short timeout.
     pub(super) async fn hand_over_to_any(&self) {
         let status = self.status();
         let others = status.members.iter().filter(|(id, member)| **id != status.id && member.voter);
@@ -229,9 +229,8 @@ impl<M: Machine> Consensus<M> {
         }
     }
 
-    /// A group that looks as it was asked to is not there yet while the entry that makes it so may
-    /// still be lost. And a later leader, of whom this server has not heard, may have changed it
-    /// again: a majority must say that this one leads.
+    /// Confirms that the membership satisfies `is_so` and is committed. Also confirms with a
+    /// majority that this server still leads: a newer leader may have changed the membership again.
     async fn settled(&self, is_so: impl FnOnce(&Membership) -> bool + Send + 'static) -> Result<(), MembershipError> {
         let term = self.status().term;
         let looked = self.raft().with_raft_state(|state| {
@@ -246,7 +245,7 @@ impl<M: Machine> Consensus<M> {
             ReadError::TimedOut => MembershipError::TimedOut,
             ReadError::Unavailable => MembershipError::Unavailable,
         })?;
-        // Another server may have led between the look and the majority's word.
+        // Another server may have led between the check and the majority's confirmation.
         if self.status().term == term { Ok(()) } else { Err(MembershipError::Busy) }
     }
 
@@ -263,8 +262,8 @@ impl<M: Machine> Consensus<M> {
     }
 }
 
-/// A leader that begins nothing and sends no heartbeats, until this is dropped. What it sends
-/// renews the lease of followers.
+/// While this guard lives, the leader proposes nothing and sends no heartbeats. Either would renew
+/// the followers' leases.
 struct Quiet<'a, M: Machine>(&'a Consensus<M>);
 
 impl<'a, M: Machine> Quiet<'a, M> {

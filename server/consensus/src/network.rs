@@ -1,5 +1,4 @@
-//! openraft's network over any [`Transport`]: deadlines, back-off, and failures in openraft's
-//! words.
+//! openraft's network traits on top of any [`Transport`]: deadlines, back-off and error conversion.
 
 use std::collections::BTreeSet;
 use std::error::Error;
@@ -23,22 +22,22 @@ use super::peer_liveness::PeerLiveness;
 use super::transport::{Append, Ballot, SnapshotChunk, Transport, TransportError, in_time};
 use super::types::{LogId, Peer, ServerId, TypeConfig, Vote};
 
-/// Pauses after a peer was not reached, the last one for ever. While it lasts the peer hears
-/// nothing, heartbeats neither, so it stays well below an election time-out.
+/// Back-off after a peer was unreachable; the last value repeats. The peer gets no heartbeats
+/// meanwhile, so all values are well below the election timeout.
 const BACKOFF_MS: [u64; 4] = [20, 50, 100, 200];
 
 /// A message that timed out with more bytes than this is tried again with half its entries: the
 /// link may be too slow for it.
 const SLOW_LINK_BYTES: usize = 128 * 1024;
 
-/// How long a follower may be left without word that entries are committed, while others may follow
-/// that bring the word along. It is longer than a client that is alone takes to ask again: its next
-/// command would have to wait, since openraft sends no entries to a follower before this message is
-/// answered.
+/// How long to hold back a message that only advances the commit index, in case new entries follow
+/// and carry that index too. This is longer than a single client takes to send its next command.
+/// That command would otherwise be delayed, because openraft sends no entries to a follower until
+/// the previous message is answered.
 const FOLLOWED_WITHIN: Duration = Duration::from_millis(5);
 
-/// Followers whose commands are in entries that are under way. They are told at once that these are
-/// committed: they wait for the answers. Cheap to clone.
+/// Followers that have commands in uncommitted entries. They wait for the replies, so they get the
+/// new commit index without delay. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Expecting(Arc<Mutex<BTreeSet<ServerId>>>);
 
@@ -48,13 +47,13 @@ impl Expecting {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(server);
     }
 
-    /// Whether any were, since this was asked last.
+    /// Returns whether `server` was noted since the last call, and clears the note.
     fn take(&self, server: ServerId) -> bool {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(&server)
     }
 }
 
-/// Makes the ways to peers that openraft asks for.
+/// Creates the links to peers that openraft asks for.
 pub struct Links<M: Machine> {
     id: ServerId,
     transport: Arc<dyn Transport<M>>,
@@ -65,7 +64,7 @@ pub struct Links<M: Machine> {
 }
 
 impl<M: Machine> Links<M> {
-    /// Ways of server `id` over a transport.
+    /// Creates the link factory of server `id`.
     pub(super) fn new(
         id: ServerId,
         transport: Arc<dyn Transport<M>>,
@@ -97,7 +96,7 @@ impl<M: Machine> RaftNetworkFactory<TypeConfig<M>> for Links<M> {
     }
 }
 
-/// The way to one peer.
+/// The link to one peer.
 pub struct Link<M: Machine> {
     id: ServerId,
     to: ServerId,
@@ -108,11 +107,11 @@ pub struct Link<M: Machine> {
     log_progress: LogProgress,
     expecting: Expecting,
     taken: Option<LastAccepted>,
-    /// The last entries, or the word that this server leads, did not get there.
+    /// The last `AppendEntries`, with entries or as a heartbeat, failed.
     has_failed: bool,
 }
 
-/// What the peer took last.
+/// The last `AppendEntries` that the peer accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct LastAccepted {
     vote: Vote,
@@ -121,9 +120,10 @@ struct LastAccepted {
     committed: Option<LogId>,
 }
 
-/// How long the news of a higher vote is held back after a message that failed. openraft 0.9.25
-/// ends its way to the peer that names one, and the whole server if it then wants to send a
-/// snapshot there, for it had not taken in yet that the message before failed.
+/// Delay before a higher vote is reported to openraft after a failed message. This works around a
+/// bug in openraft 0.9.25: it closes the replication stream to a peer that reports a higher vote.
+/// If it has not yet processed the earlier failure, it may then try to send a snapshot on that
+/// stream, which stops the whole server.
 const HIGHER_VOTE_AFTER: Duration = Duration::from_millis(50);
 
 type Failed<E> = RPCError<ServerId, Peer, RaftError<ServerId, E>>;
@@ -136,8 +136,9 @@ struct MessageSummary {
 }
 
 impl<M: Machine> Link<M> {
-    /// Waits for the answer a little less long than openraft does, so that openraft hears why there
-    /// was none. `follows` says whether the one who gave that answer follows this server.
+    /// Sends a message, with a timeout slightly shorter than openraft's so that openraft gets the
+    /// cause of a failure. `follows` tells whether a response shows that the peer follows this
+    /// server.
     async fn deliver<R, E: Error>(
         &self,
         sent: MessageSummary,
@@ -161,8 +162,8 @@ impl<M: Machine> Link<M> {
         }
     }
 
-    /// Whether this message only says that more is committed, and need not be sent, because entries
-    /// follow that say it too.
+    /// Whether this message can be skipped: it only advances the commit index, and new entries
+    /// follow that will carry that index too.
     async fn is_overtaken(&self, rpc: &Append<M>) -> bool {
         let Some(taken) = self.taken.filter(|taken| taken.vote == rpc.vote && taken.last == rpc.prev_log_id) else {
             return false;
@@ -177,7 +178,7 @@ impl<M: Machine> Link<M> {
     fn failed<E: Error>(&self, sent: &MessageSummary, error: TransportError, within: Duration) -> Failed<E> {
         let fewer = |hint: u64| RPCError::PayloadTooLarge(PayloadTooLarge::new_entries_hint(hint.max(1)));
         match error {
-            // One entry cannot be divided: it is treated like a peer that is not there.
+            // A single entry cannot be split, so that case is treated as an unreachable peer.
             TransportError::TooLarge { entries_hint } if sent.entries > 1 => fewer(entries_hint),
             TransportError::TimedOut if sent.entries > 1 && sent.bytes > SLOW_LINK_BYTES => {
                 fewer(sent.entries as u64 / 2)
@@ -196,7 +197,7 @@ impl<M: Machine> RaftNetwork<TypeConfig<M>> for Link<M> {
         rpc: Append<M>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<ServerId>, Failed<Infallible>> {
-        // openraft would take a later answer for none.
+        // openraft would treat a later response as a timeout.
         let latest = Instant::now() + option.hard_ttl() * 19 / 20;
         if self.is_overtaken(&rpc).await {
             return Ok(AppendEntriesResponse::Success);

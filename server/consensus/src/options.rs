@@ -55,19 +55,19 @@ impl Options {
 
 /// How long things take between servers. All servers of a group should have the same.
 ///
-/// A follower stands for election when it has heard no leader for `election_max` plus a time
-/// between `election_min` and `election_max` that is drawn anew each time. When the leader's
-/// connections have ended, as they do with its process, it stands soon after the `lease`.
+/// A follower starts an election when it has heard no leader for `election_max` plus a random time
+/// between `election_min` and `election_max`. If the leader's connections close, as when its
+/// process dies, the follower starts one soon after the `lease` expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timings {
-    /// Between two heartbeats. openraft gives each `AppendEntries` as long, with entries or
-    /// without; nine tenths of it are used.
+    /// The heartbeat interval. openraft also uses it as the timeout of every `AppendEntries`; the
+    /// transport gets nine tenths of that.
     pub heartbeat: Duration,
-    /// For so long after it has heard a leader a server votes for nobody else.
+    /// After hearing a leader, a server grants no vote to another server for this long.
     pub lease: Duration,
-    /// The shortest time that is drawn.
+    /// The lower bound of the random election timeout.
     pub election_min: Duration,
-    /// The longest. A leader that stalls has as long before it.
+    /// The upper bound of the random election timeout. A known leader gets this much extra time.
     pub election_max: Duration,
 }
 
@@ -85,8 +85,8 @@ impl Default for Timings {
 }
 
 impl Timings {
-    /// A leader that no majority has answered for so long takes nothing more on: another may lead
-    /// by then.
+    /// A leader stops accepting commands when no majority has answered for this long: another
+    /// server may lead by then.
     pub(super) fn lost_after(self) -> Duration {
         self.election_max + self.election_min
     }
@@ -98,20 +98,20 @@ pub(super) fn config(snapshot_every: u64, timings: Timings) -> Result<Config, Op
     let config = Config {
         cluster_name: "muster".to_owned(),
         heartbeat_interval: millis(timings.heartbeat),
-        // openraft takes the longest time-out for the lease. The shortest is for its own timer,
-        // which is off.
+        // openraft uses the maximum timeout as the lease. The minimum only affects its own election
+        // timer, which is disabled.
         election_timeout_min: millis(timings.lease).saturating_sub(1),
         election_timeout_max: millis(timings.lease),
         install_snapshot_timeout: millis(SNAPSHOT_CHUNK_WITHIN),
         // By count here, by bytes in `LogStore::limited_get_log_entries`.
         max_payload_entries: MESSAGE_ENTRIES_MAX,
-        // The election timer lets it stand.
+        // `ElectionTimer` starts elections instead.
         enable_elect: false,
         snapshot_max_chunk_size: SNAPSHOT_CHUNK_BYTES as u64,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(snapshot_every.max(1)),
         // Above the distance between snapshots, else a snapshot could not help a peer that lags.
         replication_lag_threshold: snapshot_every.saturating_mul(2).max(1),
-        // The supervisor purges: what two snapshots hold, not what one does.
+        // The supervisor purges the log instead, and only entries that two snapshots cover.
         max_in_snapshot_log_to_keep: u64::MAX,
         ..Config::default()
     };

@@ -32,13 +32,13 @@ use super::types::Raft;
 /// How long each part may take to stop before the others go on without it.
 pub(super) const STOP_WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// What is on the disk, and who owns it.
+/// The storage thread and the data directory.
 pub(super) struct Disk {
     pub(super) storage: StoreThread,
     pub(super) directory: DataDirectory,
 }
 
-/// What must end in this order.
+/// The parts that must be stopped in order.
 pub(super) struct Parts {
     proposer: JoinHandle<()>,
     helpers: Vec<(&'static str, JoinHandle<()>)>,
@@ -76,8 +76,8 @@ impl Parts {
     }
 }
 
-/// The parts while they run. Without a shutdown everything ends all the same when this is dropped,
-/// only less politely: openraft's tasks would outlive their handles.
+/// The running parts. Dropping this without a shutdown still stops them, though not gracefully.
+/// Otherwise openraft's tasks would outlive their handles.
 pub(super) struct Running<M: Machine> {
     parts: Mutex<Option<Parts>>,
     raft: Raft<M>,
@@ -86,7 +86,7 @@ pub(super) struct Running<M: Machine> {
 }
 
 impl<M: Machine> Running<M> {
-    /// The parts, for who stops them; only once.
+    /// Takes the parts in order to stop them. Returns `None` after the first call.
     pub(super) fn take(&self) -> Option<Parts> {
         self.parts.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
@@ -116,7 +116,7 @@ pub(super) struct Tasks<'a, M: Machine> {
     pub(super) expecting: &'a Expecting,
 }
 
-/// The ways into the tasks, what they tell, and the tasks.
+/// The started tasks and their channels.
 pub(super) struct Started<M: Machine> {
     pub(super) queue: CommandQueue<M>,
     pub(super) readers: mpsc::Sender<oneshot::Sender<()>>,

@@ -1,4 +1,4 @@
-//! The receiving side of the wire: what another server asks of this one, and whether it may.
+//! Handles requests from other servers, and checks that the sender may make them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,9 +23,8 @@ use super::types::{Raft, ServerId, Vote};
 
 /// The calls of other servers. Cheap to clone; it does not keep consensus running.
 ///
-/// `from` is the sender, as the wire has authenticated it. Who does not belong to the group, as far
-/// as this server can know, is refused: its message is not looked at. Raft's own messages are taken
-/// from voters alone.
+/// `from` is the sender as authenticated by the transport. Messages from servers that are not known
+/// members are rejected unread. Raft's own messages are accepted only from voters.
 pub struct PeerHandle<M: Machine> {
     raft: Raft<M>,
     shared: Arc<Shared<M>>,
@@ -59,7 +58,7 @@ pub struct Sender {
     pub votes: bool,
 }
 
-/// Why a message was not looked at further.
+/// Why a message was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PeerError {
     /// The sender does not belong to the group, as far as this server knows.
@@ -80,7 +79,7 @@ pub enum PeerError {
         /// The sender.
         from: ServerId,
     },
-    /// Entries that do not follow on one another, or on the one that they are said to follow.
+    /// The entries' indices are not consecutive, or do not continue from `prev_log_id`.
     #[error("the entries leave a gap before {index}")]
     Gap {
         /// The first one out of place.
@@ -113,24 +112,24 @@ impl<M: Machine> PeerHandle<M> {
         }
     }
 
-    /// Takes entries or a heartbeat from a leader. A server that has no log yet takes them from
-    /// whoever was certified as a voter: that is how it learns of its group.
+    /// Handles entries or a heartbeat from a leader. A server with an empty log accepts them from
+    /// any server with a voter's certificate: that is how it learns of its group.
     ///
     /// # Errors
     /// [`PeerError`].
     pub async fn append_entries(&self, from: Sender, rpc: Append<M>) -> Result<Appended, PeerError> {
         self.admit_voter(from, rpc.vote)?;
         refuse_gaps(&rpc)?;
-        // Here and not once it is carried out: a disk of this server's own that stalls is no
-        // silence of the leader's.
+        // Record this on arrival, not after processing: a stall of the local disk must not look
+        // like a silent leader.
         if rpc.vote >= self.raft.metrics().borrow().vote {
             self.election_events.heard_leader();
         }
         Ok(self.append_queue.append(&self.raft, rpc).await)
     }
 
-    /// A connection from that server has ended, as those of a process that dies do. If it leads,
-    /// and is not heard again, this server stands for election earlier.
+    /// Records that a connection from that server closed, as happens when a process dies. If it is
+    /// the leader and is not heard again, this server starts an election earlier.
     pub fn disconnected(&self, from: ServerId) {
         if self.raft.metrics().borrow().current_leader == Some(from) {
             self.election_events.leader_disconnected();
@@ -166,7 +165,7 @@ impl<M: Machine> PeerHandle<M> {
     async fn receive(&self, chunk: SnapshotChunk<M>) -> Installed {
         let vote = self.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(RaftError::Fatal)?;
         if chunk.vote < vote {
-            // The sender leads no more and learns it from this.
+            // The sender is no longer the leader. The higher vote in the response tells it so.
             return Ok(openraft::raft::InstallSnapshotResponse { vote });
         }
         self.election_events.heard_leader();
@@ -196,15 +195,15 @@ impl<M: Machine> PeerHandle<M> {
         }
         let (done, answer) = oneshot::channel();
         Ok(match self.arrived.try_send(Arrived { proposal, done }) {
-            // The task that took it is gone: nobody can say.
+            // If the proposer task is gone, the outcome is unknown.
             Ok(()) => answer.await.unwrap_or(Err(ForwardError::Unknown)),
             Err(mpsc::error::TrySendError::Full(_)) => Err(ForwardError::Overloaded),
             Err(mpsc::error::TrySendError::Closed(_)) => Err(ForwardError::Unavailable),
         })
     }
 
-    /// Confirms with a quorum that this server leads, and says up to where a state must have got to
-    /// hold everything that was acknowledged before.
+    /// Raft's `ReadIndex`: confirms with a quorum that this server leads, and returns the index
+    /// that a state must reach to contain everything acknowledged so far.
     ///
     /// # Errors
     /// [`PeerError::NotAMember`].
@@ -213,17 +212,17 @@ impl<M: Machine> PeerHandle<M> {
         Ok(read_index(&self.raft).await)
     }
 
-    /// Stands for election now, if this server votes and the sender is the leader, which hands
-    /// over. Nobody else has a say in it.
+    /// Starts an election at the request of the leader, which is handing over. Has no effect if
+    /// this server is not a voter, or knows that another server leads.
     ///
     /// # Errors
     /// [`PeerError::NotAMember`].
     pub async fn campaign(&self, from: ServerId) -> Result<(), PeerError> {
         self.admit_member(from)?;
         let leader = self.raft.metrics().borrow().current_leader;
-        // Of none it knows while it stands already, in vain so far.
+        // No leader is known while this server is already a candidate.
         if leader.is_none() || leader == Some(from) {
-            // A core that is gone shows elsewhere.
+            // If openraft has stopped, that is reported elsewhere.
             let _ = self.raft.trigger().elect().await;
         }
         Ok(())
@@ -238,19 +237,19 @@ impl<M: Machine> PeerHandle<M> {
         Ok(self.time.shown_ms())
     }
 
-    /// The index of the last entry in this server's log, and its vote: what it says of itself when
-    /// it starts. At the start both are those on disk.
+    /// The last log index and the vote of this server, which it reports to its peers at startup. At
+    /// that time both equal what is on disk.
     ///
     /// # Errors
     /// [`ReadError::Unavailable`] if consensus has stopped.
     pub async fn promised(&self) -> Result<(Option<u64>, Vote), ReadError> {
-        // It answers once the core runs, and then its figures are there too.
+        // This call returns once the core runs, and the metrics are available from then on.
         let vote = self.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(|_| ReadError::Unavailable)?;
         Ok((self.raft.metrics().borrow().last_log_index, vote))
     }
 
-    /// Index of the last entry that this server has applied, if `voter` is the only one that votes:
-    /// then that entry was on its disk.
+    /// The last applied index, if `voter` is the only voter. That entry must then have been on the
+    /// voter's disk.
     #[must_use]
     pub fn committed_alone_by(&self, voter: ServerId) -> Option<u64> {
         let metrics = self.raft.metrics();
@@ -273,10 +272,10 @@ impl<M: Machine> PeerHandle<M> {
         group.membership_config.membership().voter_ids().any(|voter| voter != group.id)
     }
 
-    /// Whether the sender votes, and `vote` is its own. Who votes stands in this server's log. But
-    /// this server may lag behind one that was promoted since, and leads; refusing it would leave
-    /// this one behind for ever. So a voter's certificate counts too, unless its server is known to
-    /// have left: a number is never used twice.
+    /// Checks that the sender is a voter and that `vote` is its own. The voters are known from this
+    /// server's log, but that log may not yet contain the promotion of the current leader.
+    /// Rejecting that leader would leave this server behind forever. So a voter's certificate is
+    /// accepted too, unless its server is known to have left. Server ids are never reused.
     fn admit_voter(&self, Sender { id, votes }: Sender, vote: Vote) -> Result<(), PeerError> {
         if vote.leader_id.voted_for != Some(id) {
             return Err(PeerError::NotItsOwn { from: id });
@@ -299,9 +298,9 @@ impl<M: Machine> PeerHandle<M> {
     }
 }
 
-/// openraft takes such entries as they are, and this server's log, which holds no gaps, would end
-/// the process. They come from a server that led until now: its way to this one reads the log once
-/// more while what it reads is being purged.
+/// Rejects entries with gaps. openraft does not check this, and a gap in the log would end the
+/// process. Such entries can come from a former leader whose replication task reads its log while
+/// that is being purged.
 fn refuse_gaps<M: Machine>(rpc: &Append<M>) -> Result<(), PeerError> {
     let first = rpc.prev_log_id.map_or(0, |previous| previous.index + 1);
     let misplaced = (first..).zip(&rpc.entries).find(|(expected, entry)| entry.log_id.index != *expected);

@@ -1,8 +1,8 @@
-//! When each peer followed this server last. openraft tells a leader how far its peers are, but not
-//! whether they still are; and of when a majority answered it tells only what was so when its core
-//! turned last, which a disk that hangs keeps from turning.
+//! Tracks when each peer last answered this server as its follower. openraft reports the peers'
+//! progress, but not whether they are still alive. Its time of the last quorum acknowledgement is
+//! updated only by its core loop, which stops when the disk hangs.
 //!
-//! Says in the log when a peer is lost and when it is back: openraft would say it several times a
+//! Logs once when a peer is lost and once when it is back. openraft would log several times a
 //! second.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,9 +14,9 @@ use tokio::time::Instant;
 
 use super::types::{Membership, ServerId};
 
-/// A peer that has not answered for so long is said to be lost: a restart takes less.
+/// A peer that has not answered for this long is logged as lost. A restart takes less time.
 const LOST_AFTER: Duration = Duration::from_secs(5);
-/// After this it is said again, with the reason that there is now.
+/// The warning is repeated at this interval, with the current reason.
 const LOST_AGAIN: Duration = Duration::from_secs(3600);
 
 /// The last answer of each peer; cheap to clone. A leader hears of each several times a second.
@@ -31,21 +31,21 @@ pub(super) struct PeerLiveness {
 #[derive(Clone, Debug, Default)]
 struct Contact {
     heard: Option<Instant>,
-    /// The first message since then that was not answered.
+    /// When the first unanswered message since `heard` failed.
     missed: Option<Instant>,
-    /// When it was said that the peer is lost.
+    /// When the peer was last logged as lost.
     told: Option<Instant>,
-    /// Why it was not reached, if anybody could say.
+    /// Why the peer was not reached, if known.
     why: Option<String>,
 }
 
 impl PeerLiveness {
-    /// Those of server `id`, which has just started.
+    /// Creates the tracker for server `id`, which has just started.
     pub(super) fn new(id: ServerId) -> Self {
         Self { id, began: Instant::now(), peers: Arc::default() }
     }
 
-    /// That peer has just given this server its vote, or taken what it sent as a leader.
+    /// Records that the peer has just granted this server its vote, or accepted it as leader.
     pub(super) fn heard(&self, from: ServerId) {
         let contact = Contact { heard: Some(Instant::now()), ..Contact::default() };
         let before = self.peers().insert(from, contact).unwrap_or_default();
@@ -54,7 +54,7 @@ impl PeerLiveness {
         }
     }
 
-    /// That peer did not answer; `why`, unless its time was simply up.
+    /// Records that the peer did not answer. `why` is `None` for a plain timeout.
     pub(super) fn missed(&self, to: ServerId, why: Option<&dyn Display>) {
         let mut peers = self.peers();
         let peer = peers.entry(to).or_default();
@@ -82,7 +82,7 @@ impl PeerLiveness {
         }
     }
 
-    /// Why that peer was not reached last, if it was not.
+    /// The reason of the latest failure to reach that peer, unless it has answered since.
     pub(super) fn why(&self, peer: ServerId) -> Option<String> {
         self.peers().get(&peer)?.why.clone()
     }
@@ -91,8 +91,8 @@ impl PeerLiveness {
         self.peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// How long ago that peer answered, nothing for this server itself; `None`: never since this
-    /// server started.
+    /// Time since that peer last answered; zero for this server itself. `None` if the peer has not
+    /// answered since this server started.
     pub(super) fn silence(&self, of: ServerId) -> Option<Duration> {
         if of == self.id {
             return Some(Duration::ZERO);
@@ -100,8 +100,8 @@ impl PeerLiveness {
         self.peers().get(&of)?.heard.as_ref().map(Instant::elapsed)
     }
 
-    /// For how long no majority of the voters has answered, or of either set of them while they
-    /// change; `None`: since this server started.
+    /// Time since a majority of the voters last answered; in a joint configuration, the longer time
+    /// of the two sets. `None` if no majority has answered since this server started.
     pub(super) fn majority_silence(&self, members: &Membership) -> Option<Duration> {
         let silence = |voters: &BTreeSet<ServerId>| {
             let mut silences: Vec<_> = voters.iter().filter_map(|voter| self.silence(*voter)).collect();

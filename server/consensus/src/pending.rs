@@ -21,12 +21,12 @@ use super::proposal::{Outcome, Proposal, ProposalId, WINDOW};
 use super::types::ServerId;
 
 impl<M: Machine> Consensus<M> {
-    /// Proposes one command and waits for its reply, at most for `within`; on any server of the
-    /// group. It is carried out once, and what it wrote can be read here when the reply is there.
+    /// Proposes one command and waits up to `within` for its reply. Works on any server of the
+    /// group. The command is applied once, and its effects are readable here when the reply
+    /// arrives.
     ///
     /// # Errors
-    /// [`ProposeError`]; [`ProposeError::may_retry`] says which leave no doubt that nothing
-    /// happened.
+    /// [`ProposeError`]; [`ProposeError::may_retry`] tells which errors are safe to retry.
     pub async fn propose(&self, command: M::Command, within: Duration) -> Result<M::Reply, ProposeError> {
         self.propose_fenced(None, command, within).await
     }
@@ -57,7 +57,7 @@ impl<M: Machine> Consensus<M> {
         let answered = tokio::time::timeout(within, answer).await;
         match answered {
             Ok(Ok(answer)) => answer,
-            // It left, and came to nothing that is known: nobody can say.
+            // The command was already sent, so its outcome is unknown.
             _ if !is_planted(Bug::UnknownTakenForNothing) && !cancellation.cancel() => Err(ProposeError::TimedOut),
             Ok(Err(_)) => Err(ProposeError::Unavailable),
             Err(_) if !self.is_led(within) => Err(ProposeError::NoLeader),
@@ -65,9 +65,9 @@ impl<M: Machine> Consensus<M> {
         }
     }
 
-    /// Whether anybody leads, as far as this server knows. If it leads itself, a majority must have
-    /// answered it `within`: one that was cut off stays a leader in its own eyes, and nothing
-    /// leaves it.
+    /// Whether the group has a leader, as far as this server knows. This server itself counts only
+    /// if a majority answered it in the last `within`: a partitioned leader still believes that it
+    /// leads, but sends no proposals.
     fn is_led(&self, within: Duration) -> bool {
         let status = self.status();
         let has_majority = status.quorum_ack_age_ms.is_some_and(|silent_ms| Duration::from_millis(silent_ms) < within);
@@ -110,7 +110,7 @@ pub(super) struct Waiting<M: Machine> {
     pub(super) caller: Caller<M>,
 }
 
-/// Who waits for a reply.
+/// A caller that waits for a reply.
 pub(super) struct Caller<M: Machine> {
     pub(super) reply: oneshot::Sender<Result<M::Reply, ProposeError>>,
     cancellation: Arc<Cancellation>,
@@ -119,7 +119,7 @@ pub(super) struct Caller<M: Machine> {
 }
 
 impl<M: Machine> Caller<M> {
-    /// Gives the answer, and the room back before it.
+    /// Releases the caller's room in the queue, then sends the answer.
     pub(super) fn answer(self, answer: Result<M::Reply, ProposeError>) {
         let Self { reply, _room, .. } = self;
         drop(_room);
@@ -177,14 +177,14 @@ struct Pending<M: Machine> {
     delivery: Delivery,
 }
 
-/// Who may have a proposal. Once another server may have it, it is only sent again as it is: with
-/// other commands under the same number, replies could go to the wrong callers.
+/// How far a proposal has been sent. Once another server may have it, it is only resent unchanged:
+/// with different commands under the same number, replies could go to the wrong callers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Delivery {
     /// This server only.
     NotSent,
-    /// It was sent to a leader once. After a second time a refusal says nothing: it may be the
-    /// answer to the other copy.
+    /// Sent to a leader once. After a second send, a rejection proves nothing: the other copy may
+    /// have been accepted.
     SentOnce,
     /// It may be in a log.
     Unknown,
@@ -202,7 +202,7 @@ impl<M: Machine> Pending<M> {
             let mut kept = wanted.iter();
             self.callers.retain(|_| kept.next() == Some(&true));
             let commands = self.proposal.commands.iter().zip(&wanted).filter(|(_, wanted)| **wanted);
-            // It was rendered once already, so it has a JSON.
+            // Cannot fail: the command was serialised before.
             let commands = commands.filter_map(|(command, _)| Rendered::new(command.clone()).ok()).collect();
             self.proposal = codec::pack(self.proposal.id, commands);
         }
@@ -211,7 +211,7 @@ impl<M: Machine> Pending<M> {
 
     fn answer(self, outcome: &Outcome<M>) {
         match outcome.replies() {
-            // Never: but nobody may get what another asked for.
+            // Should never happen. The check ensures that no caller gets another caller's reply.
             Ok(replies) if replies.len() != self.callers.len() => {
                 tracing::error!(
                     replies = replies.len(),
@@ -356,7 +356,8 @@ impl<M: Machine> PendingProposals<M> {
         }
     }
 
-    /// The same after a snapshot was installed, which holds the replies but no entries.
+    /// Answers callers from the client sessions of an installed snapshot, which holds replies but
+    /// no entries.
     pub(super) fn complete_from(&self, sessions: &ClientSessions<M>) {
         let Some(session) = sessions.servers.get(&self.server).filter(|session| session.generation == self.generation)
         else {

@@ -15,12 +15,12 @@ use super::types::ServerId;
 /// of each server.
 pub const WINDOW: u64 = 64;
 
-/// Identifies a proposal among all that were ever made.
+/// A globally unique id of a proposal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProposalId {
     /// The server that took the commands.
     pub server: ServerId,
-    /// How often that server has started: numbers of an earlier start mean nothing now.
+    /// How many times that server has started. Sequence numbers restart with each generation.
     pub generation: u64,
     /// Counts the proposals of this start, from 1.
     pub sequence: u64,
@@ -64,7 +64,7 @@ impl<M: Machine> Clone for Proposal<M> {
     }
 }
 
-// A command may hold what nobody may read in a log line.
+// Hides the commands, which may contain data that must not be logged.
 impl<M: Machine> std::fmt::Debug for Proposal<M> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Proposal({:?}, {} commands)", self.id, self.commands.len())
@@ -86,8 +86,8 @@ pub(super) enum Outcome<M: Machine> {
     Done(Arc<[M::Reply]>),
     /// Its term is over; nothing was carried out.
     Fenced,
-    /// Nobody waits for it, or its server is no member or has started anew since; nothing was
-    /// carried out.
+    /// Nothing was applied: the proposal was given up, or its server is not a member or has
+    /// restarted.
     Dead,
 }
 
@@ -105,7 +105,7 @@ impl<M: Machine> Outcome<M> {
 /// The leader's answer to a proposal that it has carried out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Forwarded {
-    /// The entry by which it is applied at the latest. The replies come with the log: whoever sent
-    /// the proposal finds them in its own state, and so reads what it wrote.
+    /// An index at which the proposal is certain to be applied. The replies are not included: the
+    /// sender gets them by applying the log itself, and so can read its own writes.
     pub index: u64,
 }

@@ -43,21 +43,20 @@ use forwarding::ForwardOutcome;
 use in_flight::{ENTRY_WITHIN, EntryEnd, Waiter, Writing};
 use role::KnownLeader;
 
-/// Entries under way at once: while one is, the commands for the next gather.
+/// Maximum entries in flight. Meanwhile the commands for the next entry are collected.
 const ENTRIES_IN_FLIGHT: usize = 1;
 
 /// Proposals under way to the leader at once: enough that one is always there when the leader
 /// begins an entry.
 const PROPOSALS_IN_FLIGHT: usize = 4;
 
-/// Proposals of other servers that may wait here. They are few: each server has a handful under
-/// way.
+/// Capacity of the queue of proposals from other servers. Each server has only a few in flight.
 pub(super) const ARRIVED_MAX: usize = 64;
 
-/// After something was refused: a leader that is just being elected knows it a moment later.
+/// Pause after a rejection. A server that is just being elected is ready a moment later.
 const REFUSED_PAUSE: Duration = Duration::from_millis(20);
 
-/// How often commands that were given up are let go of while nobody leads.
+/// How often abandoned commands are dropped while there is no leader.
 const TIDY_PAUSE: Duration = Duration::from_secs(1);
 
 /// A proposal that came from another server.
@@ -78,12 +77,12 @@ pub(super) struct Proposer<M: Machine> {
     pub(super) expecting: Expecting,
     pub(super) time: Arc<Timekeeper<M>>,
     pub(super) leadership: watch::Receiver<Option<u64>>,
-    /// Set while leadership is being handed over: nothing new is begun then. What the leader does
-    /// by itself goes on, for it may be the one that hands over.
+    /// Set during a leadership handover. No new entry is started then. The leader's background
+    /// tasks keep running, because one of them may be doing the handover.
     pub(super) handing_over: watch::Receiver<bool>,
     pub(super) local: mpsc::Receiver<Waiting<M>>,
     pub(super) arrived: mpsc::Receiver<Arrived<M>>,
-    /// This server stops: what waits is still answered if anybody can.
+    /// Cancelled when this server stops. Queued commands are still answered if there is a leader.
     pub(super) closing: CancellationToken,
 }
 
@@ -105,7 +104,7 @@ struct Running<M: Machine> {
     forwards_ended: mpsc::Sender<(u64, ForwardOutcome)>,
     paused_until: Option<Instant>,
     batch_delay: BatchDelay,
-    /// When what waits goes, whether more has come or not.
+    /// When the waiting commands are sent, even if no more arrive.
     goes_at: Option<Instant>,
     own_first: bool,
 }
@@ -166,7 +165,7 @@ impl<M: Machine> Running<M> {
         }
     }
 
-    /// Sends as much as there is and as may be under way.
+    /// Sends queued commands, up to the limit of entries or proposals in flight.
     async fn send_what_waits(&mut self) {
         self.goes_at = None;
         while self.may_send() && !self.waits_for_more() {
@@ -186,7 +185,7 @@ impl<M: Machine> Running<M> {
     /// Puts what waits into one entry and hands it to openraft. False if nothing waits.
     async fn write_entry(&mut self, term: u64) -> bool {
         let (mut proposals, mut waiters, mut size) = (Vec::new(), Vec::new(), EntrySize::default());
-        // In turns, so that neither starves the other when there is more than an entry takes.
+        // Alternate between own and forwarded proposals, so that neither kind starves under load.
         self.own_first = !self.own_first;
         if self.own_first {
             self.add_own(term, &mut size, &mut proposals, &mut waiters);
@@ -286,7 +285,7 @@ impl<M: Machine> Running<M> {
         self.queued.len() + self.parts.local.len() + arrived
     }
 
-    /// Whether to wait for more of them first. What is sent again is not held up.
+    /// Whether to wait for more commands before sending. Retries are never delayed.
     fn waits_for_more(&mut self) -> bool {
         let goes_on = self.again.is_empty() && !self.parts.closing.is_cancelled();
         self.goes_at = if goes_on { self.batch_delay.until(self.waiting(), Instant::now()) } else { None };
@@ -313,7 +312,8 @@ impl<M: Machine> Running<M> {
             changed = parts.leadership.changed() => if changed.is_ok() { Event::Look } else { Event::CoreGone },
             changed = parts.handing_over.changed() => if changed.is_ok() { Event::Look } else { Event::CoreGone },
             changed = group.changed() => if changed.is_ok() { Event::Look } else { Event::CoreGone },
-            // What was applied may have answered something that others wait for.
+            // Applying an entry may complete proposals, which frees the window or lets the shutdown
+            // finish.
             changed = applied.changed(), if closes || full => {
                 if changed.is_ok() { Event::Look } else { Event::CoreGone }
             }

@@ -1,9 +1,8 @@
-//! Reads that hold everything acknowledged before them, on any server. All that wait share one
-//! round.
+//! Linearizable reads on any server, using Raft's `ReadIndex`. All waiting reads share one round.
 //!
-//! A round asks the leader (which asks a majority whether it still leads) up to where everything
-//! acknowledged reaches, and waits until the state here is there. Who comes while a round runs
-//! takes the next one: an earlier answer might be too old for it.
+//! A round gets the read index from the leader, which confirms its leadership with a majority. It
+//! then waits until the local state has reached that index. A read that arrives during a round
+//! waits for the next one, because the current index may be too old for it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +15,7 @@ use super::peer;
 use super::transport::{Transport, in_time};
 use super::types::{LogId, Peer, Raft, ServerId};
 
-/// Reads that may wait for a round; more wait in line for a place here.
+/// Capacity of the queue of reads. Further reads wait for a free slot.
 pub(super) const READS_MAX: usize = 4096;
 
 /// How long the leader may take to confirm before it is asked again.
@@ -25,11 +24,11 @@ const ROUND_WITHIN: Duration = Duration::from_secs(1);
 /// How long this server may take to catch up before the leader is asked again.
 const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(1);
 
-/// After a round that failed: one missed heartbeat, or an election. Twice as long after each
-/// further one.
+/// Pause after a failed round, as caused by a missed heartbeat or an election. Doubles with each
+/// further failure.
 const ROUND_PAUSE: Duration = Duration::from_millis(20);
 
-/// The longest of these pauses: while there is no majority, nobody is helped by more attempts.
+/// The longest such pause. Frequent attempts are useless while there is no majority.
 const ROUND_PAUSE_MAX: Duration = Duration::from_millis(160);
 
 /// The task that runs the rounds.
@@ -41,13 +40,15 @@ pub(super) struct Reads<M: Machine> {
 }
 
 impl<M: Machine> Reads<M> {
-    /// Runs until the queue is closed, or openraft stops; who waits then hears nothing more.
+    /// Runs until the queue is closed or openraft stops. Waiting readers are then dropped
+    /// unanswered.
     pub(super) async fn run(mut self) {
         let mut waiting = Vec::new();
         while self.queue.recv_many(&mut waiting, READS_MAX).await > 0 {
             let mut pause = ROUND_PAUSE;
             while !waiting.is_empty() {
-                // Who came while an earlier attempt failed came before this one begins.
+                // Reads that arrived during a failed attempt can join this one, which has not begun
+                // yet.
                 while waiting.len() < READS_MAX
                     && let Ok(reader) = self.queue.try_recv()
                 {
@@ -77,9 +78,10 @@ impl<M: Machine> Reads<M> {
             if let Ok(there) = there {
                 return there.map_err(|_| ReadError::Unavailable);
             }
-            // A new leader names its first entry before that is committed. If both are lost, the
-            // log may stay shorter for as long as nobody writes. Each answer is enough for those
-            // who waited when it was asked for, so the lowest is.
+            // A new leader may return the index of its first entry before that is committed. If the
+            // leader and the entry are lost, the log may not reach that index until the next write.
+            // So ask again. Every answer is valid for the waiting reads, so the lowest one is
+            // enough.
             match self.confirmed().await {
                 Ok(again) => index = index.min(again),
                 Err(ReadError::Unavailable) => return Err(ReadError::Unavailable),
@@ -88,15 +90,14 @@ impl<M: Machine> Reads<M> {
         }
     }
 
-    /// Up to where everything acknowledged reaches, by the word of a leader that a majority has
-    /// just confirmed.
+    /// Gets the read index from the leader, which confirms its leadership with a majority first.
     async fn confirmed(&self) -> Result<u64, ReadError> {
         let Some((leader, peer)) = self.other_leader()? else {
             let round = tokio::time::timeout(ROUND_WITHIN, peer::read_index(&self.raft)).await;
             return round.unwrap_or(Err(ReadError::TimedOut));
         };
         match in_time(ROUND_WITHIN, self.transport.read_index(leader, &peer, ROUND_WITHIN)).await {
-            // It stops, this server does not.
+            // `Unavailable` means that the leader is stopping, not this server.
             Ok(Err(ReadError::Unavailable)) | Err(_) => Err(ReadError::TimedOut),
             Ok(answer) => answer,
         }

@@ -1,5 +1,5 @@
-//! openraft's runtime: tokio, but tasks and chance are those of [`muster_storage::process`], so
-//! that a simulation can stop a server as a whole and repeat an election.
+//! openraft's runtime: tokio, but tasks and randomness come from [`muster_storage::process`]. This
+//! lets a simulation stop a whole server and reproduce an election.
 
 use std::future::Future;
 use std::time::Duration;
@@ -62,7 +62,7 @@ impl AsyncRuntime for Runtime {
     }
 }
 
-/// Where openraft's random election time-outs come from. No secret does.
+/// The source of random election timeouts. Never used for secrets.
 #[derive(Clone, Copy, Debug)]
 pub struct Chance;
 

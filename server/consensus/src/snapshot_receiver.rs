@@ -1,8 +1,7 @@
-//! A snapshot on its way in: chunks in order, of one leader, within a bound.
+//! Receives a snapshot: chunks must be in order, from one leader, and within a size limit.
 //!
-//! openraft's own receiver writes wherever a chunk says it belongs, and keeps what an earlier,
-//! longer transfer of the same name left behind. This one takes a chunk only where the last one
-//! ended.
+//! openraft's own receiver writes at any offset, and keeps leftover bytes of an earlier, longer
+//! transfer with the same id. This one accepts a chunk only at the offset where the last one ended.
 
 use muster_storage::snapshots::FILE_BYTES_MAX;
 use openraft::SnapshotSegmentId;
@@ -25,9 +24,8 @@ struct PartialSnapshot {
 }
 
 impl SnapshotReceiver {
-    /// Takes a chunk in and gives the whole if it was the last one. A chunk that does not follow on
-    /// the last one makes the sender begin again, and so does one that would make the snapshot
-    /// larger than can be kept.
+    /// Adds a chunk, and returns the whole snapshot after the last one. A chunk that is out of
+    /// order or exceeds the size limit makes the sender start again.
     pub(super) fn take_in<M: Machine>(
         &mut self,
         chunk: InstallSnapshotRequest<TypeConfig<M>>,
@@ -51,7 +49,7 @@ impl SnapshotReceiver {
     }
 }
 
-/// openraft's sender begins again at the start when it hears this.
+/// The error that makes openraft's sender restart at offset 0.
 fn mismatch(id: &str, offset: u64) -> InstallSnapshotError {
     let segment = |offset| SnapshotSegmentId { id: id.to_owned(), offset };
     InstallSnapshotError::SnapshotMismatch(SnapshotMismatch { expect: segment(0), got: segment(offset) })

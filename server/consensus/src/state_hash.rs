@@ -1,11 +1,11 @@
 //! Hashes by which servers compare their replicated states, one for each window of the log: servers
 //! with the same log must have the same hashes.
 //!
-//! A window is hashed when it ends: the replies of its commands, what they changed, and a part of
-//! the state that nobody changed; see [`Machine::hash_changed`] and [`Machine::hash_part`]. Windows
-//! are counted in entries, not in bytes or time, so that every server ends the same ones. A server
-//! that begins within a window, from a snapshot, has no hash of that one. Hashes are never stored.
-//! Programs of two revisions have the same.
+//! A window is hashed when it ends. The hash covers the replies to its commands, the records they
+//! changed, and one further part of the state; see [`Machine::hash_changed`] and
+//! [`Machine::hash_part`]. Windows are counted in entries, so they are the same on every server. A
+//! server that starts from a snapshot in the middle of a window has no hash for that window. Hashes
+//! are never stored. Different revisions of the program compute the same hashes.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -32,7 +32,7 @@ pub struct Checkpoint {
 /// The hashes that this server has made since it started.
 #[derive(Clone)]
 pub(super) struct StateHashes<M: Machine> {
-    /// None until the first window that was seen from its first entry on.
+    /// `None` until a window begins, if the server started in the middle of one.
     open: Option<Window<M>>,
     closed: VecDeque<Checkpoint>,
 }
@@ -73,8 +73,8 @@ impl<M: Machine> StateHashes<M> {
     /// Notes the reply to a command.
     pub(super) fn answered(&mut self, reply: &impl Serialize) {
         let Some(window) = &mut self.open else { return };
-        // A reply is stored for retries, so it has a JSON; one that has none is the same nothing
-        // everywhere.
+        // Replies are stored for retries, so they serialise. A failure would add the same empty
+        // bytes on every server.
         window.replies.update(serde_json::to_vec(reply).unwrap_or_default());
         window.replies.update([0]);
     }

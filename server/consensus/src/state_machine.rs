@@ -35,13 +35,13 @@ use super::types::{
 };
 use snapshot::{SnapshotBuilder, reaches, restore, save, unsaved};
 
-/// State and how far it got, shared between the applying task and readers.
+/// The state and its position in the log, shared between the applying task and readers.
 pub struct Shared<M: Machine> {
     current: RwLock<Current<M>>,
     watchers: Watchers<M>,
     /// The last entry that can be read.
     applied: watch::Sender<Option<LogId>>,
-    /// The windows of the log that this server has seen whole.
+    /// Hashes of the latest windows that this server applied completely.
     checkpoints: watch::Sender<Arc<[Checkpoint]>>,
     pending: OnceLock<Arc<PendingProposals<M>>>,
 }
@@ -55,8 +55,7 @@ pub struct Current<M: Machine> {
     pub last_applied: Option<LogId>,
     /// The membership as of that entry.
     pub membership: StoredMembership,
-    /// Servers that were members and are none any more, as of that entry. A number is never given
-    /// to another server.
+    /// Former members, as of that entry. Their ids are never reused.
     left: BTreeSet<ServerId>,
     sessions: ClientSessions<M>,
     hashes: StateHashes<M>,
@@ -88,7 +87,8 @@ impl<M: Machine> Current<M> {
 }
 
 impl<M: Machine> Shared<M> {
-    /// The state for reading. Hold it shortly and never across an await: applying waits for it.
+    /// Locks the state for reading. Hold the guard briefly and never across an await: it blocks
+    /// applying.
     pub fn read(&self) -> RwLockReadGuard<'_, Current<M>> {
         // A panic while applying ends the process, so a poisoned lock is never seen half-written.
         self.current.read().unwrap_or_else(PoisonError::into_inner)
@@ -99,22 +99,24 @@ impl<M: Machine> Shared<M> {
         self.watchers.add(concerns)
     }
 
-    /// Watches how far the state has got. A value is seen only once what it says can be read.
+    /// Watches the last applied entry. A value is published only once that entry's effects are
+    /// readable.
     pub(super) fn applied(&self) -> watch::Receiver<Option<LogId>> {
         self.applied.subscribe()
     }
 
-    /// What the state went through in the latest windows of the log, oldest first.
+    /// Watches the state hashes of the latest windows of the log, oldest first.
     pub(super) fn checkpoints(&self) -> watch::Receiver<Arc<[Checkpoint]>> {
         self.checkpoints.subscribe()
     }
 
-    /// The highest start of this server that the state knows of.
+    /// The highest generation of `server` that the state knows.
     pub(super) fn known_generation(&self, server: ServerId) -> u64 {
         self.read().sessions.servers.get(&server).map_or(0, |session| session.generation)
     }
 
-    /// Says whom to tell of what became of this server's own proposals. Only the first word counts.
+    /// Sets where the outcomes of this server's own proposals are delivered. Only the first call
+    /// has an effect.
     pub(super) fn deliver_to(&self, pending: Arc<PendingProposals<M>>) {
         let _ = self.pending.set(pending);
     }
@@ -123,8 +125,8 @@ impl<M: Machine> Shared<M> {
         self.current.write().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Applies one entry. Readers get in between entries; watchers and callers hear of it once
-    /// readers can see it.
+    /// Applies one entry. Readers can take the lock between entries. Watchers and callers are
+    /// notified only after the entry's effects are readable.
     fn apply(&self, entry: Entry<M>) {
         let index = entry.log_id.index;
         let mut done = Done { changes: Vec::new(), own: Vec::new() };
@@ -139,7 +141,7 @@ impl<M: Machine> Shared<M> {
             }
         }
         if let Err(why) = current.machine.check_version() {
-            // Before anybody hears of it: what follows may be what this program does not know.
+            // Stop before notifying anybody: later entries may be unknown to this program.
             end(&why);
         }
         current.last_applied = Some(entry.log_id);
@@ -151,7 +153,7 @@ impl<M: Machine> Shared<M> {
         if let Some(closed) = closed {
             self.checkpoints.send_replace(closed.into());
         }
-        // First those who wait for an answer.
+        // Answer the callers first, then notify watchers.
         if let Some(pending) = self.pending.get() {
             for (sequence, outcome) in &done.own {
                 pending.complete(*sequence, outcome);
@@ -197,7 +199,7 @@ impl<M: Machine> Shared<M> {
         self.note_applied();
     }
 
-    /// Changes the state behind consensus' back, as a fault of memory would.
+    /// Changes the state without going through the log, to simulate memory corruption.
     #[cfg(any(test, feature = "testing"))]
     pub fn tamper(&self, change: impl FnOnce(&mut M)) {
         change(&mut self.write().machine);
@@ -208,7 +210,7 @@ impl<M: Machine> Shared<M> {
     }
 }
 
-/// What an entry did, for those who are told once it can be read.
+/// The results of an entry, collected to notify callers and watchers afterwards.
 struct Done<M: Machine> {
     changes: Vec<M::Change>,
     own: Vec<(u64, Outcome<M>)>,
@@ -223,9 +225,9 @@ pub struct StateMachine<M: Machine> {
 }
 
 impl<M: Machine> StateMachine<M> {
-    /// Loads the newest whole snapshot, or starts empty where nothing was ever purged. Tells
-    /// `saved` up to which index a snapshot is durable, and applies what is on the disk by
-    /// `log_progress`.
+    /// Loads the newest intact snapshot, or starts empty if the log was never purged. Publishes the
+    /// index of the latest durable snapshot on `saved`. Entries are applied only once
+    /// `log_progress` shows that they are on disk.
     ///
     /// # Errors
     /// [`OpenError`] if the log begins after the best snapshot, or if this program cannot read it.

@@ -25,7 +25,7 @@ pub enum Role {
     Stopped,
 }
 
-/// A moment of this server's consensus.
+/// The status of this server's consensus at one moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
     /// This server.
@@ -49,7 +49,8 @@ pub struct Status {
     pub quorum_ack_age_ms: Option<u64>,
     /// Members of the group, and whether they vote.
     pub members: BTreeMap<ServerId, Member>,
-    /// A change of voters is not finished: two sets of them must agree to everything.
+    /// The group is in a joint configuration: every decision needs a majority of both the old and
+    /// the new voters.
     pub joint: bool,
     /// Fsyncs of the log so far.
     pub log_syncs: u64,
@@ -57,7 +58,7 @@ pub struct Status {
     pub log_bytes: u64,
 }
 
-/// Whether a set of voters can go on, as the leader sees it.
+/// Whether a set of voters has a quorum, as the leader sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Margin {
     /// Voters that answered lately.
@@ -82,14 +83,15 @@ pub struct Member {
     pub voter: bool,
     /// Entries it is behind; known to the leader only.
     pub lag_entries: Option<u64>,
-    /// How long ago it answered, milliseconds; known to the leader only, which asks several times a
-    /// second, and 0 for itself. `None` there: not since it began to lead.
+    /// Milliseconds since it last answered; 0 for the leader itself. Known only to the leader,
+    /// which contacts it several times a second. On the leader, `None` means that it has not
+    /// answered yet.
     pub silence_ms: Option<u64>,
-    /// By how much its clock is ahead of what a majority of the voters' clocks say, milliseconds;
-    /// negative: behind. The leader asks everybody, others the voters.
+    /// How many milliseconds its clock is ahead of the voters' majority; negative if behind. The
+    /// leader knows this of all members, other servers only of voters.
     pub clock_offset_ms: Option<i64>,
-    /// Why it was not reached last, if it was not. The leader speaks to everybody, others to the
-    /// voters.
+    /// Why the latest attempt to reach it failed, if it did. The leader contacts all members, other
+    /// servers only voters.
     pub trouble: Option<String>,
 }
 
@@ -99,8 +101,8 @@ impl Status {
         self.members.iter().filter(|(_, member)| member.voter).map(|(id, _)| *id)
     }
 
-    /// Whether these servers could go on as the only voters: how many of them answered within
-    /// `within_ms`. Means something on the leader only; elsewhere nobody is known to answer.
+    /// Counts how many of `voters` answered in the last `within_ms`, and how many a quorum needs.
+    /// Meaningful only on the leader: other servers count none.
     pub fn margin(&self, voters: &BTreeSet<ServerId>, within_ms: u64) -> Margin {
         let answers = |id: &&ServerId| {
             let silence_ms = self.members.get(id).and_then(|member| member.silence_ms);

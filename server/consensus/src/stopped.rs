@@ -1,8 +1,8 @@
-//! The log of a server that does not run, for the day on which a majority is lost for good: read to
-//! its end, and made to go on without the others.
+//! Recovery after a majority is permanently lost: reads the whole log of a stopped server, and
+//! makes that server the only member of its group.
 //!
-//! All of the log counts, also what this server never heard was committed: the others may have
-//! acknowledged it. What they acknowledged and this server never got is lost.
+//! All entries are applied, even those not known here to be committed: the other servers may have
+//! acknowledged them. Acknowledged entries that never reached this server are lost.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ use super::proposal::ProposalId;
 use super::state_machine::{Shared, StateMachine};
 use super::types::{Entry, LogId, Membership, Peers, ServerId, StorageError, Vote};
 
-/// A stopped server's part in its group. It owns the data directory until it is closed.
+/// The log and state of a stopped server. Owns the data directory until it is closed.
 pub struct Stopped<M: Machine> {
     id: ServerId,
     directory: DataDirectory,
@@ -40,7 +40,7 @@ pub struct Stopped<M: Machine> {
 }
 
 impl<M: Machine> Stopped<M> {
-    /// Reads snapshot and log. Changes nothing of what they say.
+    /// Reads the snapshot and the log without changing their contents.
     ///
     /// # Errors
     /// [`OpenError::Settings`] if there is no log, and those of storage: the server runs, or its
@@ -62,7 +62,7 @@ impl<M: Machine> Stopped<M> {
         let mut machine = StateMachine::open(snapshots, log.purged(), saved, log.progress())?;
         let shared = machine.shared();
         let next = shared.read().last_applied.map_or(0, |id| id.index + 1);
-        // What the log holds between two snapshots, as at every start.
+        // Apply the entries after the snapshot, as at every start.
         let entries = log.try_get_log_entries(next..).await.map_err(unusable)?;
         machine.apply(entries).await.map_err(unusable)?;
         Ok(Self { id, directory, thread, store, vote, last, shared, clock })
@@ -85,16 +85,17 @@ impl<M: Machine> Stopped<M> {
         self.shared.read().membership.nodes().map(|(id, peer)| (*id, peer.clone())).collect()
     }
 
-    /// Makes this server the only one of its group, and has `commands` carried out right after.
-    /// Both are durable on return, or neither is there. The next start leads at once.
+    /// Makes this server the only member of its group, and appends `commands` right after. Both
+    /// entries are written atomically and are durable on return. The server leads at once when it
+    /// next starts.
     ///
     /// # Errors
     /// Those of storage.
     pub async fn go_on_alone(&self, commands: Vec<M::Command>) -> Result<(), OpenError> {
         let peer = self.members().remove(&self.id).unwrap_or_default();
         let term = self.last.leader_id.term.max(self.vote.map_or(0, |vote| vote.leader_id.term)) + 1;
-        // A vote for itself in a term of its own: should nothing follow, it is as if it had stood
-        // for election once more.
+        // Vote for itself in a new term. If the append below fails, this looks like one more lost
+        // election.
         self.store.save_vote(codec::render_vote(&Vote::new(term, self.id))).await?;
         let alone = Membership::new(vec![BTreeSet::from([self.id])], Peers::from([(self.id, peer)]));
         let generation = self.directory.next_generation(self.shared.known_generation(self.id) + 1)?;
@@ -116,7 +117,7 @@ impl<M: Machine> Stopped<M> {
         done.await.map_err(|_| muster_storage::Error::Closed.into())
     }
 
-    /// By this machine's clock: nobody else can be asked.
+    /// Uses the local clock, since no other server can be asked.
     fn next_stamp(&self) -> Stamp {
         Stamp { now_ms: self.read(M::latest).now_ms.max(self.clock.now_ms()) }
     }

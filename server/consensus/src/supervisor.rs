@@ -1,5 +1,5 @@
-//! Watches over openraft: a core that died for any reason ends the process; a log that grew large
-//! gets a snapshot; what two snapshots hold is purged.
+//! Supervises openraft. Ends the process if its core dies, triggers a snapshot when the log has
+//! grown large, and purges entries that two snapshots cover.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,11 +13,11 @@ use openraft::error::Fatal;
 use super::machine::Machine;
 use super::types::{LogId, Raft};
 
-/// Bytes of entries since the last snapshot that call for one before the count of entries does:
-/// entries can be large, and all of them are read at every start.
+/// After this many appended bytes a snapshot is triggered, whatever the number of entries. Entries
+/// can be large, and all are read at every start.
 const BYTES_BETWEEN_SNAPSHOTS: u64 = 64 * 1024 * 1024;
 
-/// Between two looks. openraft's own metrics would wake this task several times for each entry.
+/// The polling interval. Watching openraft's metrics would wake this task several times per entry.
 const LOOK: Duration = Duration::from_secs(1);
 
 /// The task that watches.
@@ -51,7 +51,7 @@ impl<M: Machine> Supervisor<M> {
             if let Err(fatal) = running {
                 return self.judge(&fatal);
             }
-            // A failure of these shows in `running_state` with the next turn.
+            // A failure shows in `running_state` in the next iteration.
             let _ = self.keep_bounded(&mut since, snapshot).await;
             let core_is_gone = tokio::select! {
                 changed = group.changed() => changed.is_err(),
@@ -77,8 +77,8 @@ impl<M: Machine> Supervisor<M> {
         Ok(())
     }
 
-    /// Purges up to the older of the two snapshots that are kept, so that the log always reaches
-    /// back to it: should the newer one turn out damaged, nothing is lost.
+    /// Purges the log up to the older of the two kept snapshots. If the newer one turns out to be
+    /// damaged, the older one and the log can replace it.
     async fn purge(&self) -> Result<(), Fatal<u64>> {
         let snapshots = self.snapshots.clone();
         match process::blocking(move || snapshots.fallback()).await {

@@ -1,9 +1,8 @@
-//! What consensus asks of a wire between servers: typed messages, a deadline each, and one closed
-//! list of failures.
+//! The transport that consensus needs between servers: typed messages, each with a deadline, and a
+//! fixed set of errors.
 //!
-//! The wire authenticates both ends and carries bytes; what arrives is handed to a
-//! [`super::PeerHandle`], which knows who belongs to the group. Nothing in here knows how the bytes
-//! travel.
+//! A transport authenticates both ends and carries the bytes. It passes incoming messages to a
+//! [`super::PeerHandle`], which checks membership. This crate does not know how the bytes travel.
 
 use std::time::Duration;
 
@@ -20,15 +19,15 @@ use super::types::{Peer, ServerId, TypeConfig, Vote};
 
 /// A message from a leader with entries of its log, or none as a heartbeat.
 pub type Append<M> = AppendEntriesRequest<TypeConfig<M>>;
-/// What became of an [`Append`].
+/// The response to an [`Append`].
 pub type Appended = Result<AppendEntriesResponse<ServerId>, RaftError<ServerId>>;
 /// A candidate's request for a vote.
 pub type Ballot = VoteRequest<ServerId>;
-/// What became of a [`Ballot`].
+/// The response to a [`Ballot`].
 pub type Voted = Result<VoteResponse<ServerId>, RaftError<ServerId>>;
 /// One chunk of a leader's snapshot.
 pub type SnapshotChunk<M> = InstallSnapshotRequest<TypeConfig<M>>;
-/// What became of a [`SnapshotChunk`].
+/// The response to a [`SnapshotChunk`].
 pub type Installed = Result<InstallSnapshotResponse<ServerId>, RaftError<ServerId, InstallSnapshotError>>;
 
 /// Why a message got no answer from the server it was for.
@@ -46,15 +45,15 @@ pub enum TransportError {
         /// Entries that would probably fit, at least one.
         entries_hint: u64,
     },
-    /// The other end did not take the message: it does not know the sender, or is not who was
-    /// meant. A sentence.
+    /// The other end rejected the message: it does not know the sender, or is not the intended
+    /// server. Holds the reason.
     #[error("it refused: {0}")]
     Refused(String),
 }
 
-/// Takes the answer to entries, unless it names a higher vote and comes from a server that was not
-/// certified as a voter. Such a vote makes a leader step down. Whoever knows of one without having
-/// a vote heard it from a voter, and so will the leader.
+/// Rejects a response that reports a higher vote unless its server has a voter's certificate. A
+/// higher vote makes the leader step down. A non-voter can only have learned of it from a voter,
+/// and the leader will learn of it from a voter too.
 ///
 /// # Errors
 /// [`TransportError::Refused`] instead of such an answer.
@@ -80,11 +79,11 @@ fn unbelieved() -> TransportError {
     TransportError::Refused("it does not vote, and says that it knows of a later leader".to_owned())
 }
 
-/// A way to all peers. Each call stands for itself and may run beside others to the same peer.
+/// The transport to all peers. Calls are independent and may run concurrently, also to one peer.
 ///
-/// Each method sends one message to server `to`, reached at `peer`, and waits for its answer at
-/// most for `within`. The outer result is the wire's, the inner one is the answer. Dropping a
-/// future gives the message up.
+/// Each method sends one message to server `to` at address `peer`, and waits up to `within` for the
+/// response. The outer result is the transport's, the inner one is the response. Dropping the
+/// future abandons the message.
 ///
 /// An implementation must make sure, on each connection, that the server at the other end is `to`,
 /// and pass answers through [`believe_appended`] and [`believe_installed`].
@@ -140,8 +139,8 @@ pub trait Transport<M: Machine>: Send + Sync + 'static {
     async fn read_clock(&self, to: ServerId, peer: &Peer, within: Duration) -> Result<u64, TransportError>;
 }
 
-/// The answer, or [`TransportError::TimedOut`] when there is none in time: what waits here must go
-/// on whatever the wire does.
+/// Applies a timeout to `answer`, so that callers do not depend on the transport to keep its
+/// deadline.
 pub(super) async fn in_time<T>(
     within: Duration,
     answer: impl Future<Output = Result<T, TransportError>>,

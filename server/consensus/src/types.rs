@@ -79,7 +79,7 @@ pub struct Batch<M: Machine> {
 
 /// The commands of one proposal.
 pub struct Part<M: Machine> {
-    /// Which proposal; none for what was stored before there were any.
+    /// The proposal's header; `None` for a batch that belongs to no client session.
     pub header: Option<ProposalHeader>,
     /// The commands, in the order in which they apply.
     pub commands: Arc<[M::Command]>,
@@ -121,7 +121,7 @@ impl<M: Machine> Batch<M> {
     }
 }
 
-// The derives would ask the same of M itself, which is only a name here.
+// Implemented by hand: a derive would require the same traits of `M`, which is only a marker here.
 
 impl<M> Clone for TypeConfig<M> {
     fn clone(&self) -> Self {
@@ -169,7 +169,8 @@ impl<M: Machine> Clone for Batch<M> {
     }
 }
 
-// openraft prints entries in its own log lines; a command may hold what nobody may read there.
+// Hides the commands: openraft logs entries, and a command may contain data that must not be
+// logged.
 
 impl<M: Machine> fmt::Debug for Batch<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

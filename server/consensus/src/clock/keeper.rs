@@ -1,4 +1,4 @@
-//! Tells the fleet's time on this server, and asks the others for theirs.
+//! Provides the fleet's time on this server, and queries the clocks of the other servers.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -17,19 +17,18 @@ use crate::state_machine::Shared;
 use crate::transport::{Transport, in_time};
 use crate::types::{Raft, ServerId};
 
-/// How often this machine's own clock is looked at, so that it is known since when it has been as
-/// it is.
+/// How often the local clock is read, to know when it last jumped.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// How often other servers are asked: their clocks go as fast as this one, so that only one that
-/// was set is news.
+/// How often other servers' clocks are queried. All clocks run at the same rate, so a query only
+/// has to notice jumps.
 const ASK_EVERY: Duration = Duration::from_secs(5);
 
-/// The same while a majority of the voters' clocks is not known: an election takes longer, so a new
-/// leader mostly knows them.
+/// The query interval while the clocks of a majority of the voters are not known. It is shorter
+/// than an election, so a new leader usually knows them already.
 const ASK_SOON: Duration = Duration::from_millis(200);
 
-/// How long an answer may take. Half of it is how wrong a clock may be understood.
+/// Timeout of a query. The error of a clock reading is at most half of it.
 const ANSWER_WITHIN: Duration = Duration::from_millis(500);
 
 /// The fleet's time on this server.
@@ -40,12 +39,12 @@ pub(crate) struct Timekeeper<M: Machine> {
     raft: Raft<M>,
     liveness: PeerLiveness,
     began: Instant,
-    // Held for a few sums.
+    // Locked only for a short calculation.
     reckoning: Mutex<Reckoning>,
 }
 
 impl<M: Machine> Timekeeper<M> {
-    /// Of server `id`, from now on.
+    /// Creates the timekeeper of server `id`.
     pub(crate) fn new(
         id: ServerId,
         clock: Arc<dyn Clock>,
@@ -61,7 +60,8 @@ impl<M: Machine> Timekeeper<M> {
         u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// Looks at everything that is at hand, and then at what follows from it.
+    /// Updates the reckoning with the local clock, the state's time and the voters, then calls
+    /// `of`.
     fn tell<T>(&self, of: impl FnOnce(&mut Reckoning, u64) -> T) -> T {
         let (latest_ms, shown_ms) = (latest(&self.shared), self.clock.now_ms());
         let voters = self.raft.metrics().borrow().membership_config.voter_ids().collect();
@@ -71,7 +71,7 @@ impl<M: Machine> Timekeeper<M> {
         of(&mut reckoning, at)
     }
 
-    /// The time of an entry that is made now: never before that of the state.
+    /// The timestamp for a new entry. Never earlier than the state's time.
     pub(crate) fn stamp(&self) -> Stamp {
         if is_planted(Bug::LeadersClock) {
             return Stamp { now_ms: self.clock.now_ms().max(latest(&self.shared)) };
@@ -84,7 +84,7 @@ impl<M: Machine> Timekeeper<M> {
         self.tell(|reckoning, at| reckoning.right(at))
     }
 
-    /// What this machine's clock shows: for a server that asks.
+    /// The uncorrected local clock, for queries from other servers.
     pub(crate) fn shown_ms(&self) -> u64 {
         self.clock.now_ms()
     }
@@ -94,7 +94,7 @@ impl<M: Machine> Timekeeper<M> {
         self.reckoning.lock().unwrap_or_else(PoisonError::into_inner).offset(of)
     }
 
-    /// Keeps the clocks in sight until openraft stops.
+    /// Reads the clocks periodically until openraft stops.
     pub(crate) async fn run(self: Arc<Self>, transport: Arc<dyn Transport<M>>) {
         let mut group = self.raft.server_metrics();
         let mut asked = None::<Instant>;
@@ -112,7 +112,7 @@ impl<M: Machine> Timekeeper<M> {
         }
     }
 
-    /// Asks the voters, and as their leader everybody: an operator wants to know whose clock is
+    /// Queries the voters. The leader queries all members, so that operators can see whose clock is
     /// wrong.
     fn ask(self: &Arc<Self>, transport: &Arc<dyn Transport<M>>) {
         let group = self.raft.server_metrics().borrow().clone();
@@ -125,11 +125,11 @@ impl<M: Machine> Timekeeper<M> {
                 let asked = keeper.at();
                 let answered = in_time(ANSWER_WITHIN, transport.read_clock(id, &peer, ANSWER_WITHIN)).await;
                 if let Ok(shown_ms) = answered {
-                    // It was read while the question was under way, most likely in the middle.
+                    // Assume that the clock was read halfway between request and response.
                     let read = asked.midpoint(keeper.at());
                     keeper.reckoning.lock().unwrap_or_else(PoisonError::into_inner).heard(read, id, shown_ms);
                 }
-                // A leader hears more of them, and more often.
+                // A leader tracks liveness through replication, which is more frequent.
                 if !leads {
                     match &answered {
                         Ok(_) => keeper.liveness.reached(id),

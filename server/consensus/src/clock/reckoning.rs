@@ -1,22 +1,22 @@
-//! The fleet's time, from clocks that may be wrong. Pure: `at` is when something happens, in
-//! milliseconds of a clock that nobody sets and that began at 0 with this value.
+//! Computes the fleet's time from clocks that may be wrong. Pure: `at` is the time of an event in
+//! milliseconds on a monotonic clock, which is 0 when the reckoning is created.
 //!
-//! All clocks go at the same pace, so each is known by its *origin*: what it showed, or would have
-//! shown, at 0.
+//! All clocks run at the same rate, so each is represented by its *origin*: the time that it
+//! showed, or would have shown, at `at` = 0.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::types::ServerId;
 
-/// A clock that differs from itself by no more was corrected, as time synchronisation does all the
-/// time. Milliseconds.
+/// A clock change of up to this many milliseconds is a normal correction by time synchronisation,
+/// not a jump.
 const CORRECTION_MAX_MS: u64 = 1_000;
 
-/// How long a clock must stay where it has leapt to before the fleet's time follows it.
+/// How long a clock must be stable after a jump before the fleet's time follows it.
 const SETTLES_MS: u64 = 10_000;
 
-/// A clock that is so much further than the last entry is not believed at once after a start
-/// either: no fleet is off for a year, or hardly any.
+/// If the clock at startup is further than this ahead of the last entry, it is treated as having
+/// jumped: a fleet is hardly ever off for a year.
 const OFF_MAX_MS: u64 = 366 * 24 * 3600 * 1000;
 
 /// Milliseconds since 1970 that a clock showed at 0.
@@ -34,13 +34,13 @@ fn signed(ms: u64) -> i64 {
     i64::try_from(ms).unwrap_or(i64::MAX)
 }
 
-/// A clock without its leaps: one is followed when the clock has stayed there.
+/// A clock with jumps filtered out. A jump is accepted once the clock has stayed stable after it.
 #[derive(Debug)]
 struct Steady {
-    /// As it is shown at present, leaps included.
+    /// The origin according to the latest reading, including jumps.
     shown: Origin,
     origin: Origin,
-    /// Where it has leapt to, and when.
+    /// A jump that is not accepted yet: the new origin, and when it was first seen.
     leapt: Option<(Origin, u64)>,
 }
 
@@ -68,11 +68,11 @@ impl Steady {
 #[derive(Debug)]
 pub(super) struct Reckoning {
     id: ServerId,
-    /// Of the servers that were heard, this one too.
+    /// The clocks of all servers that have answered, and this server's own.
     clocks: BTreeMap<ServerId, Steady>,
-    /// The clock of the state.
+    /// The fleet's clock, used for timestamps in the state.
     fleet: Origin,
-    /// This machine's clock, put right by those of the voters.
+    /// This machine's clock, corrected by the voters' clocks.
     right: Origin,
     /// The clocks of a majority of the voters are known.
     is_known: bool,
@@ -81,7 +81,7 @@ pub(super) struct Reckoning {
 }
 
 impl Reckoning {
-    /// At 0, on a server whose state has got to `latest_ms`; 0: it is empty.
+    /// Starts at `at` = 0. `latest_ms` is the latest time in the state, or 0 if the state is empty.
     pub(super) fn new(id: ServerId, shown_ms: u64, latest_ms: u64) -> Self {
         let (shown, latest) = (signed(shown_ms), signed(latest_ms));
         let is_empty = latest_ms == 0;
@@ -91,16 +91,16 @@ impl Reckoning {
         Self { id, clocks, fleet, right: shown, is_known: false, latest: (latest_ms, 0) }
     }
 
-    /// That server's clock showed this.
+    /// Records a reading of the clock of server `from`.
     pub(super) fn heard(&mut self, at: u64, from: ServerId, shown_ms: u64) {
         let seen = origin(at, shown_ms);
         self.clocks.entry(from).or_insert_with(|| Steady::new(seen)).look(at, seen);
     }
 
-    /// Takes in what this machine's clock shows, how far the state is, and who votes.
+    /// Records the local clock, the latest time in the state, and the set of voters.
     ///
-    /// The fleet's clock goes on by itself. It moves only where a majority of the voters' clocks
-    /// are all ahead of it, or all behind.
+    /// The fleet's clock runs on by itself. It is adjusted only if a majority of the voters' clocks
+    /// are all ahead of it, or all behind it.
     pub(super) fn look(&mut self, at: u64, shown_ms: u64, latest_ms: u64, voters: &BTreeSet<ServerId>) {
         self.heard(at, self.id, shown_ms);
         if self.latest.0 == 0 && latest_ms > 0 {
@@ -116,8 +116,8 @@ impl Reckoning {
         self.right = self.corrected(shown, |clock| clock.shown, voters).unwrap_or(shown);
     }
 
-    /// What is as near to `clock` as a majority of the voters' clocks allow; nothing if they are
-    /// not known.
+    /// Clamps `clock` to the range that a majority of the voters' clocks allow. `None` if too few
+    /// of them are known.
     fn corrected(&self, clock: Origin, of: fn(&Steady) -> Origin, voters: &BTreeSet<ServerId>) -> Option<Origin> {
         let mut clocks: Vec<Origin> = voters.iter().filter_map(|id| self.clocks.get(id).map(of)).collect();
         clocks.sort_unstable();
@@ -126,8 +126,9 @@ impl Reckoning {
         Some(clock.clamp(clocks[least], clocks[majority - 1]))
     }
 
-    /// Time in the state never goes back, and never stands still, for what is to end must end:
-    /// where it is ahead of the clocks it goes half as fast until they have caught up.
+    /// The lower bound for timestamps. Time in the state never goes back, and never stops, because
+    /// deadlines must expire. If it is ahead of the clocks, it runs at half speed until they catch
+    /// up.
     fn floor(&self, at: u64) -> u64 {
         let (latest_ms, since) = self.latest;
         latest_ms.saturating_add(at.saturating_sub(since) / 2)
@@ -138,7 +139,7 @@ impl Reckoning {
         shown(self.fleet, at).max(self.floor(at))
     }
 
-    /// What this machine's clock should show, by those of the voters.
+    /// This machine's clock, corrected by the voters' clocks.
     pub(super) fn right(&self, at: u64) -> u64 {
         shown(self.right, at)
     }

@@ -36,8 +36,7 @@ pub fn parse_proposal<M: Machine>(bytes: &[u8]) -> Result<Proposal<M>, Error> {
     let (numbers, _) = head[1..].as_chunks::<8>();
     let number = |at: usize| numbers.get(at).map_or(0, |bytes| u64::from_be_bytes(*bytes));
     let id = ProposalId { server: number(0), generation: number(1), sequence: number(2), first_pending: number(3) };
-    // Read as the list that they will be in an entry: what is a list with brackets around it is one
-    // there too.
+    // Parse the commands as a JSON list, which is how they will appear in an entry.
     let list = [b"[", json, b"]"].concat();
     let commands: Vec<M::Command> = from_json(what, &list)?;
     let json = std::str::from_utf8(json).map_err(|_| Error::form(what, "not UTF-8"))?;

@@ -1,8 +1,8 @@
 //! How long the first commands of an entry wait for more.
 //!
-//! An entry costs its messages, its fsyncs and its wake-ups on every server, however many commands
-//! are in it. Whoever was just answered asks again at once, so as many commands are about to come
-//! as went last time: those are waited for, shortly. A lone caller never waits.
+//! An entry costs the same messages, fsyncs and wake-ups on every server, however many commands it
+//! holds. Callers tend to send their next command right after a reply, so the proposer briefly
+//! waits for as many commands as the previous entry had. A single caller never waits.
 
 use std::time::Duration;
 
@@ -14,13 +14,14 @@ const WAIT_MAX: Duration = Duration::from_millis(2);
 /// Decides when enough is there for the next entry or proposal.
 #[derive(Debug, Default)]
 pub(super) struct BatchDelay {
-    /// As many went last time.
+    /// The number of commands in the previous batch.
     last: usize,
     until: Option<Instant>,
 }
 
 impl BatchDelay {
-    /// Until when to wait for more, `waiting` being there already; `None` if it is time to go.
+    /// Until when to wait for more commands, given that `waiting` are queued. `None` means send
+    /// now.
     pub(super) fn until(&mut self, waiting: usize, now: Instant) -> Option<Instant> {
         if waiting == 0 || waiting >= self.last {
             self.until = None;
@@ -30,7 +31,7 @@ impl BatchDelay {
         (until > now).then_some(until)
     }
 
-    /// So many have gone.
+    /// Records the size of the batch that was just sent.
     pub(super) fn sent(&mut self, count: usize) {
         (self.last, self.until) = (count, None);
     }

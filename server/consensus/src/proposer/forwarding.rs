@@ -13,14 +13,13 @@ use crate::proposal::Forwarded;
 use crate::transport::{TransportError, in_time};
 use crate::types::{Peer, ServerId, ServerMetrics};
 
-/// How long the leader may take over a proposal before it is sent again. A leader that is gone is
-/// noticed sooner.
+/// Timeout of a forwarded proposal, after which it is sent again. A lost leader is noticed sooner.
 const FORWARD_WITHIN: Duration = Duration::from_secs(5);
 
-/// After a leader was not reached, or had no room.
+/// Pause after the leader was unreachable or overloaded.
 const UNREACHED_PAUSE: Duration = Duration::from_millis(50);
 
-/// How it went to forward a proposal.
+/// The result of forwarding a proposal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ForwardOutcome {
     /// The leader has carried it out.
@@ -53,9 +52,10 @@ impl<M: Machine> Running<M> {
                 () = moved(&mut there, leader) => None,
             };
             let (outcome, pause) = forward_outcome(answer.as_ref());
-            // A new leader is worth an attempt at once.
+            // End the pause early if the leader changes.
             let _ = tokio::time::timeout(pause, moved(&mut here, leader)).await;
-            // There is room for each, and a task that has ended needs none.
+            // The channel has a slot for each proposal in flight. Sending fails only if the
+            // proposer has ended.
             let _ = ended.send((sequence, outcome)).await;
         });
         true
@@ -73,7 +73,8 @@ impl<M: Machine> Running<M> {
         self.forwarding -= 1;
         let pending = &self.parts.pending;
         match outcome {
-            // It is answered, or will be with the entries that are on their way here.
+            // The callers are answered when this server applies the entry, which may have happened
+            // already.
             ForwardOutcome::CarriedOut => return,
             ForwardOutcome::Refused => {}
             ForwardOutcome::Unknown => pending.may_be_in_a_log(sequence),
@@ -85,7 +86,7 @@ impl<M: Machine> Running<M> {
 
 /// Waits until somebody else leads than `leader`, or nobody.
 async fn moved(group: &mut watch::Receiver<ServerMetrics>, leader: ServerId) {
-    // A core that is gone leads nobody either.
+    // Also returns if openraft has stopped.
     let _ = group.wait_for(|group| group.current_leader != Some(leader)).await;
 }
 

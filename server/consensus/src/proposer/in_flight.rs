@@ -17,9 +17,9 @@ use crate::machine::Machine;
 use crate::proposal::Forwarded;
 use crate::types::{Raft, ServerId, WriteAnswer};
 
-/// How long an entry may be under way before this server goes on without it. openraft's own wait
-/// has no end, and a minority leader accepts entries for ever; those who wait have their own,
-/// shorter, deadlines.
+/// How long to wait for an entry in flight before continuing without it. openraft would wait
+/// forever, and a leader in a minority keeps accepting entries. Callers have their own, shorter,
+/// deadlines.
 pub(super) const ENTRY_WITHIN: Duration = Duration::from_secs(10);
 
 /// An entry under way.
@@ -57,7 +57,7 @@ pub(super) async fn front<M: Machine>(raft: &Raft<M>, entries: &mut VecDeque<Wri
     };
     let given_up = async {
         tokio::time::sleep_until(*until).await;
-        // A disk that hangs is no reason to give openraft more.
+        // Also wait for openraft's core: while the disk hangs, it must not be given more entries.
         turn.wait(raft).await;
     };
     tokio::select! {

@@ -19,14 +19,13 @@ pub(super) enum KnownLeader {
 }
 
 impl<M: Machine> Running<M> {
-    /// Nobody is owed anything, or nobody can give it.
+    /// True if no caller waits for a reply, or there is no leader that could give one.
     pub(super) fn is_idle(&self) -> bool {
         let nothing_waits = self.queued.is_empty() && self.parts.local.is_empty() && self.parts.pending.is_empty();
         self.role == KnownLeader::Nobody || nothing_waits && self.entries.is_empty()
     }
 
-    /// Lets go of commands that were given up while nobody leads: they would take the room of those
-    /// that are not.
+    /// Drops abandoned commands while there is no leader, to free their room in the queue.
     fn tidy(&mut self) {
         while let Ok(waiting) = self.parts.local.try_recv() {
             self.queued.push_back(waiting);
@@ -34,8 +33,8 @@ impl<M: Machine> Running<M> {
         self.queued.retain(|waiting| !waiting.caller.reply.is_closed());
     }
 
-    /// Takes nothing more from other servers: they would keep this one from ever having answered
-    /// everything. They try again.
+    /// Stops accepting proposals from other servers, so that this one can drain its queue. They
+    /// will retry.
     fn close_to_others(&mut self) {
         self.parts.arrived.close();
         while let Some(arrived) = self.held.take().or_else(|| self.parts.arrived.try_recv().ok()) {
@@ -44,8 +43,8 @@ impl<M: Machine> Running<M> {
         }
     }
 
-    /// Sees who leads now. What this server wrote as a leader that it is no more may or may not be
-    /// in the log.
+    /// Updates who the leader is. After a change, the outcome of this server's entries in flight is
+    /// unknown.
     pub(super) fn look_around(&mut self) {
         let role = self.role_now();
         if role != self.role {

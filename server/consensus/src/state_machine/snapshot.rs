@@ -44,8 +44,9 @@ impl<M: Machine> RaftSnapshotBuilder<TypeConfig<M>> for SnapshotBuilder<M> {
     }
 }
 
-/// Durable on return: only then may openraft purge the log. A disk that fails ends the process at
-/// once; told through openraft it would end it too, but others would be acknowledged meanwhile.
+/// Saves a snapshot. It is durable on return; only then may openraft purge the log. A disk error
+/// ends the process at once. Returning the error to openraft would end it too, but more writes
+/// could be acknowledged meanwhile.
 pub(super) fn save(
     snapshots: Snapshots,
     meta: &SnapshotMeta,
@@ -57,7 +58,8 @@ pub(super) fn save(
     blocking(saved)
 }
 
-/// A snapshot up to this entry is durable. One that a leader sent may have overtaken it.
+/// Publishes that a snapshot up to `last` is durable, unless a newer one from the leader already
+/// is.
 pub(super) fn reaches(saved: &watch::Sender<Option<u64>>, last: Option<LogId>) {
     let index = last.map(|id| id.index);
     saved.send_if_modified(|saved| {
