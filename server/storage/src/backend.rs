@@ -1,4 +1,5 @@
-//! What a byte store must offer to carry the log: ordered keys, atomic batches, an honest sync.
+//! The interface of the byte store under the log: ordered keys, atomic batches, and a reliable
+//! sync.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -57,8 +58,8 @@ pub trait Backend: Send + 'static {
     /// Those of the disk and those of `visit`.
     fn scan(&self, range: Range<&[u8]>, visit: &mut Visit<'_>) -> Result<(), Error>;
 
-    /// Makes durable what was written, lets go of all files, and only then returns; nothing may be
-    /// called after it. Dropping lets go of them too, but cannot tell what went wrong.
+    /// Syncs what was written and closes all files. No method may be called afterwards. Dropping
+    /// also closes the files, but cannot report errors.
     ///
     /// # Errors
     /// What the operating system says; what was written since the last sync may be lost.

@@ -1,5 +1,4 @@
-//! The data directory: who owns it, which log is live, and files that are either whole or not
-//! there.
+//! The data directory: its lock, the location of the log, and atomic file writes.
 
 use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{Read as _, Seek as _, Write as _};
@@ -20,7 +19,7 @@ const GENERATION_PREFIX: &str = "muster generation ";
 const LOG: &str = "log";
 /// Suffix of a directory or file that is not finished: whatever carries it may be removed.
 const UNFINISHED: &str = ".new";
-/// Marker, lock file and count of starts are one short line each; more is not ours.
+/// Maximum size of the marker, lock and generation files. Each holds one short line.
 const SMALL_FILE_BYTES_MAX: u64 = 4096;
 
 /// A data directory that this process owns until the value is dropped.
@@ -61,7 +60,7 @@ impl DataDirectory {
         Ok(Self { path: path.to_owned(), _lock: lock })
     }
 
-    /// Whether a server's log was made in `path`: it was in use, and is no fresh directory.
+    /// Whether a server has ever created a log in `path`.
     #[must_use]
     pub fn was_used(path: &Path) -> bool {
         path.join(MARKER).exists()
@@ -85,8 +84,8 @@ impl DataDirectory {
         self.path.join("WITNESS")
     }
 
-    /// Counts this start and gives its number: more than that of any start before, and at least
-    /// `at_least`. Durable on return, so that no two starts ever have the same.
+    /// Increments the start counter and returns it. The result is higher than that of any earlier
+    /// start, and at least `at_least`. Durable on return, so no two starts get the same number.
     ///
     /// # Errors
     /// [`Error::Damaged`] if the count cannot be read, [`Error::Io`].
@@ -105,8 +104,8 @@ impl DataDirectory {
         Ok(generation)
     }
 
-    /// The directory of the log. If there is none yet, `create` is called with an empty directory
-    /// to fill; the log counts only when all that was made is durable, which `create` sees to.
+    /// Returns the directory of the log. If there is none yet, calls `create` with an empty
+    /// directory. `create` must fill it and make its contents durable.
     ///
     /// # Errors
     /// [`Error::Damaged`] if marker and log contradict each other, [`Error::Format`],
@@ -125,7 +124,7 @@ impl DataDirectory {
             create(&unfinished)?;
             replace_file(&marker, format!("{MARKER_PREFIX}{FORMAT}\n").as_bytes())?;
         }
-        // The server may have died between the marker and the name.
+        // The server may have crashed between writing the marker and this rename.
         if !log.exists() {
             if !unfinished.exists() {
                 return Err(Error::damaged(marker.display().to_string(), "the log beside it is missing"));
@@ -166,8 +165,8 @@ fn write_pid(lock: &mut File) -> std::io::Result<()> {
     writeln!(lock, "{}", std::process::id())
 }
 
-/// Bytes that are no text are replaced, so that what is damaged is not taken for a disk that can't
-/// be read.
+/// Reads a small file. Invalid UTF-8 is replaced, so that corruption is not reported as an I/O
+/// error.
 fn read_small(path: &Path) -> Result<String, Error> {
     let mut bytes = Vec::new();
     let file = File::open(path).map_err(Error::io("open", path))?;
@@ -190,8 +189,7 @@ fn remove_tree(path: &Path) -> Result<(), Error> {
     }
 }
 
-/// Makes the entries of a directory durable: a file that was fsynced can still vanish with its
-/// name.
+/// Fsyncs a directory. Without that, even an fsynced file can disappear in a power cut.
 pub(super) fn sync_directory(path: &Path) -> Result<(), Error> {
     if cfg!(feature = "planted-bug-no-directory-fsync") {
         return Ok(());

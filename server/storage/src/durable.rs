@@ -31,11 +31,10 @@ mod writer;
 
 use writer::Writer;
 
-/// Operations that may wait. Senders beyond it wait in line themselves.
+/// Capacity of the queue. Further senders wait for a free slot.
 const QUEUE_OPERATIONS_MAX: usize = 256;
 
-/// Called once what it belongs to is on disk, on the storage thread: it must be short and must not
-/// block.
+/// Called on the storage thread once the operation is on disk. It must be short and must not block.
 pub type Done = Box<dyn FnOnce() + Send>;
 
 /// One record to append.
@@ -72,7 +71,7 @@ enum Operation {
     Read(Range<u64>, usize, oneshot::Sender<Records>),
 }
 
-/// The committed position, until it is in a batch. Held for one move.
+/// The latest committed position that is not in a batch yet. Locked only to set or take it.
 #[derive(Clone, Default)]
 struct Committed(Arc<Mutex<Option<Vec<u8>>>>);
 
@@ -106,7 +105,8 @@ impl Store {
         Self::run(backend, id, Some(witness))
     }
 
-    /// The same on a disk that lies elsewhere: a simulation's. One that is empty is prepared.
+    /// Like [`Store::open`], but with a given backend, as in a simulation. Prepares the backend if
+    /// it is empty.
     ///
     /// # Errors
     /// As [`Store::open`].
@@ -173,8 +173,8 @@ impl Store {
         self.durably(|done| Operation::SaveVote(vote, done)).await
     }
 
-    /// Notes how far the log is committed. It goes to disk with the next records, or when the store
-    /// is closed: it may be late but never early, and is not worth waking the storage thread.
+    /// Records the committed position. It is written with the next append, or when the store is
+    /// closed. The stored position may lag, so it is not worth waking the storage thread for it.
     pub fn note_committed(&self, position: Vec<u8>) {
         self.committed.note(position);
     }
@@ -195,8 +195,8 @@ impl Store {
         self.durably(|done| Operation::Purge(point, done)).await
     }
 
-    /// The records of `range` that are present, at least one if any is, else as many as fit
-    /// `bytes_max`. Sees everything that was queued before.
+    /// Reads the records of `range` that are present, as many as fit in `bytes_max` but at least
+    /// one. Sees every operation that was queued before.
     ///
     /// # Errors
     /// [`Error::Closed`].
@@ -233,7 +233,7 @@ fn create_log(path: &Path, id: u64) -> Result<(), Error> {
     backend.close()
 }
 
-/// Writes into an empty backend whose log it is.
+/// Writes the server's id into an empty backend.
 ///
 /// # Errors
 /// Those of the backend.

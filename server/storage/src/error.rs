@@ -28,7 +28,7 @@ pub enum Error {
     /// The operating system gives no thread for the log.
     #[error("cannot start the storage thread")]
     Thread(#[source] io::Error),
-    /// Bytes were read that nobody wrote, or bytes that were written are missing.
+    /// Stored data is corrupt or missing.
     #[error(
         "{what} is damaged: {detail}; this server must not run on it: remove it from the fleet and add it anew, or restore a backup"
     )]
@@ -75,7 +75,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// Something that was read and makes no sense: `what` it is, and what is wrong with it.
+    /// An error for corrupt data: `what` was read, and `detail` says what is wrong with it.
     pub fn damaged(what: impl Into<String>, detail: impl Into<String>) -> Self {
         Self::Damaged { what: what.into(), detail: detail.into() }
     }

@@ -1,9 +1,8 @@
-//! Which records the log holds, kept in memory: turns appends, truncations and purges into writes,
-//! and refuses holes.
+//! The in-memory index of the log. Turns appends, truncations and purges into writes, and rejects
+//! gaps.
 //!
-//! Pure apart from reading through a [`Backend`]. The whole log is read once, when it is opened:
-//! from the purge point on every index must be there, every record whole, every link of the chain
-//! unbroken.
+//! Pure apart from reading through a [`Backend`]. The whole log is verified when it is opened:
+//! after the purge point, every record must be present and intact, and the hash chain unbroken.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -30,11 +29,11 @@ pub(super) struct Values {
     pub(super) committed: Option<Vec<u8>>,
 }
 
-/// Where each record is and how the chain runs through it.
+/// The range of the log, and the digest and size of each record.
 #[derive(Debug, Default)]
 pub(super) struct Log {
-    /// Index of the first slot; `None` while nothing was ever appended or purged, when any first
-    /// index will do.
+    /// Index of the first slot. `None` until something is appended or purged; the first append may
+    /// then have any index.
     first: Option<u64>,
     slots: VecDeque<Slot>,
     purged: Option<PurgePoint>,
@@ -119,9 +118,9 @@ impl Log {
         self.put_extent(batch)
     }
 
-    /// Removes all records up to and with the point's. The point may lie beyond the end: then a
-    /// snapshot came from elsewhere and the log goes on after it. A point behind the present one
-    /// changes nothing.
+    /// Removes all records up to and including `point`. If the point is past the end, a snapshot
+    /// was installed and the log continues after it. A point before the current purge point changes
+    /// nothing.
     pub(super) fn purge(&mut self, batch: &mut Batch, point: PurgePoint) -> Result<(), Error> {
         if self.purged.as_ref().is_some_and(|purged| purged.index >= point.index) {
             return Ok(());
@@ -257,7 +256,7 @@ impl Extent {
     }
 }
 
-/// A single value, opened.
+/// Reads and verifies a single value.
 ///
 /// # Errors
 /// [`Error::Damaged`]; those of the backend.

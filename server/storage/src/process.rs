@@ -1,12 +1,12 @@
 //! The process that a server runs in, as consensus and storage see it: tasks, blocking work,
-//! chance, and its end.
+//! randomness and exit.
 //!
-//! In a program these are tokio's and the operating system's. The simulation in `tests` runs a
-//! whole group of servers on one thread and virtual time; there each server's tasks carry a
-//! [`Simulated`] process, which can be killed or stopped as a whole, draws from a seeded generator,
-//! and whose disk takes virtual time. Nothing in a program ever sets one.
+//! In production these come from tokio and the OS. The simulation in `tests` runs a whole group of
+//! servers on one thread in virtual time. There, each server's tasks belong to a [`Simulated`]
+//! process, which can be killed or paused as a whole, has a seeded random generator, and has a disk
+//! that takes virtual time. Production code never sets one.
 //!
-//! Absent on purpose: what is killed, stopped or drawn, and when. The simulation says so.
+//! Absent on purpose: which faults happen, and when. The simulation decides that.
 
 use std::future::Future;
 use std::io::Write as _;
@@ -19,15 +19,15 @@ use tokio::task::{AbortHandle, JoinHandle};
 
 /// One simulated process: everything its tasks share.
 pub trait Simulated: Send + Sync {
-    /// A task was born in it.
+    /// Registers a task that was spawned in this process.
     fn adopt(&self, task: AbortHandle);
     /// Whether its tasks may run now; if not, `waker` is called once they may.
     fn may_run(&self, waker: &Waker) -> bool;
     /// The next of its random numbers.
     fn random(&self) -> u64;
-    /// How long its disk takes for what it is about to make durable.
+    /// How long its next disk sync takes.
     fn disk_pause(&self) -> Duration;
-    /// It ends itself, and says why. Its tasks must not run on.
+    /// Ends the process with a reason. Its tasks must not run afterwards.
     fn end(&self, why: &str);
 }
 
@@ -35,7 +35,7 @@ tokio::task_local! {
     static CURRENT: Arc<dyn Simulated>;
 }
 
-/// The simulated process that this task belongs to; `None` in a program.
+/// The simulated process that this task belongs to; `None` outside a simulation.
 #[must_use]
 pub fn simulated() -> Option<Arc<dyn Simulated>> {
     CURRENT.try_with(Arc::clone).ok()
@@ -88,14 +88,12 @@ pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'stat
 /// Says why and ends the process at once: nothing may be acknowledged, read or written after this.
 pub fn end(why: &str) -> ! {
     note_end(why);
-    // Only a simulated process comes here; its tasks are gone with the next turn, and this one goes
-    // now.
+    // Reached only in a simulation. The process's other tasks are aborted; unwinding ends this one.
     std::panic::resume_unwind(Box::new("the simulated process has ended"))
 }
 
-/// Turns a panic while it lives into the end of the process, also in builds that unwind: whatever
-/// was half done has no defined state, and others would go on without it. Holds what was being
-/// done.
+/// A guard that ends the process if a panic unwinds through it. Half-done work has no defined
+/// state, and other tasks would otherwise continue without it. Holds a description of the work.
 pub struct EndOnPanic(pub &'static str);
 
 impl Drop for EndOnPanic {
@@ -112,8 +110,8 @@ fn note_end(why: &str) {
         return process.end(why);
     }
     tracing::error!("{why}; the server stops");
-    // The subscriber may be gone or buffered, and a test's harness holds back what `eprintln!`
-    // writes; this line must get out.
+    // Also write to stderr directly: the tracing subscriber may be gone or buffered, and the test
+    // harness captures `eprintln!`.
     let _ = writeln!(std::io::stderr(), "muster: {why}; the server stops");
     std::process::abort()
 }

@@ -1,7 +1,7 @@
-//! The log on disk, only ever appended to: batches one after the other in files called segments,
-//! and in memory where the newest value of each key lies. It is made for a Raft log, whose records
-//! are written once, read seldom, and removed from the oldest on: a batch costs one write and one
-//! fdatasync, and no other thread is woken for it.
+//! The append-only log on disk. Batches are written in order to files called segments, and an
+//! in-memory index locates the newest value of each key. It is designed for a Raft log, whose
+//! records are written once, rarely read, and removed oldest first. A batch costs one write and one
+//! fdatasync, and wakes no other thread.
 //!
 //! ```text
 //! segment = "MUSTSEGM" first:u64 crc:u32 frame*     named after its number; `first` is the sequence of its first frame
@@ -10,15 +10,14 @@
 //! pair    = key_bytes:u16 value_bytes:u32 key value value_bytes is all ones where the key is removed
 //! ```
 //!
-//! Integers are big-endian, crc is CRC-32 (IEEE 802.3). Frames are numbered through all segments,
-//! so none can be missing between two. Only the end of the last segment may be torn, by a power cut
-//! before it was synchronised; what was acknowledged and is missing there is noticed by
-//! [`super::witness`]. Room for the next frames is taken in advance and reads as zeros: an
-//! fdatasync then writes the frame alone, and no new length of the file.
+//! Integers are big-endian, crc is CRC-32 (IEEE 802.3). Frames are numbered across all segments, so
+//! a missing frame is detected. Only the end of the last segment may be torn, by a power cut before
+//! the sync; [`super::witness`] detects if acknowledged data is missing there. Space for the next
+//! frames is preallocated and reads as zeros, so that an fdatasync does not have to write a new
+//! file length.
 //!
-//! Segments are removed from the oldest on, once nothing in them is the newest value of its key. A
-//! few values that are seldom written, such as the vote, are copied to the newest segment, so that
-//! they keep none alive.
+//! Segments are removed oldest first, once they hold no key's newest value. Rarely written values,
+//! such as the vote, are copied to the newest segment so that old segments can be removed.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::{self, File, OpenOptions};
@@ -38,14 +37,14 @@ mod frame;
 
 use frame::Frame;
 
-/// A segment that is longer gets a successor. It is what the disk keeps of a log that was just
+/// A new segment is started beyond this size. About this much stays on disk after the log is
 /// purged.
 const SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
 
-/// Room that is taken at once for the next frames.
+/// Bytes that are preallocated at a time.
 const ROOM_BYTES: u64 = 1024 * 1024;
 
-/// So many bytes are copied rather than that their segment is kept.
+/// If an old segment has at most this many live bytes, they are copied so that it can be removed.
 const COPIED_BYTES_MAX: usize = 256 * 1024;
 
 const SUFFIX: &str = ".segment";
@@ -136,11 +135,11 @@ impl Segments {
             if !is_last {
                 return Err(broken("its beginning is not what was written"));
             }
-            // The power went when it was made. Had anything in it been acknowledged, the witness
-            // would know.
+            // Power was lost while it was being created. If anything in it was acknowledged, the
+            // witness detects that.
             return fs::remove_file(&path).map_err(Error::io("remove", &path));
         };
-        // No disk has lived through so many, and counting on would overflow.
+        // No real log gets this far, and counting further could overflow.
         if first > u64::MAX / 2 {
             return Err(broken("its first batch has a number that was never given"));
         }
@@ -211,7 +210,7 @@ impl Segments {
         Ok(())
     }
 
-    /// Goes on in a new segment, and takes along what would keep old ones alive.
+    /// Starts a new segment, and copies the few live values of old segments into it.
     fn go_on_in_next(&mut self) -> Result<(), Error> {
         self.cut_off_rest()?;
         let next = self.newest().number + 1;
@@ -242,8 +241,8 @@ impl Segments {
         Ok(())
     }
 
-    /// Ends the newest segment behind its last frame, durably. What a power cut left there must go
-    /// before anything is written: a piece of it could fit again.
+    /// Durably truncates the newest segment after its last frame. Leftovers of a torn write must be
+    /// removed before writing, or they could later be parsed as a valid frame.
     fn cut_off_rest(&mut self) -> Result<(), Error> {
         let newest = self.newest();
         newest.file.set_len(newest.end).map_err(Error::io("shorten", &newest.path))?;
@@ -253,8 +252,8 @@ impl Segments {
         Ok(())
     }
 
-    /// Removes segments that hold nothing any more, the oldest first: one that removes a key never
-    /// goes before the one that set it.
+    /// Removes segments without live data, oldest first. In that order, the deletion of a key is
+    /// never removed before the value that it deleted.
     fn remove_old(&mut self) -> Result<(), Error> {
         while self.segments.len() > 1 && self.segments[0].live_bytes == 0 {
             let path = &self.segments[0].path;
@@ -280,8 +279,8 @@ impl Segments {
 }
 
 impl Segment {
-    /// Takes room for this frame and the next ones, unless the frame fits. A disk that gives none
-    /// in advance is written without: it says itself when it is full.
+    /// Preallocates space if the frame does not fit. A failure is ignored: the write itself reports
+    /// a full disk.
     fn take_room(&mut self, end: u64) {
         if end <= self.room {
             return;

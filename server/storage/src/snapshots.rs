@@ -87,8 +87,8 @@ impl Snapshots {
         Ok(())
     }
 
-    /// The newest snapshot that is whole, given where the log begins. A damaged one is reported and
-    /// passed over.
+    /// The newest intact snapshot that covers the purged part of the log. Damaged snapshots are
+    /// logged and skipped.
     ///
     /// # Errors
     /// [`Error::Damaged`] if records after the best snapshot were purged, so that state cannot be
@@ -119,8 +119,8 @@ impl Snapshots {
         }
     }
 
-    /// Index of the older of the kept snapshots, to which the log must reach back so that it can
-    /// stand in for the newest.
+    /// Index of the older kept snapshot. The log must reach back to it, so that it can replace the
+    /// newest.
     ///
     /// # Errors
     /// [`Error::Io`].

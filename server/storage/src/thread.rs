@@ -31,16 +31,16 @@ impl StoreThread {
         Self(None)
     }
 
-    /// Waits until all handles are gone, the queue is drained and the log is closed. Blocks, but
-    /// not on a task.
+    /// Waits until all handles are dropped, the queue is drained and the log is closed. In a
+    /// simulation it returns at once.
     pub fn join(self) {
         // The thread cannot panic without ending the process.
         let _ = self.0.map(JoinHandle::join);
     }
 }
 
-/// Ends the process: after an error of the disk nothing may be acknowledged any more. `what` is
-/// what can't be kept: "the log".
+/// Ends the process, because nothing may be acknowledged after a disk error. `what` names the data
+/// for the message, such as "the log".
 pub fn end(what: &str, error: &Error) -> ! {
     process::end(&format!("{what} cannot be kept safely: {}", in_one_line(error)))
 }

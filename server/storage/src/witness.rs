@@ -1,10 +1,9 @@
-//! A number outside the log that tells how far it must reach.
+//! A batch number kept outside the log, to detect that the log has lost its tail.
 //!
-//! What is damaged at the end of the last segment looks like a write that was cut short, and is
-//! dropped. Each batch therefore carries a number, and after it was synchronised the number is
-//! written here too, before anything is acknowledged. It is not fsynced: after a power cut it may
-//! be behind the log, which is harmless, but never ahead of it. A log that is behind has lost what
-//! was acknowledged.
+//! Corruption at the end of the last segment looks like a torn write, and is dropped. To tell the
+//! two apart, each batch has a number, which is also written here after the sync and before the
+//! acknowledgement. This file is not fsynced: after a power cut it may be behind the log, which is
+//! harmless, but never ahead. If the log is behind this file, it has lost acknowledged data.
 //!
 //! ```text
 //! WITNESS = "MUSTWITN" number:u64be sha256(all before)
@@ -29,8 +28,8 @@ pub struct Witness {
 }
 
 impl Witness {
-    /// Opens the witness at `path` and holds the log's number against it. One that is missing or
-    /// unreadable bears witness to nothing: it is made anew, and the log says so.
+    /// Opens the witness at `path` and compares it with `number`, the log's last batch. A missing
+    /// or corrupt witness proves nothing and is recreated; corruption is logged as an error.
     ///
     /// # Errors
     /// [`Error::Damaged`] if the log is behind, [`Error::Io`].

@@ -1,5 +1,4 @@
-//! What runs on the storage thread: one turn after the other, each a batch, a sync, and then the
-//! acknowledgements.
+//! The loop of the storage thread. Each turn writes a batch, syncs it, and then acknowledges it.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -22,7 +21,7 @@ use crate::witness::Witness;
 /// handful; the bound keeps one fsync from carrying an unbounded amount of data.
 const BATCH_OPERATIONS_MAX: usize = 256;
 
-/// What is written and neither durable nor answered yet.
+/// The operations of the current turn, which are not yet durable or answered.
 #[derive(Default)]
 struct Turn {
     waiting: Vec<Done>,
@@ -47,15 +46,15 @@ impl<B: Backend> Writer<B> {
         while let Some(first) = self.queue.blocking_recv() {
             let mut turn = Turn::default();
             if let Err(error) = self.begin(first, &mut turn).and_then(|()| self.finish(&mut turn)) {
-                // Before those who wait are dropped, which others would take for the cause.
+                // End before the waiting callers are dropped, or their errors would hide the real
+                // cause.
                 end("the log", &error);
             }
         }
         self.close().unwrap_or_else(|error| end("the log", &error));
     }
 
-    /// The same in a simulation: on virtual time, which the disk takes some of between writing and
-    /// synchronising.
+    /// Like `run`, for a simulation: virtual time passes between the write and the sync.
     pub(super) async fn simulate(mut self) {
         while let Some(first) = self.queue.recv().await {
             let mut turn = Turn::default();
@@ -76,8 +75,8 @@ impl<B: Backend> Writer<B> {
         self.backend.close()
     }
 
-    /// Takes everything that waits and writes it. A read sees what was queued before it, so it ends
-    /// the turn.
+    /// Writes all queued operations as one batch. A read ends the turn, because it must see what
+    /// was queued before it.
     fn begin(&mut self, first: Operation, turn: &mut Turn) -> Result<(), Error> {
         let mut batch = Batch::default();
         let mut next = Some(first);
@@ -114,7 +113,7 @@ impl<B: Backend> Writer<B> {
         Ok(())
     }
 
-    /// Adds what the operation writes to the batch; gives back whom to tell once it is durable.
+    /// Adds the operation's writes to the batch. Returns the callback for when they are durable.
     fn plan(&mut self, batch: &mut Batch, operation: Operation) -> Result<Done, Error> {
         match operation {
             Operation::Append(records, committed, done) => {
@@ -178,7 +177,8 @@ impl<B: Backend> Writer<B> {
         Ok(())
     }
 
-    /// Never: a second fsync that succeeds proves nothing. It is here to be planted.
+    /// Retries only when that bug is planted for tests: a second fsync that succeeds proves
+    /// nothing.
     fn sync_again(&mut self, error: Error) -> Result<(), Error> {
         if cfg!(feature = "planted-bug-fsync-retried") { self.backend.sync() } else { Err(error) }
     }
