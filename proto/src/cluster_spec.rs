@@ -1,5 +1,5 @@
-//! The message that holds a cluster's spec as JSON. Its own JSON is that object itself, not a text
-//! with one in it.
+//! The message that holds a cluster's spec as JSON text. In its own JSON form the spec appears as
+//! an object, not as a string.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, ser::Error as _};
 use serde_json::Value;
@@ -13,7 +13,8 @@ impl From<&muster_cluster::ClusterSpec> for ClusterSpec {
 }
 
 impl ClusterSpec {
-    /// Reads what a server answered, as far as this program knows it; nothing where it does not.
+    /// Parses a spec from a server's response, ignoring unknown fields. Returns an empty spec if it
+    /// cannot be parsed.
     #[must_use]
     pub fn read(&self) -> muster_cluster::ClusterSpec {
         muster_cluster::ClusterSpec::from_answer(&self.json).unwrap_or_default()

@@ -1,4 +1,4 @@
-//! Protobuf in buffers that begin small.
+//! A protobuf codec with small initial buffers.
 
 use std::marker::PhantomData;
 
@@ -6,9 +6,8 @@ use prost::Message;
 use tonic::codec::{BufferSettings, Codec};
 use tonic_prost::{ProstDecoder, ProstEncoder};
 
-/// Bytes of the buffer that each direction of a call begins with; it grows with its messages, most
-/// of which are smaller. tonic begins with 8 KiB, which the stream of each waiting agent would keep
-/// twice.
+/// Initial size of a call's buffer in each direction; it grows as needed. tonic's default of 8 KiB
+/// would be held twice for every idle agent stream.
 const BUFFER_BYTES: usize = 1024;
 /// Bytes of messages that are sent in one piece if they wait together; tonic's own default.
 const PIECE_BYTES: usize = 32 * 1024;

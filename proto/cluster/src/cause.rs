@@ -3,14 +3,14 @@
 use serde::{Deserialize, Serialize};
 use strum::{Display, EnumString, VariantArray};
 
-/// Why a call failed on a machine. The agent finds it, the server decides by it what follows,
-/// people read it everywhere.
+/// Why a step failed on a machine. The agent diagnoses it, the server decides from it what to do
+/// next, and operators see it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, Display, EnumString, VariantArray)]
 pub enum Cause {
     /// The API server knows no such token, or no longer.
     TokenExpired,
-    /// The API server knows the token but does not accept it for this, or its secret part is
-    /// another.
+    /// The API server knows the token's id, but the secret is wrong or the token may not be used
+    /// for this.
     TokenRejected,
     /// The token has not the form of a token.
     MalformedToken,
@@ -20,7 +20,7 @@ pub enum Cause {
     PinMismatch,
     /// Nobody answers at the control-plane endpoint.
     ApiServerUnreachable,
-    /// Somebody answers with a certificate that does not fit.
+    /// The endpoint answers, but its certificate fails verification.
     ApiServerUntrusted,
     /// The `kubeadm-certs` Secret is gone.
     CertificateKeyGone,
@@ -46,7 +46,7 @@ pub enum Cause {
     ControlPlaneUnhealthy,
     /// A Ready Node of this name exists.
     NameTaken,
-    /// etcd's learner never caught up; often a member of an earlier life is still listed.
+    /// etcd's learner never caught up. Often a member from an earlier installation is still listed.
     LearnerNotInSync,
     /// etcd takes no further learner now.
     TooManyLearners,
@@ -56,7 +56,7 @@ pub enum Cause {
     ImagePull,
     /// The machine is a member already.
     AlreadyJoined,
-    /// Files of an earlier life are in the way.
+    /// Files from an earlier installation are in the way.
     Leftovers,
     /// A port of Kubernetes is taken.
     PortInUse,
@@ -88,7 +88,7 @@ pub enum Cause {
     ResetFailed,
     /// The payload was not for this machine and step, or made no sense.
     PayloadUnreadable,
-    /// A file could not be laid down.
+    /// A file could not be written.
     FilesNotWritten,
     /// The Node did not become Ready within the limit.
     NotReady,

@@ -36,8 +36,8 @@ fn compare(path: &str, old: Option<&Value>, new: Option<&Value>, lines: &mut Vec
     }
 }
 
-/// The parts of an object by their field, those of a list by their name, and none of what is
-/// absent. `None` for what has no parts.
+/// The children of a value: an object's by field, a list's by their `name`. An absent value has
+/// none. Returns `None` for a leaf.
 fn parts(value: Option<&Value>) -> Option<BTreeMap<String, &Value>> {
     match value {
         None => Some(BTreeMap::new()),

@@ -30,7 +30,7 @@ impl Faults {
         self.0.push(Fault { field: field.to_owned(), problem: problem.into() });
     }
 
-    /// Adds the outcome of a check, if it is one.
+    /// Adds a fault if the check failed.
     pub fn check(&mut self, field: &str, outcome: Result<(), String>) {
         if let Err(problem) = outcome {
             self.add(field, problem);
@@ -91,8 +91,8 @@ impl ClusterSpec {
         faults.0
     }
 
-    /// Rules that keep secrets from machines nobody looked at, and machines from clusters nobody
-    /// verified.
+    /// Security rules: control planes get CA keys only after approval or with a bound token, and CA
+    /// verification is skipped only on explicit request.
     fn check_trust(&self, pool: &Pool, field: &str, faults: &mut Faults) {
         if pool.role == Role::ControlPlane && self.admission(pool) == Admission::Token {
             let problem = format!(

@@ -1,7 +1,7 @@
-//! Text that a machine has chosen, where an operator reads it beside Muster's own words. Nobody
-//! must take the one for the other.
+//! Formats text that a machine has chosen, so that operators cannot mistake it for Muster's own
+//! words.
 
-/// What a machine says in place of the id of a refused token that has none.
+/// What a machine reports as the token id when its token is malformed.
 pub const MALFORMED_TOKEN: &str = "malformed";
 
 /// Longest single claim (a UUID, a host name, a label), bytes.
@@ -12,8 +12,8 @@ pub const TEXT_MAX: usize = 2048;
 /// Characters of a [`word`]: a host name's label has 63.
 const WORD_MAX: usize = 64;
 
-/// A name, number or version as one word that may stand in a sentence. It ends with `…` at the
-/// first character that no name has, a blank for instance, or after 64.
+/// Makes a claimed name, number or version safe to use inside a sentence. It is cut, with `…`, at
+/// the first character that names do not have, such as a space, or after 64 characters.
 #[must_use]
 pub fn word(claim: &str) -> String {
     let is_of_name = |letter: &char| letter.is_ascii_alphanumeric() || "-_.:+/".contains(*letter);
@@ -37,8 +37,8 @@ pub fn clip_to(text: &str, max: usize) -> String {
     text[..end].to_owned()
 }
 
-/// Muster's sentence, then a machine's free text, marked. Append nothing: all after the mark is the
-/// machine's.
+/// Appends a machine's free text to Muster's own sentence, after a marker. Do not append anything
+/// else: all text after the marker is the machine's.
 #[must_use]
 pub fn quote(own: &str, claim: &str) -> String {
     format!("{own}. The machine says: {claim}")

@@ -17,13 +17,12 @@ use fields::{Value, fields};
 
 pub use fields::{Identifies, Row};
 
-/// Entries of one list that a server takes from an agent. A machine with more network cards is not
-/// believed.
+/// The most entries of one list that a server accepts from an agent.
 pub const LIST_MAX: usize = 64;
 /// Entries of one list in the state, whoever proposes it.
 pub const STORED_LIST_MAX: usize = 512;
-/// All facts of a machine together, bytes of JSON. A large machine has 3 KiB, and ten thousand that
-/// nobody knows must fit into the state.
+/// All facts of one machine, in bytes of JSON. A large machine has 3 KiB, and ten thousand unknown
+/// machines must fit into the state.
 pub const FACTS_MAX: u64 = 16 * 1024;
 
 fields! {
@@ -61,14 +60,14 @@ fields! {
         dropped: Vec<Dropped> = ("Dropped", No),
         /// The agent's keys do not survive a reboot.
         ephemeral_state: bool = ("State", No, "ephemeral: keys are lost at a reboot"),
-        /// Id of the node that it was last, as its journal has it. A fleet that goes on from a
-        /// backup learns so that the machine has joined already. Told only when it enrols.
+        /// The id of the node that the machine last was, from its journal. It tells a fleet that
+        /// was restored from a backup that the machine has already joined. Sent only at enrolment.
         was_node: String = ("Was node", No),
-        /// The day that its clock shows (2016-12-19), if no certificate of the fleet is valid then.
-        /// Told only when it enrols.
+        /// The machine's date (2016-12-19), if no certificate of the fleet is valid on it. Sent
+        /// only at enrolment.
         wrong_clock: String = ("Wrong clock", No),
-        /// Public id of an enrolment token that it showed in vain, or `malformed`. Told only when
-        /// it enrols without that token.
+        /// The public id of an enrolment token that was refused, or `malformed`. Sent only when the
+        /// machine enrols without that token.
         refused_token: String = ("Refused token", No),
     }
 }
@@ -96,7 +95,7 @@ fields! {
         clock_offset_ms: i64 = ("", No),
         /// Any swap is in use.
         swap_on: bool = ("Swap", No, "on"),
-        /// TCP ports of Kubernetes that somebody listens on.
+        /// Kubernetes' TCP ports that are already in use.
         ports_in_use: Vec<u16> = ("Ports in use", No),
         /// Paths left from an earlier life.
         leftovers: Vec<String> = ("Leftovers", No),
@@ -109,7 +108,7 @@ fields! {
     }
 }
 
-/// A value of the firmware that was taken as absent.
+/// A firmware value that was treated as absent, because it is a placeholder.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Dropped {
@@ -132,8 +131,8 @@ pub struct Finding {
 }
 
 impl Facts {
-    /// What a server makes of the facts that an agent sent. Values that are compared get one
-    /// spelling. Those that stand in the server's own sentences get a harmless form.
+    /// Normalises the facts that an agent sent. Values that are compared get one spelling. Those
+    /// that appear in the server's own messages get a harmless form.
     ///
     /// # Errors
     /// A sentence, if a text, a list or all facts together are too long.
@@ -153,7 +152,8 @@ impl Facts {
         self.macs.dedup();
         self.wrong_clock = claim::day(&self.wrong_clock);
         self.refused_token = claim::word(&self.refused_token);
-        // The state checks this too. Here it keeps out of the log what would be refused.
+        // The state checks this too. Checking here keeps commands that would be refused out of the
+        // log.
         self.check_length().map(|()| self)
     }
 
@@ -194,8 +194,8 @@ impl Facts {
 }
 
 impl Preflight {
-    /// What a server makes of a report that an agent sent: it is cut to its bounds, and has the
-    /// offset from `now_ms`, the server's clock, in place of the machine's clock.
+    /// Normalises a report that an agent sent. It is cut to its limits, and the machine's clock is
+    /// replaced by its offset from `now_ms`, the server's clock.
     #[must_use]
     pub fn accepted(self, now_ms: u64) -> Self {
         let offset = i128::from(self.agent_unix_ms) - i128::from(now_ms);
@@ -208,7 +208,7 @@ impl Preflight {
         !self.findings.iter().any(|finding| finding.fatal)
     }
 
-    /// Whether it tells a server something new: all but the clock.
+    /// Whether the reports differ in anything but the clock.
     #[must_use]
     pub fn differs_from(&self, other: &Self) -> bool {
         let timeless = |report: &Self| Self { agent_unix_ms: 0, ..report.clone() };

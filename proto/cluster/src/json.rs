@@ -22,8 +22,8 @@ impl ClusterSpec {
             .map_err(|error| fault(format!("spec.{}", error.path()), error.inner()))
     }
 
-    /// Reads a spec that a server answered with, which may be newer than this program: fields that
-    /// are not known are passed over.
+    /// Reads a spec from a server's response. The server may be newer than this program, so unknown
+    /// fields are ignored.
     ///
     /// # Errors
     /// If it has a known field with a value that is not known.
@@ -45,11 +45,11 @@ impl ClusterSpec {
 /// # Errors
 /// If it is no JSON, or a known field has a value of another type.
 pub fn from_newer<T: DeserializeOwned>(text: &str) -> Result<T, Error> {
-    // Mostly all fields are known, and the first way is much cheaper.
+    // Try the strict parser first: usually all fields are known, and it is much cheaper.
     serde_json::from_str(text).or_else(|_| T::deserialize(Tolerant(serde_json::from_str(text)?)))
 }
 
-/// JSON in which a structure finds the fields that it knows, and no others.
+/// A JSON deserializer that hides unknown fields from structs.
 struct Tolerant(Value);
 
 impl<'de> Deserializer<'de> for Tolerant {

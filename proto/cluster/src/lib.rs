@@ -46,10 +46,10 @@ pub struct ClusterSpec {
     /// What Kubernetes itself has to know.
     #[serde(skip_serializing_if = "is_default")]
     pub kubernetes: Kubernetes,
-    /// Of the cluster's authorities.
+    /// The key algorithm of the cluster's CAs.
     #[serde(skip_serializing_if = "is_default")]
     pub key_algorithm: Option<KeyAlgorithm>,
-    /// Of pools that say none.
+    /// The default for pools that set none.
     #[serde(skip_serializing_if = "is_default")]
     pub admission: Option<Admission>,
     /// In the order of the cluster file.
@@ -198,7 +198,7 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 }
 
 impl ClusterSpec {
-    /// Writes out what was left out and has a default, so that equal clusters have equal specs.
+    /// Fills in defaults, so that equivalent specs compare equal.
     pub fn complete(&mut self) {
         let Kubernetes { access, csr_approval, cluster_info, .. } = &mut self.kubernetes;
         access.get_or_insert_default();
@@ -281,13 +281,13 @@ impl ClusterSpec {
 }
 
 impl Pool {
-    /// A pool for each role, named like it: what a cluster has of which nobody has written more.
+    /// The default pools of a cluster: one for each role, named after it.
     #[must_use]
     pub fn of_each_role() -> Vec<Self> {
         Role::ALL.iter().map(|role| Self::new(role.word(), *role)).collect()
     }
 
-    /// A pool of which only the name and the role are said.
+    /// A pool with defaults for everything but name and role.
     #[must_use]
     pub fn new(name: &str, role: Role) -> Self {
         Self {

@@ -1,4 +1,4 @@
-//! Which machine is meant, by what machines claim of themselves.
+//! Selects machines by the facts that they report.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use crate::{check::Faults, is_default};
 
 /// Octets of a link-layer address: Ethernet, EUI-64, InfiniBand.
 const MAC_OCTETS: [usize; 3] = [6, 8, 20];
-/// MAC addresses or labels of one selector: no operator tells a machine by more.
+/// Maximum number of MAC addresses, or of labels, in one selector.
 const LIST_MAX: usize = 64;
 /// Longest text in it, in bytes.
 const TEXT_MAX: usize = 2048;
@@ -80,8 +80,7 @@ impl Selector {
         self.macs.iter_mut().for_each(|mac| *mac = mac.replace('-', ":"));
     }
 
-    /// Adds what could never match, or is too long, to the faults of what has the selector at
-    /// `field`.
+    /// Adds faults for values that are too long or can never match. `field` is the selector's path.
     pub fn check(&self, field: &str, faults: &mut Faults) {
         let Self { uuid, serial, macs, hostname, asset, product, manufacturer, board_serial, labels } = self;
         if macs.len().max(labels.len()) > LIST_MAX {

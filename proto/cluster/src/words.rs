@@ -83,7 +83,7 @@ words! {
         /// Muster, each by what the state knows of the machine.
         #[default]
         Muster = "muster",
-        /// The same, and not before nobody else can have made one.
+        /// Like `Muster`, but approves only once nobody else can have made a request.
         Strict = "strict",
         /// The cluster itself, for any name that a token's holder asks for.
         Auto = "auto",
@@ -145,7 +145,8 @@ words! {
 }
 
 impl CsrApproval {
-    /// Muster approves; it needs the same rights in the cluster whether it is strict or not.
+    /// Whether Muster approves the requests. Strict or not, it needs the same rights in the
+    /// cluster.
     #[must_use]
     pub fn is_musters(self) -> bool {
         match self {

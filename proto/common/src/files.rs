@@ -1,4 +1,4 @@
-//! Files that are whole or absent after a power cut.
+//! Atomic and durable file operations.
 
 use std::{
     fs::{self, File, OpenOptions},
@@ -7,8 +7,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Replaces the file `path` by `content`: a temporary file beside it, fsync, rename, fsync of the
-/// directory. Written by root, it belongs to the owner of the one before, or else of the directory.
+/// Atomically replaces the file `path` with `content`: writes a temporary file beside it, fsyncs,
+/// renames, and fsyncs the directory. When run as root, the file keeps its previous owner; a new
+/// file gets the directory's owner.
 ///
 /// # Errors
 /// If the disk refuses; the old file is then whole.
@@ -24,14 +25,14 @@ pub fn replace(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
         .and_then(|()| file.sync_all())
         .and_then(|()| fs::rename(&temporary, path));
     if let Err(error) = written {
-        // The first error is the one to tell.
+        // Report the first error, not one from the cleanup.
         drop(fs::remove_file(&temporary));
         return Err(error);
     }
     sync_directory(folder_of(path))
 }
 
-/// Removes a file and makes that last. An absent file is fine.
+/// Removes a file durably. A missing file is not an error.
 ///
 /// # Errors
 /// If the disk refuses.
@@ -51,7 +52,7 @@ pub fn make_directory(path: &Path, mode: u32) -> io::Result<()> {
     fs::DirBuilder::new().recursive(true).mode(mode).create(path)
 }
 
-/// Makes new, renamed and removed entries of a directory last.
+/// Fsyncs a directory, which makes new, renamed and removed entries durable.
 ///
 /// # Errors
 /// If the disk refuses.
@@ -59,8 +60,8 @@ pub fn sync_directory(path: &Path) -> io::Result<()> {
     File::open(path)?.sync_all()
 }
 
-/// Gives a file or directory that root has just made to the owner of `like`, who has to read it.
-/// Nobody else can give anything away.
+/// When run as root, gives a new file or directory to the owner of `like`, who has to read it. Does
+/// nothing for other users, who cannot change owners.
 ///
 /// # Errors
 /// Those of the operating system.
@@ -80,8 +81,8 @@ pub fn folder_of(path: &Path) -> &Path {
     path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-/// Hidden, so that nobody who reads the whole directory takes it for a file of its kind: kubelet
-/// does so with manifests.
+/// The name of the temporary file. It is hidden, so that programs that scan the directory ignore
+/// it, as kubelet does with manifests.
 fn temporary_for(path: &Path) -> PathBuf {
     path.with_file_name(format!(".{}.new", path.file_name().unwrap_or_default().to_string_lossy()))
 }

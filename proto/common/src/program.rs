@@ -1,6 +1,6 @@
 //! Which program this is.
 
-/// Its version, with the revision of its source where `MUSTER_REVISION` told the build of one:
+/// The program's version, with the source revision if `MUSTER_REVISION` was set at build time:
 /// `0.1.0+1a2b3c4`.
 #[must_use]
 pub fn version() -> String {

@@ -12,8 +12,8 @@ use rustls::{ClientConfig, ServerConfig};
 use crate::identity::{IdentityCell, IdentityError, TlsIdentity};
 use crate::verify::{Anchor, CallerVerifier, ServerVerifier};
 
-/// What stock programs speak with the one listener that is for them. Agents and operators never
-/// accept it, so that nobody can lead their connections there.
+/// The ALPN protocol of the one listener for third-party programs. Agents and operators never
+/// accept it, so their connections cannot be redirected to that listener.
 pub const ALPN_HTTP1: &[u8] = b"http/1.1";
 
 /// The application protocol of every other listener.
@@ -25,8 +25,9 @@ pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::aws_lc_rs::default_provider())
 }
 
-/// Settings to call a server of the fleet that `anchor` names, and of `fleet` alone if that is
-/// given. `client` is what this end shows; without it only the enrolment listener lets it in.
+/// TLS settings for calling a server of the fleet that `anchor` identifies. If `fleet` is given,
+/// the server must have that fleet id. `client` is the client certificate; without one, only the
+/// enrolment listener accepts the connection.
 ///
 /// # Errors
 /// If the client's chain and key cannot be used.
@@ -68,8 +69,9 @@ pub fn client_config_with(
     Ok(config)
 }
 
-/// Settings of a listener that shows `identity` (its chain includes the fleet root) and lets in
-/// only whom `client_auth` admits; without it, anyone, as the enrolment listener must.
+/// TLS settings for a listener that presents `identity`, whose chain includes the fleet root.
+/// `client_auth` verifies client certificates. Without it anyone may connect, as enrolment
+/// requires.
 ///
 /// # Errors
 /// If the chain and the key cannot be used.
@@ -99,8 +101,8 @@ pub fn server_config_with(
     Ok(sessionless(builder.with_cert_resolver(identity), ALPN_H2))
 }
 
-/// Settings of a listener for stock programs, which know nothing of the fleet: it shows what
-/// `certificate` says and asks for none.
+/// TLS settings for a listener for third-party programs, which know nothing of the fleet. It
+/// presents `certificate` and does not ask for a client certificate.
 ///
 /// # Errors
 /// If rustls refuses the provider, which a test rules out.

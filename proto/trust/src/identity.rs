@@ -1,4 +1,5 @@
-//! The certificate and key that this end shows, replaceable while connections are served.
+//! The certificate and key that this end presents. They can be replaced while it serves
+//! connections.
 
 use std::fmt;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -46,8 +47,8 @@ pub enum IdentityError {
     Leaf(#[from] VerifyError),
 }
 
-/// The identity in use. [`IdentityCell::replace`] swaps it for new handshakes; running connections
-/// keep what they showed.
+/// The identity in use. [`IdentityCell::replace`] changes it for new handshakes; existing
+/// connections are not affected.
 pub struct IdentityCell {
     // Nothing is awaited or computed while it is held.
     current: RwLock<Current>,
@@ -77,7 +78,7 @@ impl IdentityCell {
         Ok(())
     }
 
-    /// Who this end is at present, and until when.
+    /// The current identity and its validity period.
     pub fn peer(&self) -> Peer {
         self.current.read().unwrap_or_else(PoisonError::into_inner).peer.clone()
     }

@@ -1,9 +1,9 @@
-//! What both ends of a Muster connection must agree on and no `.proto` can say.
+//! Trust rules that both ends of a Muster connection share, and that a `.proto` cannot express.
 //!
-//! A machine knows one thing about its fleet before it trusts anything: the [`Pin`] of the fleet
-//! root. From that follow who a server is ([`ServerVerifier`]), who a caller is ([`RoleVerifier`],
-//! [`Peer`]), how a machine proves that it holds the key it enrols with ([`statement`]), how a
-//! secret is sealed to one machine ([`sealing`]), and what passes relays ([`signed`]).
+//! A machine starts with one fact about its fleet: the [`Pin`] of the fleet root. Built on that are
+//! the verification of servers ([`ServerVerifier`]) and of callers ([`RoleVerifier`], [`Peer`]),
+//! the proof of key possession at enrolment ([`statement`]), the encryption of secrets to one
+//! machine ([`sealing`]), and signatures on messages that pass through relays ([`signed`]).
 //!
 //! Deliberately absent: sockets, tasks, clocks and storage. Callers bring bytes and time.
 

@@ -10,8 +10,8 @@ use crate::spiffe::{Role, SpiffeId};
 use crate::verify::VerifyError;
 use crate::x509;
 
-/// The organisation in the subject of a certificate whose server votes, as Kubernetes writes
-/// groups. Other servers, and whoever else holds a certificate, have none.
+/// The subject organisation in a voter's certificate, in the style of a Kubernetes group. No other
+/// certificate has an organisation.
 pub const VOTERS: &str = "muster:voters";
 
 /// SHA-256 of a whole DER certificate. Unlike a [`Pin`] it changes with every renewal.
@@ -94,12 +94,11 @@ impl Peer {
         })
     }
 
-    /// When to renew this certificate: at two thirds of its life, milliseconds since 1970. A third
-    /// remains for whatever keeps the server from answering.
+    /// When to renew this certificate, in milliseconds since 1970: after two thirds of its
+    /// lifetime. The last third is a reserve for server outages.
     pub const fn renew_at_ms(&self) -> u64 {
         let life_ms = self.not_after_ms.saturating_sub(self.not_before_ms);
-        // Divided first: a life in milliseconds times two fits, but nothing has to be proved this
-        // way.
+        // Divide first, so that the multiplication cannot overflow.
         self.not_before_ms.saturating_add(life_ms / 3 * 2)
     }
 }

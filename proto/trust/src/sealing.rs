@@ -1,7 +1,7 @@
 //! Sealing a secret to one machine: HPKE (RFC 9180), base mode, X25519, HKDF-SHA256, AES-256-GCM.
 //!
-//! The server seals to the public key that the machine sent when it enrolled; relays between them
-//! carry ciphertext. Base mode says nothing about who sealed: that is the TLS connection's word.
+//! The server encrypts to the public key that the machine sent at enrolment, so relays see only
+//! ciphertext. Base mode does not authenticate the sender; the TLS connection does.
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ use rustls::crypto::aws_lc_rs::hpke::DH_KEM_X25519_HKDF_SHA256_AES_256 as SUITE;
 use rustls::crypto::hpke::{EncapsulatedSecret, Hpke, HpkePrivateKey, HpkePublicKey};
 use zeroize::Zeroizing;
 
-/// What keeps these ciphertexts apart from any other use of the same keys.
+/// The domain separator, which keeps these ciphertexts apart from other uses of the same keys.
 const DOMAIN: &[u8] = b"muster/seal-to-node/v1\0";
 
 /// The half of a machine's sealing key that servers know.
@@ -76,7 +76,7 @@ impl SealingPrivateKey {
         self.secret.clone()
     }
 
-    /// The half to give away.
+    /// The public key.
     pub const fn public(&self) -> SealingPublicKey {
         self.public
     }
@@ -101,7 +101,7 @@ pub struct SealedToNode {
 /// revision); opening needs the same bytes.
 ///
 /// # Errors
-/// If the public key is no point that can be agreed with.
+/// If key agreement with the public key fails.
 pub fn seal_to(public: &SealingPublicKey, context: &[u8], plaintext: &[u8]) -> Result<SealedToNode, SealingError> {
     let bound = [DOMAIN, context].concat();
     let (enc, ciphertext) =

@@ -1,6 +1,6 @@
-//! What the two ends of a node's stream sign where a relay lies between the machine and the voters:
-//! the instruction, which the machine carries out as root, and that the machine has attached to
-//! this very relay. And the end of an audit log, for whoever reads a copy of it.
+//! Signatures for messages that pass through a relay. A voter signs each instruction, which the
+//! machine runs as root. A machine signs that it has attached to a particular relay. Also the
+//! signature on the head of an audit log, for readers of an exported copy.
 
 use rustls::SignatureScheme;
 use rustls_pki_types::{CertificateDer, UnixTime};
@@ -10,7 +10,7 @@ use crate::identity::{IdentityCell, IdentityError};
 use crate::peer::Peer;
 use crate::verify::{ServerVerifier, VerifyError};
 
-/// The signature of a server, and who it is.
+/// A server's signature and its certificate chain.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct ServerSignature {
     /// Its certificates, DER, the leaf first.
@@ -19,25 +19,25 @@ pub struct ServerSignature {
     pub signature: Vec<u8>,
 }
 
-/// What stands before the end of an audit log where that is signed.
+/// The domain separator for signatures on the head of an audit log.
 const AUDIT_HEAD: &[u8] = b"muster/audit-head/v1\0";
 
-/// The bytes that are signed of an instruction, which is for one node of one fleet.
+/// The bytes that are signed for an instruction. They bind it to one node of one fleet.
 fn bound(fleet: &str, node: &str, instruction: &[u8]) -> Vec<u8> {
     // Neither fleet nor node can hold a zero: both are names in certificates.
     [b"muster/instruction/v1\0", fleet.as_bytes(), b"\0", node.as_bytes(), b"\0", instruction].concat()
 }
 
-/// What a machine signs for a relay that it attaches to: the fleet, its node, that server, which
-/// start of the agent it is, and how many streams that had begun with this one. So no relay can
-/// speak for a machine that has gone to another server since.
+/// The bytes that a machine signs when it attaches to a relay: fleet, node, the relay's id, the
+/// agent's instance (one per start), and the number of streams it has opened, including this one. A
+/// relay therefore cannot speak for a machine that has since moved to another server.
 pub fn attachment(fleet: &str, node: &str, server: &str, instance: u64, streams: u64) -> Vec<u8> {
     let numbers = [instance.to_be_bytes(), streams.to_be_bytes()].concat();
     [fleet.as_bytes(), b"\0", node.as_bytes(), b"\0", server.as_bytes(), b"\0", &numbers].concat()
 }
 
 impl IdentityCell {
-    /// Signs an instruction for one node of one fleet as the server that this is.
+    /// Signs an instruction for one node of one fleet with this server's key.
     ///
     /// # Errors
     /// If the key is not one of P-256.
@@ -50,7 +50,7 @@ impl IdentityCell {
         self.sign(&bound(fleet, node, instruction))
     }
 
-    /// Signs where an audit log ends as the server that this is.
+    /// Signs the head of an audit log with this server's key.
     ///
     /// # Errors
     /// If the key is not one of P-256.
@@ -69,10 +69,11 @@ impl IdentityCell {
 }
 
 impl ServerVerifier {
-    /// The voter that has signed this instruction for this node of this fleet.
+    /// Verifies that a voter signed this instruction for this node and fleet, and returns that
+    /// voter.
     ///
     /// # Errors
-    /// [`VerifyError`]; [`VerifyError::NotAVoter`] if a server signed that only relays.
+    /// [`VerifyError`]; [`VerifyError::NotAVoter`] if a relay signed it.
     pub fn check_instruction(
         &self,
         (fleet, node): (&str, &str),
@@ -83,7 +84,8 @@ impl ServerVerifier {
         self.check_signed(&bound(fleet, node, instruction), signed, now)
     }
 
-    /// The voter that has signed that an audit log ends there, at the time `then`.
+    /// Verifies that a voter signed this audit log head, and returns that voter. Its certificate
+    /// must have been valid at `then`.
     ///
     /// # Errors
     /// [`VerifyError`].

@@ -1,5 +1,5 @@
-//! The signature with which a machine proves, when it enrols, that it holds the key it asks a
-//! certificate for.
+//! The proof of possession at enrolment: a machine signs a statement with the key that it wants
+//! certified.
 //!
 //! ECDSA on P-256 with SHA-256, ASN.1 signatures, over a domain that names the [`Purpose`], such as
 //! `"muster/enrolment/v1\0"`, and the statement's bytes. The statement (nonce, CSR, sealing key,
@@ -8,8 +8,8 @@
 use aws_lc_rs::rand::SystemRandom;
 use aws_lc_rs::signature::{ECDSA_P256_SHA256_ASN1, ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, UnparsedPublicKey};
 
-/// Who states something of itself. It keeps the signatures apart from each other and from any other
-/// use of the key, TLS and CSR included.
+/// What a statement is signed for. Each purpose has its own domain separator, so a signature is not
+/// valid for another purpose, or in TLS or a CSR.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Purpose {
     /// A machine that enrols.
@@ -54,7 +54,7 @@ pub fn sign(key_pkcs8_der: &[u8], statement: &[u8]) -> Result<Vec<u8>, Statement
     sign_for(Purpose::Machine, key_pkcs8_der, statement)
 }
 
-/// As [`sign`], for either purpose.
+/// As [`sign`], for any purpose.
 ///
 /// # Errors
 /// As [`sign`].
@@ -76,7 +76,7 @@ pub fn verify(spki_der: &[u8], statement: &[u8], signature: &[u8]) -> Result<(),
     verify_for(Purpose::Machine, spki_der, statement, signature)
 }
 
-/// As [`verify`], for either purpose.
+/// As [`verify`], for any purpose.
 ///
 /// # Errors
 /// As [`verify`].
@@ -101,7 +101,7 @@ fn p256_point(spki_der: &[u8]) -> Result<&[u8], StatementError> {
     if good { Ok(&spki_der[P256_SPKI_PREFIX.len() - 1..]) } else { Err(StatementError::PublicKey) }
 }
 
-/// Why a statement was not signed or not believed.
+/// Why a statement could not be signed or verified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum StatementError {
     /// The private key is not usable.
@@ -113,7 +113,7 @@ pub enum StatementError {
     /// The signature does not fit.
     #[error("the statement was not signed with the key it names")]
     Signature,
-    /// No token's.
+    /// The token's signature is not valid.
     #[error("the statement was not signed with the token that it names")]
     Token,
 }

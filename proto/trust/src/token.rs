@@ -1,6 +1,6 @@
-//! Tokens that let a machine or a server in: `mst-<id>-<secret>`. A token is a signing key. Whoever
-//! holds it proves so by a signature over what it states of itself, and shows it to nobody: neither
-//! a server on the way nor a copy of the fleet's state can use it.
+//! Tokens that admit a machine or a server: `mst-<id>-<secret>`. A token is a signing key. Its
+//! holder signs a statement with it and never sends the token itself. So neither an intermediate
+//! server nor a copy of the fleet's state can use it.
 //!
 //! The key is Ed25519 (RFC 8032), its seed the SHA-256 of `"muster/token/v1\0"` and the token's
 //! text. The fleet keeps the SHA-256 of the public key.
@@ -21,9 +21,9 @@ pub const TOKEN_ID_LENGTH: usize = 8;
 /// Characters of its secret part.
 pub const TOKEN_SECRET_LENGTH: usize = 32;
 
-/// The token in `text`, which may be all that the command printed which made it: the first word
-/// that looks like one. Else what is there, without the white space around it, for whoever says
-/// what is wrong with it.
+/// Finds the token in `text`, which may be the whole output of the command that created it. Returns
+/// the first word with the token prefix. If there is none, returns the trimmed text, so that the
+/// caller can report what is wrong with it.
 pub fn find_token(text: &str) -> &str {
     text.split_whitespace().find(|word| word.starts_with(TOKEN_PREFIX)).unwrap_or(text.trim())
 }
@@ -48,7 +48,7 @@ fn key(token: &str) -> Ed25519KeyPair {
     Ed25519KeyPair::from_seed_unchecked(seed.as_slice()).expect("any 32 bytes are a seed of Ed25519")
 }
 
-/// That somebody who makes a statement holds a token.
+/// Proof that the author of a statement holds a token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenProof {
     /// The token's id; empty if it is malformed.
@@ -70,7 +70,8 @@ impl TokenProof {
         }
     }
 
-    /// The SHA-256 of the public key, whose holder has signed this very statement for this purpose.
+    /// Verifies the signature over this statement and purpose. Returns the SHA-256 of the public
+    /// key.
     ///
     /// # Errors
     /// [`StatementError::Token`].

@@ -205,7 +205,7 @@ impl Value for Vec<Finding> {
     }
 
     fn cut(&mut self, list_max: usize) {
-        // What holds the machine back must not be cut off by what is only shown.
+        // Keep the fatal findings first, so that warnings can't push them out.
         if self.len() > list_max {
             self.sort_by_key(|finding| !finding.fatal);
             self.truncate(list_max);

@@ -12,8 +12,8 @@ use crate::x509;
 pub enum Anchor {
     /// The SHA-256 of the fleet root's key; the root itself comes with the server's chain.
     Pin(Pin),
-    /// The fleet root as it was when this end learned of it. Its key is what counts: the
-    /// certificate may have been made anew since.
+    /// The fleet root certificate. Only its key is compared, because the certificate may have been
+    /// reissued since.
     Root(CertificateDer<'static>),
 }
 
@@ -64,8 +64,8 @@ fn pinned<'a>(wanted: Pin, shown: &'a [CertificateDer<'a>]) -> Result<&'a Certif
     }
 }
 
-/// Whether the certificate names itself as issuer and bears its own key's signature, which makes
-/// its dates and constraints the word of the pinned key's holder.
+/// Whether the certificate is its own issuer and is signed by its own key. Only then do its dates
+/// and constraints come from the holder of the pinned key.
 pub(super) fn is_self_signed(certificate: &x509_parser::prelude::X509Certificate<'_>) -> bool {
     certificate.subject().as_raw() == certificate.issuer().as_raw() && certificate.verify_signature(None).is_ok()
 }

@@ -1,4 +1,4 @@
-//! How a listener decides whom to let in while it runs.
+//! Client certificate verification for a listener.
 
 use std::fmt;
 use std::sync::Arc;
@@ -17,8 +17,8 @@ use crate::verify::tls13_signatures;
 
 type Check = dyn Fn(&CertificateDer<'_>, &[CertificateDer<'_>], UnixTime) -> Result<Peer, VerifyError> + Send + Sync;
 
-/// Whom a listener lets in. It is decided anew at each handshake, because authorities may be
-/// exchanged while the listener runs.
+/// Verifies client certificates. The check is a callback that runs at each handshake, because CAs
+/// may be rotated while the listener runs.
 #[derive(Clone)]
 pub struct CallerVerifier {
     check: Arc<Check>,
@@ -26,7 +26,8 @@ pub struct CallerVerifier {
 }
 
 impl CallerVerifier {
-    /// Lets in whom `check` takes: a certificate, what was shown after it, and the time.
+    /// Accepts the clients that `check` accepts. Its arguments are the leaf, the rest of the chain,
+    /// and the time.
     pub fn new(
         check: impl Fn(&CertificateDer<'_>, &[CertificateDer<'_>], UnixTime) -> Result<Peer, VerifyError>
         + Send
@@ -51,7 +52,7 @@ impl fmt::Debug for CallerVerifier {
 
 impl ClientCertVerifier for CallerVerifier {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        // A client of ours has one certificate; naming our authorities would only inform strangers.
+        // Our clients have only one certificate, so CA hints would only leak information.
         &[]
     }
 

@@ -7,8 +7,8 @@ use x509_parser::prelude::X509Certificate;
 
 use crate::verify::error::VerifyError;
 
-/// Leaf, intermediate and root, with room for a root that is being rotated; more is somebody making
-/// us work.
+/// Leaf, intermediate and root, with room for a root rotation. Longer chains are rejected to limit
+/// the work that an attacker can cause.
 const CHAIN_CERTIFICATES_MAX: usize = 8;
 
 /// The extended key usage that this end needs. It must be present in the leaf and in its
@@ -36,7 +36,7 @@ impl Usage {
     }
 }
 
-/// What a leaf must lead up to.
+/// What a leaf must chain to.
 pub(super) struct Target<'a> {
     pub(super) anchors: &'a [TrustAnchor<'a>],
     pub(super) name: &'static str,

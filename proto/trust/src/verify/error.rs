@@ -13,8 +13,8 @@ use crate::pin::Pin;
 use crate::spiffe::{Role, SpiffeError};
 use crate::x509::{self, NotACertificate};
 
-/// Why a peer was not believed. `Debug` equals `Display`, because rustls prints the cause of a
-/// failed handshake with `Debug`.
+/// Why a peer's certificate was rejected. `Debug` equals `Display`, because rustls prints the cause
+/// of a failed handshake with `Debug`.
 #[derive(Clone, PartialEq, Eq, thiserror::Error)]
 pub enum VerifyError {
     /// The peer showed nothing.
@@ -54,7 +54,7 @@ pub enum VerifyError {
     /// Two certificates with the pinned key: which one was meant cannot be known.
     #[error("{count} self-signed certificates with the pinned key were shown, exactly one is allowed")]
     PinAmbiguous {
-        /// The number of URI names in the certificate.
+        /// The number of self-signed certificates with the pinned key.
         count: usize,
     },
     /// The anchor is no certificate authority.
@@ -90,12 +90,12 @@ pub enum VerifyError {
         /// The usage this end needs.
         wanted: &'static str,
     },
-    /// The leaf does not lead up to the anchor.
+    /// The leaf does not chain to the anchor.
     #[error("the certificate does not lead up to the {anchor}: {cause}")]
     Chain {
-        /// What it should have led up to.
+        /// The name of the expected anchor.
         anchor: &'static str,
-        /// webpki's own word for the first failure.
+        /// webpki's description of the first failure.
         cause: String,
     },
     /// Not leaf, intermediate, root.
@@ -139,7 +139,7 @@ pub enum VerifyError {
         /// The id that answered.
         seen: String,
     },
-    /// A server that only relays has signed or answered where only a voter may.
+    /// A relay signed or answered where a voter is required.
     #[error("the server is a relay: it does not vote, and its word does not count")]
     NotAVoter,
     /// The signature is not by the key of the certificate that came with it.
@@ -164,7 +164,7 @@ impl fmt::Debug for VerifyError {
 }
 
 impl VerifyError {
-    /// For a certificate that is out of date by this machine's clock: a moment at which it is not.
+    /// If the certificate is expired or not yet valid: a time at which it is valid.
     pub(super) fn when_valid(&self) -> Option<UnixTime> {
         let then_s = match self {
             Self::Expired { not_after_s, .. } => *not_after_s,
@@ -174,8 +174,8 @@ impl VerifyError {
         Some(UnixTime::since_unix_epoch(Duration::from_secs(then_s)))
     }
 
-    /// For a certificate that is out of date by this machine's clock: the day that the clock shows,
-    /// such as `2016-12-19`.
+    /// If the certificate is expired or not yet valid: the date on this machine's clock, such as
+    /// `2016-12-19`.
     #[must_use]
     pub fn day_of_clock(&self) -> Option<String> {
         match self {

@@ -1,4 +1,4 @@
-//! Who holds a certificate of one role.
+//! Verifies client certificates of one role.
 
 use std::sync::Arc;
 
@@ -12,8 +12,8 @@ use crate::verify::chain::{self, Target, Usage};
 use crate::verify::error::VerifyError;
 use crate::x509;
 
-/// Lets in only holders of one role's certificates. Its anchors are that role's intermediates and
-/// not the root, so that another role's certificate does not even lead up to an anchor.
+/// Accepts only certificates of one role. Its trust anchors are that role's intermediates, not the
+/// root, so a certificate of another role does not even chain to an anchor.
 #[derive(Debug, Clone)]
 pub struct RoleVerifier {
     role: Role,
@@ -46,7 +46,7 @@ impl RoleVerifier {
         for anchor in &self.anchors {
             match self.check_under(leaf, anchor, now) {
                 Ok(()) => return self.check_identity(Peer::of_certificate(leaf)?),
-                // Of two anchors, the one that did sign knows better what is wrong.
+                // Prefer the error from the anchor that did sign the leaf: it is more specific.
                 Err(error) => match refusal {
                     VerifyError::NoAnchor | VerifyError::Chain { .. } => refusal = error,
                     _ => {}
@@ -68,8 +68,8 @@ impl RoleVerifier {
             usage: Usage::Client,
             intermediates: 0,
         };
-        // The dates of the anchor do not matter: it is certified anew under the same key, and
-        // nothing it issues outlives it.
+        // The anchor's dates are not checked: it is reissued with the same key, and nothing that it
+        // issues outlives it.
         chain::check_path(leaf, &[], &target, &self.provider.signature_verification_algorithms, now)
     }
 

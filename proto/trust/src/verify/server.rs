@@ -1,5 +1,5 @@
-//! How a caller decides that it talks to a server of its fleet, and whether that server's word
-//! counts. Agents, command lines and hosts that join all ask here.
+//! Verifies that a server belongs to the caller's fleet, and whether it is a voter. Used by agents,
+//! the command line, and hosts that join as servers.
 
 use std::fmt;
 use std::sync::Arc;
@@ -37,32 +37,31 @@ impl ServerVerifier {
         Self { anchors: vec![anchor], fleet, server, removed, voters_only, at_any_time, provider: provider() }
     }
 
-    /// The servers to which a machine or an operator with a certificate of `fleet` speaks: those of
-    /// that fleet, and none that was removed.
+    /// The verifier for a machine or operator of `fleet`: accepts that fleet's servers, except
+    /// `removed`.
     pub fn of_fleet(anchor: Anchor, fleet: &str, removed: impl IntoIterator<Item = String>) -> Self {
         Self::new(anchor).expecting_fleet(fleet).refusing(removed)
     }
 
-    /// Only servers whose word counts. The handshake with a relay fails, so nothing is sent to it,
-    /// not even the caller's certificate.
+    /// Accepts only voters. The handshake with a relay fails, so nothing is sent to it, not even
+    /// the caller's certificate.
     #[must_use]
     pub fn voters_only(mut self) -> Self {
         self.voters_only = true;
         self
     }
 
-    /// Whether the word of a server counts whose certificate was verified: it votes in this fleet,
-    /// and was not removed.
+    /// Checks that an already verified server is a voter of this fleet and was not removed.
     ///
     /// # Errors
-    /// Why it does not.
+    /// The first check that failed.
     pub fn check_voter(&self, peer: &Peer) -> Result<(), VerifyError> {
         self.check_identity(peer)?;
         if peer.votes { Ok(()) } else { Err(VerifyError::NotAVoter) }
     }
 
-    /// The same fleet by another anchor, too: while its authorities are exchanged, some servers may
-    /// be known by the old root only.
+    /// Adds a second anchor for the same fleet. During a CA rotation, some servers may chain only
+    /// to the old root.
     #[must_use]
     pub fn or(mut self, anchor: Anchor) -> Self {
         self.anchors.push(anchor);
@@ -92,9 +91,9 @@ impl ServerVerifier {
         self
     }
 
-    /// Also a server whose certificate is good at another time than this machine's clock says.
-    /// Whoever has stolen a server's key passes for that server then, long after its certificate
-    /// has run out: nothing may be taken from it, and nothing secret told.
+    /// Also accepts a certificate that is expired or not yet valid. A stolen server key then works
+    /// long after its certificate has expired, so do not trust such a server's answers or send it
+    /// secrets.
     #[must_use]
     pub fn at_any_time(mut self) -> Self {
         self.at_any_time = true;
@@ -115,10 +114,10 @@ impl ServerVerifier {
             Err(error) if error.when_valid().is_some() => error,
             other => return other,
         };
-        // Nobody is told to set a clock by who has no certificate of the fleet at all.
+        // Report a clock problem only if the chain is otherwise valid for this fleet.
         let mut when = error.when_valid();
-        // The chain's certificates began one after the other: the latest of them is found within as
-        // many steps.
+        // Each retry moves the time into the validity of one more certificate, so one retry per
+        // certificate is enough.
         for _ in 0..=rest.len() {
             let Some(then) = when else { break };
             when = match self.check_at(leaf, rest, then) {
@@ -142,7 +141,7 @@ impl ServerVerifier {
         for anchor in &self.anchors {
             match self.check_under(anchor, leaf, rest, now) {
                 Ok(peer) => return Ok(peer),
-                // That of the first anchor, which is the fleet's present one.
+                // Keep the error of the first anchor, which is the fleet's current root.
                 Err(error) => drop(refusal.get_or_insert(error)),
             }
         }
@@ -183,12 +182,12 @@ impl ServerVerifier {
     }
 }
 
-/// How the servers of a fleet are known at each moment: its authorities may be exchanged.
+/// Provides the current server verifier, which changes when the fleet's CAs are rotated.
 #[derive(Clone)]
 pub struct CurrentVerifier(Arc<dyn Fn() -> ServerVerifier + Send + Sync>);
 
 impl CurrentVerifier {
-    /// As `current` says whenever it is asked.
+    /// Wraps `current`, which is called each time a verifier is needed.
     pub fn new(current: impl Fn() -> ServerVerifier + Send + Sync + 'static) -> Self {
         Self(Arc::new(current))
     }

@@ -1,4 +1,4 @@
-//! How whoever trusts a fleet's root learns of the one that follows it.
+//! Root rotation: how a client that trusts the old root learns the new one.
 
 use rustls_pki_types::CertificateDer;
 
@@ -6,12 +6,12 @@ use crate::pin::Pin;
 use crate::verify::anchor::is_self_signed;
 use crate::x509;
 
-/// Common name of the certificate by which a root says which key follows its own. No intermediate
-/// has this name, so nobody who has an intermediate's key can name a root.
+/// Common name of the certificate in which a root signs the key of its successor. No intermediate
+/// has this name, so the holder of an intermediate's key cannot introduce a new root.
 pub const SUCCESSOR: &str = "muster fleet root successor";
 
-/// The root that follows the one with that pin, if a server has shown both, and the old one's
-/// certificate for the new one's key. Ask it of a connection that was verified.
+/// Returns the successor of the root with this pin. `shown` must contain both roots, and the old
+/// root's certificate for the new root's key. Call it only for a verified connection.
 pub fn successor(pin: Pin, shown: &[CertificateDer<'_>]) -> Option<CertificateDer<'static>> {
     let parsed: Vec<_> = shown.iter().filter_map(|der| Some((der, x509::parse(der).ok()?))).collect();
     let pin_of = |certificate: &x509_parser::prelude::X509Certificate<'_>| Pin::of_spki(certificate.public_key().raw);
