@@ -1,10 +1,9 @@
 //! `kubeadm-certs`: the Secret by which control planes get the cluster's CAs, encrypted under the
 //! certificate key.
 //!
-//! Every value is AES-256-GCM with the 12-byte nonce in front and no associated data, as kubeadm
-//! does it. Because of that last point the values can be swapped between names by whoever may write
-//! the Secret; that is stock kubeadm's limit and the reason for delivering the files directly where
-//! it matters.
+//! Every value is AES-256-GCM with the 12-byte nonce in front and no associated data, as in
+//! kubeadm. Without associated data, anyone who may write the Secret can swap values between names.
+//! That is a limit of stock kubeadm, and the reason to deliver the files directly where it matters.
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, NONCE_LEN, Nonce, RandomizedNonceKey};
 use base64::Engine as _;
@@ -17,7 +16,8 @@ use super::certificate_key::CertificateKey;
 
 /// The Secret's name, in namespace `kube-system`.
 pub const NAME: &str = "kubeadm-certs";
-/// The description that kubeadm gives to the usage-less token that owns the Secret and ends it.
+/// The description that kubeadm gives to the token that owns the Secret. The token has no usages;
+/// its expiry deletes the Secret.
 pub const OWNER_DESCRIPTION: &str = "Proxy for managing TTL for the kubeadm-certs secret";
 
 /// Where the cluster's etcd runs; it decides which files are shared.

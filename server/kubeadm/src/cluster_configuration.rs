@@ -1,5 +1,4 @@
-//! What a cluster that kubeadm made says of itself: `ClusterConfiguration`, as it stands in its
-//! ConfigMap `kubeadm-config`.
+//! The `ClusterConfiguration` of a kubeadm cluster, as stored in its ConfigMap `kubeadm-config`.
 
 use std::collections::BTreeMap;
 

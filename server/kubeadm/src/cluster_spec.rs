@@ -1,5 +1,4 @@
-//! What kubeadm and Kubernetes would refuse of a cluster's spec, said before any of its machines
-//! exists.
+//! Finds what kubeadm or Kubernetes would refuse in a cluster's spec, before any machine exists.
 
 use muster_cluster::{
     Certificates, ClusterSpec, Pool, Role,
@@ -13,9 +12,9 @@ use crate::{
     version::KubernetesVersion,
 };
 
-/// All that is wrong with a spec, whoever reads it first: those of [`ClusterSpec::faults`], and
-/// those that depend on the version. Of one with secrets only those are told, because other faults
-/// quote values.
+/// All faults of a spec: those of [`ClusterSpec::faults`], and those that depend on the Kubernetes
+/// version. If the spec contains secrets, only those are reported, because other faults quote
+/// values.
 #[must_use]
 pub fn faults(spec: &ClusterSpec) -> Vec<Fault> {
     let secrets = spec_secrets::faults(spec);
@@ -59,8 +58,8 @@ pub fn check_endpoint(endpoint: &str) -> Result<(), String> {
 
 fn check_pool(spec: &ClusterSpec, pool: &Pool, field: &str, faults: &mut Faults) {
     for (key, value) in &pool.labels {
-        // Labels go to the kubelet's command line, separated by commas: what is no label there
-        // would be several.
+        // Labels are joined with commas on the kubelet's command line, so an invalid one could
+        // inject others.
         if !labels::is_key(key) || !labels::is_value(value) {
             faults.add(&format!("{field}.labels"), format!("{key:?}: {value:?} is no Kubernetes label"));
         }

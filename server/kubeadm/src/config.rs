@@ -1,9 +1,8 @@
 //! kubeadm's configuration files, rendered for the version that will read them.
 //!
-//! Everything is first put together in the shapes of the newest API (`v1beta4`), the cluster file's
-//! own fields are checked against a schema of known names and merged in, and the result is taken
-//! down to the target's shapes. What Muster owns (discovery, tokens, keys, names) cannot be set in
-//! the cluster file.
+//! Documents are first built in the format of the newest API (`v1beta4`). The cluster file's own
+//! fields are checked against a schema and merged in, and the result is converted to the target's
+//! API. Fields that Muster owns (discovery, tokens, keys, names) cannot be set in the cluster file.
 //!
 //! `inputs` says what is needed, `schema` is the data about kubeadm's types, `extra` checks a
 //! cluster file's fields, `merge` puts the two trees together, `init` and `join` make the files,

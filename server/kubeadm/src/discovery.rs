@@ -46,9 +46,9 @@ impl Discovery<'_> {
     }
 
     /// The kubeconfig of the `cluster-info` ConfigMap, byte for byte as kubeadm 1.36 writes it. It
-    /// is a discovery file without credentials, too: kubeadm takes one without contexts, and
-    /// refuses a context without a user. The join must bring a `tlsBootstrapToken`, and the API
-    /// server must answer anonymous requests (403 is enough, 401 is not).
+    /// also serves as a discovery file without credentials: kubeadm accepts a file without
+    /// contexts, but not a context without a user. The join then needs a `tlsBootstrapToken`, and
+    /// the API server must answer anonymous requests (403 is enough, 401 is not).
     pub fn cluster_info(&self) -> String {
         format!(
             "apiVersion: v1\n{}  name: \"\"\ncontexts: null\ncurrent-context: \"\"\nkind: Config\nusers: null\n",

@@ -98,8 +98,8 @@ fn parse_host(text: &str) -> Option<Host> {
     if let Ok(address) = text.parse::<std::net::Ipv4Addr>() {
         return Some(Host::Address(address.into()));
     }
-    // A name whose last part is a number is an address with a slip in it, such as 192.0.2.300; no
-    // top-level domain is one (RFC 3696, 2).
+    // A name that ends in a number is a mistyped address, such as 192.0.2.300: no top-level domain
+    // is numeric (RFC 3696, 2).
     let is_slip = text.rsplit('.').next().is_some_and(|last| last.bytes().all(|b| b.is_ascii_digit()));
     (!is_slip && check_subdomain(text).is_ok()).then(|| Host::Name(text.to_owned()))
 }

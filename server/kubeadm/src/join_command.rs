@@ -43,25 +43,25 @@ pub enum By<'a> {
 pub enum Trust<'a> {
     /// By pin.
     Pins(&'a [Pin]),
-    /// Not at all: whoever answers at the endpoint is believed. Only where an operator has written
-    /// it out.
+    /// No verification: any server at the endpoint is trusted. Only if an operator has asked for it
+    /// explicitly.
     Unverified,
 }
 
 /// A discovery file at a URL.
 #[derive(Debug, Clone, Copy)]
 pub struct Https<'a> {
-    /// `https://HOST:PORT/…`, of characters that no shell cares for.
+    /// `https://HOST:PORT/…`, without characters that are special to a shell.
     pub url: &'a str,
     /// The root certificate in PEM that the machine's own trust store does not have.
     pub root: Option<&'a str>,
-    /// The token stands in the URL's user part, and the file that comes has it too. kubeadm is a Go
-    /// program: it sends the user part as an `Authorization` header and leaves the password out of
-    /// its errors, while a path would stand in the logs of every proxy.
+    /// Whether the token goes into the URL's userinfo; the downloaded file then contains it too.
+    /// Go, and so kubeadm, sends userinfo as an `Authorization` header and omits the password from
+    /// errors. A token in the path would appear in proxy logs.
     pub embedded: bool,
 }
 
-/// A join line needs at least one pin, or the operator's word that none is wanted.
+/// A join line needs at least one pin, unless the operator has explicitly turned verification off.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a join line without a CA pin would trust anyone at the endpoint")]
 pub struct NoPins;
@@ -101,8 +101,9 @@ impl JoinCommand<'_> {
         Ok(line)
     }
 
-    /// kubeadm verifies who serves the file with the machine's own trust store and nothing else. Go
-    /// adds the file that `SSL_CERT_FILE` names; it is made for this one call, in any POSIX shell.
+    /// kubeadm verifies the file's HTTPS server only with the machine's trust store, to which Go
+    /// adds the file named by `SSL_CERT_FILE`. The line creates that file for this one call, and
+    /// works in any POSIX shell.
     fn by_https(&self, https: Https<'_>) -> String {
         let trusted = https.root.map(|root| {
             let root = STANDARD.encode(root);

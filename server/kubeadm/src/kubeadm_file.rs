@@ -1,5 +1,4 @@
-//! A cluster's spec from what people have: the file that they gave to `kubeadm init` or
-//! `kubeadm join`.
+//! Converts an existing `kubeadm init` or `kubeadm join` configuration file into a cluster spec.
 
 use muster_cluster::{Certificates, ClusterSpec, KubeadmFields, NamedNode, NodeName, Pool, Role};
 use serde_json::Value;
@@ -16,8 +15,8 @@ use crate::{
 pub struct FromKubeadm {
     /// The cluster, with a pool for each role.
     pub spec: ClusterSpec,
-    /// What was left out, each field with the reason. Nothing of what stood there: tokens and keys
-    /// are among it.
+    /// The fields that were left out, each with the reason. Their values are not included: some are
+    /// tokens and keys.
     pub left_out: Vec<String>,
 }
 
@@ -138,10 +137,10 @@ fn take(tree: &mut Value, pointer: &str) -> Option<String> {
     value.as_str().map(str::to_owned)
 }
 
-/// The fields without those that a cluster file can't have.
+/// Removes the fields that a cluster file may not have.
 fn fitting(mut fields: KubeadmFields, version: &KubernetesVersion, left_out: &mut Vec<String>) -> KubeadmFields {
     let first = |fields: &KubeadmFields| validate_extra(version, fields).err()?.0.into_iter().next();
-    // One at a time: what is taken away for one problem may be what the next one is about.
+    // One at a time: removing one field may also solve the next problem.
     while let Some(ExtraProblem { path, reason }) = first(&fields) {
         let (section, rest) = path.split_once('.').unwrap_or((&path, ""));
         let tree = match section {
@@ -160,8 +159,8 @@ fn fitting(mut fields: KubeadmFields, version: &KubernetesVersion, left_out: &mu
     fields
 }
 
-/// Removes what stands at a path such as `etcd.local.extraArgs.name`, or the nearest that it stands
-/// in.
+/// Removes the value at a path such as `etcd.local.extraArgs.name`, or else its nearest existing
+/// parent.
 fn remove(tree: &mut Value, path: &str) {
     let mut pointer = format!("/{}", path.replace(['.', '['], "/").replace(']', ""));
     while let Some((parent, name)) = pointer.rsplit_once('/') {
@@ -183,7 +182,7 @@ fn remove(tree: &mut Value, path: &str) {
     *tree = Value::Null;
 }
 
-/// Takes away what says nothing.
+/// Removes nulls and empty objects.
 fn tidy(tree: &mut Value) {
     let Value::Object(fields) = tree else { return };
     fields.values_mut().for_each(tidy);

@@ -1,7 +1,7 @@
 //! What stock kubeadm reads and writes, as pure functions: no I/O, no clock (time is passed in),
-//! and randomness only in functions called `generate…`. What can be known to be wrong before
-//! kubeadm runs is refused here, with the path and the reason, so that no machine boots into a
-//! configuration that cannot work.
+//! and randomness only in functions called `generate…`. Errors that can be found before kubeadm
+//! runs are reported here, with path and reason, so that no machine boots with a configuration that
+//! cannot work.
 //!
 //! In reading order: the small values (`token`, `group`, `certificate_key`, `pin`, `endpoint`,
 //! `version`, `labels`), the objects made of them (`token_secret`, `certs_secret`, `discovery`,

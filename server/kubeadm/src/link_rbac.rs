@@ -1,13 +1,13 @@
-//! What the leader's link may do in a cluster, as manifests: the rights of one group, to which the
-//! leader's own short-lived certificates belong.
+//! Manifests for the rights of the leader's link in a cluster. They are granted to one group, which
+//! the leader's short-lived certificates belong to.
 //!
-//! It may look at Nodes and patch them, look at certificate requests and approve those of kubelets,
-//! read `kubeadm-config`, and of `kube-public` read `cluster-info` alone, to see which tokens are
-//! signed, and take away everybody's right to read it. Of Secrets it can see none. Bootstrap tokens
-//! and `kubeadm-certs` it makes, replaces and deletes by name; since RBAC limits neither `create`
-//! nor names that are not known beforehand, an admission policy holds it to bootstrap tokens of
-//! this cluster's own groups, to tokens that are good for nothing, and to that one Secret. Where
-//! the API server has no such policies a custodian makes them, and the link may touch no Secret.
+//! The link may read and patch Nodes, read certificate requests and approve those of kubelets, and
+//! read `kubeadm-config`. In `kube-public` it may read `cluster-info`, to see which tokens are
+//! signed, and revoke public access to it. It cannot read any Secret. It creates, replaces and
+//! deletes bootstrap tokens and `kubeadm-certs` by name. RBAC cannot restrict `create`, or names
+//! that are not known in advance. So an admission policy limits the link to bootstrap tokens of
+//! this cluster's own groups, tokens without usages, and `kubeadm-certs`. If the API server has no
+//! admission policies, a custodian creates these Secrets and the link may touch none.
 
 use std::str::FromStr;
 
@@ -31,7 +31,7 @@ const RBAC: &str = "rbac.authorization.k8s.io";
 /// From this minor on ValidatingAdmissionPolicy is generally available.
 const POLICIES_MINOR: u32 = 30;
 
-/// Whether the API server of that version can hold the link to its own Secrets.
+/// Whether that version has admission policies, which limit the link to its own Secrets.
 #[must_use]
 pub fn is_possible(version: &KubernetesVersion) -> bool {
     version.minor() >= POLICIES_MINOR
@@ -60,10 +60,10 @@ impl FromStr for Subject {
 
     fn from_str(text: &str) -> Result<Self, SubjectError> {
         let bad = || SubjectError(text.to_owned());
-        // It stands between quotes in the policy's own language.
+        // The name goes into a quoted string in the policy's CEL expression.
         let is_plain = |name: &str| {
             let plain = |c: char| c.is_ascii_alphanumeric() || ".:@/_-".contains(c);
-            // Those are everybody's, or the cluster's own.
+            // `system:` names are shared by everybody, or belong to the cluster itself.
             !name.is_empty() && !name.starts_with("system:") && name.chars().all(plain)
         };
         let (kind, name) = text.split_once(':').filter(|(_, name)| is_plain(name)).ok_or_else(bad)?;
@@ -93,7 +93,7 @@ impl Subject {
         }
     }
 
-    /// Whether a request is its, in the language of policies.
+    /// The CEL expression that matches requests of this subject.
     fn condition(&self) -> String {
         match self {
             Self::Group(name) => format!("'{name}' in request.userInfo.groups"),
@@ -105,8 +105,8 @@ impl Subject {
     }
 }
 
-/// The objects for a cluster of that name, to be applied after `kubeadm init`; without `secrets`
-/// the link has no rights on any, as where its API server can't hold it to its own.
+/// The objects for the named cluster, to be applied after `kubeadm init`. If `secrets` is false the
+/// link gets no rights on Secrets, as needed where the API server has no admission policies.
 ///
 /// # Errors
 /// If the name of the cluster makes no group.
@@ -114,8 +114,8 @@ pub fn objects(cluster: &str, secrets: bool) -> Result<Vec<Value>, GroupError> {
     objects_of(cluster, secrets, &Subject::of_link())
 }
 
-/// The same for the user of a kubeconfig, who may besides look whether the bindings of Muster's
-/// bootstrap groups are there.
+/// The same objects for the user of a kubeconfig, who may also read roles and bindings to check
+/// those of Muster's bootstrap groups.
 ///
 /// # Errors
 /// If the name of the cluster makes no group.
@@ -206,8 +206,8 @@ fn binding(kind: &str, role: &str, metadata: Value, subject: &Subject) -> Value 
     })
 }
 
-/// An API server shows `data` to a policy as text in base64 or as bytes, depending on its version:
-/// both are allowed for.
+/// Depending on its version, the API server passes `data` to a policy as base64 text or as bytes.
+/// The policy accepts both.
 fn policy(cluster: &str, subject: &Subject) -> Result<Value, GroupError> {
     let mut groups = Vec::new();
     for role in [Role::Worker, Role::ControlPlane] {
@@ -215,7 +215,8 @@ fn policy(cluster: &str, subject: &Subject) -> Result<Value, GroupError> {
         groups.extend([format!("'{}'", STANDARD.encode(group.as_str())), format!("'{group}'")]);
     }
     let groups = groups.join(", ");
-    // The last one is the owner of kubeadm-certs, whose expiry ends that Secret.
+    // A token without usages is allowed because it owns kubeadm-certs: its expiry deletes that
+    // Secret.
     let own = |secret: &str| {
         format!(
             "{secret}.metadata.namespace == '{NAMESPACE}' && (({secret}.metadata.name == '{CERTIFICATES}' && \

@@ -50,13 +50,12 @@ const OTHER_FORMS: [(&str, &str, &str); 3] = [
     ("CMS", "a CMS bundle", "openssl pkcs7 -print_certs -in FILE"),
 ];
 
-/// The pins of the authorities in a file that people have at hand: PEM certificates, or a
-/// kubeconfig with its authorities inside.
+/// Computes the pins of the CAs in a file: PEM certificates, or a kubeconfig with inline CAs.
 ///
 /// # Errors
-/// As [`pins_of_pem`], with a word about what the file is.
+/// As [`pins_of_pem`], or an error that says what kind of file it is instead.
 pub fn pins_of_file(content: &[u8]) -> Result<Vec<Pin>, PinError> {
-    // Editors of Windows put a mark in front of text.
+    // Skip the byte order mark that Windows editors add.
     let content = content.strip_prefix(b"\xef\xbb\xbf").unwrap_or(content);
     let text = String::from_utf8_lossy(content);
     if !text.contains("-----BEGIN ") && text.lines().any(|line| line.trim_start().starts_with("clusters:")) {

@@ -2,9 +2,9 @@
 //!
 //! A node's token authenticates as `system:bootstrappers:muster:<cluster>:<role>`. That group gets
 //! exactly what a join needs: it may post its certificate request, look up its own Node's name and
-//! read two ConfigMaps. A worker's group can neither read `kubeadm-certs` nor is its request
-//! approved by the cluster itself; kubeadm's default group can do and is both, which is why Muster
-//! does not use it for nodes.
+//! read two ConfigMaps. A worker's group cannot read `kubeadm-certs`, and its requests are not
+//! approved automatically. kubeadm's default group has both rights, which is why Muster does not
+//! use it for nodes.
 //!
 //! The Roles bound here are made by `kubeadm init`.
 
@@ -47,9 +47,9 @@ pub fn bindings(cluster: &str, role: Role, approval: CsrApproval) -> Result<Vec<
     Ok(bindings)
 }
 
-/// All that the groups of one cluster need: the bindings of workers, and where control planes can
-/// be added theirs, with the Role by which they read `kubeadm-certs`: kubeadm makes it only when it
-/// uploads that Secret itself.
+/// All RBAC objects for one cluster's groups: the workers' bindings and, with `control_planes`,
+/// also the control planes' bindings and the Role that reads `kubeadm-certs`. kubeadm creates that
+/// Role only when it uploads the Secret itself.
 ///
 /// # Errors
 /// If the name of the cluster makes no group.

@@ -1,9 +1,8 @@
-//! Secrets that somebody wrote into a cluster's spec, which is not sealed and which every operator
-//! may read.
+//! Detects secrets in a cluster's spec, which is not sealed and which every operator may read.
 //!
-//! They are known by their form anywhere, and in kubeadm's fields also by what they are called. The
-//! rules are narrower than those of `muster support`: what is hidden there by mistake costs
-//! nothing, what is refused here by mistake keeps a cluster from being made.
+//! Secrets are recognised by their format anywhere, and in kubeadm's fields also by the field's
+//! name. The rules are narrower than those of `muster support`: a false positive there only hides a
+//! value, but here it blocks the creation of a cluster.
 
 use std::sync::LazyLock;
 
@@ -11,12 +10,12 @@ use muster_cluster::{ClusterSpec, Fault, KubeadmFields};
 use regex::{Regex, RegexBuilder};
 use serde_json::Value;
 
-/// What is said of each. The value never is.
+/// The message for each secret found. It never includes the value.
 pub const PROBLEM: &str = "this looks like a secret, and a cluster file is stored in the clear and shown to every operator: take it out; \
     put it into a file on the machines and name that (a flag that takes a file, with extraVolumes; or patches.directory)";
 
-/// How the names of secrets end, without case and signs. `token-auth-file` and `tokenTTL` end
-/// otherwise.
+/// Suffixes of field names that hold secrets, ignoring case and punctuation. `token-auth-file` and
+/// `tokenTTL` do not match.
 const NAMES: [&str; 13] = [
     "password",
     "passwd",
@@ -40,15 +39,15 @@ static FORMS: LazyLock<Regex> = LazyLock::new(|| {
         "UFJJVkFURSBLRVkt|SVZBVEUgS0VZLS0t|UklWQVRFIEtFWS0t",
         // A URL with a password.
         r"://[\w.%~+\\-]*:(?:[0-9]+|[0-9]*[[:graph:]--[/0-9,]][!-~]*)@",
-        // A JSON Web Token, one of Muster, one in a header.
+        // A JSON Web Token, a Muster token, and a bearer token in a header.
         r"eyJ[\w-]{10,}\.eyJ",
         "mst-[a-z0-9]{8}-[a-z0-9]{32}",
         r"(?i:bearer) +[\w.~+/=-]{16}",
     ])
 });
 
-/// Values that are no secret whatever they are called: nothing, a switch, a file, a variable, the
-/// kinds of etcd's `auth-token`.
+/// Values that are not secret under any name: empty, a boolean, a file path, a variable, and the
+/// types of etcd's `auth-token`.
 static HARMLESS: LazyLock<Regex> = LazyLock::new(|| {
     any_of(&[
         "^$",
@@ -73,7 +72,7 @@ pub(crate) fn faults(spec: &ClusterSpec) -> Vec<Fault> {
     found
 }
 
-/// Takes the secrets away, and says where they stood, from `kubeadm:` on.
+/// Removes the secrets and returns their paths, relative to `kubeadm:`.
 pub(crate) fn take_out(fields: &mut KubeadmFields) -> Vec<Fault> {
     let KubeadmFields { init, cluster, join, kubelet, proxy } = fields;
     let mut found = Vec::new();
@@ -92,7 +91,7 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Whether a value may stay. If so, what may not is taken out of it.
+    /// Returns false if the value itself is a secret. Otherwise removes the secrets nested in it.
     fn keeps(&mut self, path: &str, name: &str, value: &mut Value) -> bool {
         if self.is_secret(name, value) {
             self.found.push(Fault { field: path.to_owned(), problem: PROBLEM.to_owned() });
@@ -119,8 +118,8 @@ impl Search<'_> {
                 FORMS.is_match(text) || (self.by_name && inside.chain([(name, text.as_str())]).any(is_called_secret))
             }
             Value::Number(number) => self.by_name && is_called_secret((name, &number.to_string())),
-            // `{name: …, value: …}` is kubeadm's form of a flag or a variable. A key would be told
-            // as part of a path.
+            // `{name: …, value: …}` is kubeadm's form of a flag or a variable. Keys are checked
+            // too, because they would be reported as part of a path.
             Value::Object(fields) => {
                 value["name"].as_str().is_some_and(|name| self.is_secret(name, &value["value"]))
                     || fields.keys().any(|key| FORMS.is_match(key))

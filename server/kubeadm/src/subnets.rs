@@ -10,11 +10,11 @@ use crate::config::controller_manager_flag;
 
 /// Services where the file says nothing (kubeadm's `DefaultServicesSubnet`).
 const DEFAULT_OF_SERVICES: &str = "10.96.0.0/12";
-/// Bits for addresses: 10 of services are the least that kubeadm takes.
+/// Minimum host bits: kubeadm requires at least 10 service addresses.
 const SERVICE_BITS_MIN: u8 = 4;
 /// The API server holds a bitmap of all services.
 const SERVICE_BITS_MAX: u8 = 20;
-/// Bits for addresses: 50 of pods are the least that kubeadm takes.
+/// Minimum host bits: kubeadm requires at least 50 pod addresses.
 const POD_BITS_MIN: u8 = 6;
 /// The controller manager holds a bitmap of the nodes' parts of the pods' subnet.
 const NODE_BITS_MAX: u8 = 16;
@@ -47,7 +47,8 @@ pub fn of_services(spec: &ClusterSpec) -> &str {
     services.map_or(DEFAULT_OF_SERVICES, |(_, text)| text)
 }
 
-/// What the file says of pods and of services, and in which field: kubeadm's own fields count more.
+/// The pod and service subnets in the file, each with its field. kubeadm's own fields take
+/// precedence.
 fn written(spec: &ClusterSpec) -> [Option<(&'static str, &str)>; 2] {
     let kubernetes = &spec.kubernetes;
     let networking = &spec.kubeadm.cluster["networking"];
@@ -66,7 +67,7 @@ fn written(spec: &ClusterSpec) -> [Option<(&'static str, &str)>; 2] {
     })
 }
 
-/// Adds the subnets that have not the size that they need.
+/// Adds a fault for each subnet that is too small or too large.
 pub(crate) fn check(spec: &ClusterSpec, faults: &mut Faults) {
     let mut look = |written: Option<(&str, &str)>, problem: &dyn Fn(&Subnet<'_>) -> Option<String>| {
         let Some((field, text)) = written else { return };
@@ -75,7 +76,7 @@ pub(crate) fn check(spec: &ClusterSpec, faults: &mut Faults) {
                 let problems = text.split(',').filter_map(Subnet::parse).filter_map(|subnet| problem(&subnet));
                 problems.for_each(|why| faults.add(field, why));
             }
-            // That of Muster's own fields is told with the other faults of the file.
+            // A malformed value in Muster's own fields is reported with the file's other faults.
             Err(malformed) if field.starts_with("spec.kubeadm.") => faults.add(field, malformed),
             Err(_) => {}
         }

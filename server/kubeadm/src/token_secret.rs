@@ -29,7 +29,7 @@ impl Usages {
     /// Muster's default for a node's own token: discovery is by file, so nothing needs to be
     /// signed.
     pub const AUTHENTICATION: Self = Self { signing: false, authentication: true };
-    /// No use at all: the owner of `kubeadm-certs`, whose expiry ends that Secret.
+    /// No usages: for the token that owns `kubeadm-certs`, whose expiry deletes that Secret.
     pub const NONE: Self = Self { signing: false, authentication: false };
 
     /// The names in kubeadm's configuration files, in its order.

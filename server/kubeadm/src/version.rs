@@ -6,10 +6,10 @@ use std::fmt;
 
 /// The oldest minor version that Muster renders for (kubeadm's `v1beta2`).
 pub const OLDEST_MINOR: u32 = 20;
-/// The newest minor version whose kubeadm was read.
+/// The newest minor version whose kubeadm sources were checked.
 pub const NEWEST_MINOR: u32 = 36;
-/// The minor versions on which Muster has formed clusters: the rows of the table in docs/lab.md, as
-/// a test compares.
+/// The minor versions on which Muster has formed clusters. A test compares this with the table in
+/// docs/lab.md.
 pub const TRIED_MINORS: &[u32] = &[29, 30, 31, 32, 33, 34, 36];
 /// How many minor versions a kubelet may be older than kubeadm.
 const KUBELET_SKEW: u32 = 3;
@@ -221,8 +221,8 @@ impl ConfigApi {
     }
 }
 
-/// Refuses a machine whose versions do not go with the cluster's; gives what is worth a warning
-/// otherwise. Only minor versions count, as in Kubernetes' own policy.
+/// Checks the version skew between a machine and its cluster. Returns a warning for a skew that is
+/// allowed but unusual. Only minor versions count, as in Kubernetes' own policy.
 pub fn check_skew(
     control_plane: &KubernetesVersion,
     kubeadm: &KubernetesVersion,

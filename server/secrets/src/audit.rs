@@ -1,6 +1,6 @@
-//! The audit log outside of its fleet: one record of JSON in each line, with the SHA-256 of the
-//! line before, and a last line that a voter has signed. Nobody but whoever has the fleet's
-//! authorities can change, remove, add or move a line without being noticed.
+//! The export format of the audit log: one JSON record per line, each with the SHA-256 of the
+//! previous line, and a final line signed by a voter. Without the fleet's CA keys, nobody can
+//! change, remove, add or reorder lines undetected.
 
 use std::io::{self, BufRead};
 use std::time::Duration;
@@ -13,10 +13,11 @@ use serde::{Deserialize, Serialize};
 
 pub use muster_state::record::AuditRecord;
 
-/// Longest line: texts of a record have 2 KiB at most, certificates of a signature about as much.
+/// Maximum line length. A record's texts take at most 2 KiB, a signature's certificates about as
+/// much.
 const LINE_BYTES_MAX: u64 = 64 * 1024;
 
-/// The last line: how far the log went, by the word of a voter.
+/// The final line: the head of the log, signed by a voter.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SignedHead {
@@ -36,7 +37,7 @@ pub struct SignedHead {
 }
 
 impl SignedHead {
-    /// Signs where the log ends as the server that this is.
+    /// Signs the head of the log with this server's key.
     ///
     /// # Errors
     /// If the server's key can't sign.
@@ -51,12 +52,13 @@ impl SignedHead {
         Ok(Self { fleet: fleet.to_owned(), last, head, signed_ms, chain, signature: Bytes(signature) })
     }
 
-    /// It as one line of JSON, without its end.
+    /// The head as one line of JSON, without a newline.
     pub fn line(&self) -> String {
         serde_json::to_string(self).unwrap_or_default()
     }
 
-    /// The server that signed it, which was a voter of the fleet with that pin then.
+    /// Verifies the signature and returns the signer's id. It must have been a voter of the fleet
+    /// with this pin at the time of signing.
     fn check(&self, pin: Pin) -> Result<String, VerifyError> {
         let verifier = ServerVerifier::new(Anchor::Pin(pin)).expecting_fleet(&self.fleet);
         let chain = self.chain.iter().map(|der| der.0.clone()).collect();
@@ -68,11 +70,11 @@ impl SignedHead {
 }
 
 fn signed(fleet: &str, last: u64, head: Digest, signed_ms: u64) -> Vec<u8> {
-    // Numbers and text have a JSON.
+    // Serialising numbers and text cannot fail.
     serde_json::to_vec(&(fleet, last, head, signed_ms)).unwrap_or_default()
 }
 
-/// What an export was found to be.
+/// The result of verifying an export.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Verified {
     /// The signed line: how many records there are, and who says so.
@@ -81,16 +83,16 @@ pub struct Verified {
     pub server: String,
 }
 
-/// Why an export is not what a fleet has written.
+/// Why an export failed verification.
 #[derive(Debug, thiserror::Error)]
 pub enum AuditError {
     /// It can't be read.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// A line is none of an audit log, or too long.
+    /// A line is not an audit record, or is too long.
     #[error("line {0} is no record of an audit log")]
     Unreadable(u64),
-    /// A line is not the one that was written there.
+    /// A line breaks the hash chain.
     #[error("line {0} does not follow from the one before it: a line was changed, removed, added or moved there")]
     Broken(u64),
     /// The last lines are missing.
@@ -99,7 +101,7 @@ pub enum AuditError {
     /// Something follows the signed line.
     #[error("line {0} comes after the one that a voter has signed")]
     Trailing(u64),
-    /// The signed line is not of this log.
+    /// The signed line belongs to a different log.
     #[error("the line that a voter has signed is for {last} records, and there are {found}, or others")]
     OtherHead {
         /// How many records the signed line is for.
@@ -107,7 +109,7 @@ pub enum AuditError {
         /// How many records stand before it.
         found: u64,
     },
-    /// Nobody of that fleet has signed it.
+    /// The signature is not from a voter of that fleet.
     #[error(
         "the last line was not signed by a voter of that fleet: {0}; if the fleet has exchanged its root since, give the pin of that time with --ca"
     )]

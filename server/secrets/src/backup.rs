@@ -1,4 +1,4 @@
-//! Backups: everything that a fleet needs to go on elsewhere, in one file that only the operator's
+//! Backups: everything needed to restore a fleet elsewhere, in one file that only the operator's
 //! key opens.
 //!
 //! ```text

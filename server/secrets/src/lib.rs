@@ -1,5 +1,5 @@
-//! Keys and certificates: what Muster makes, seals before it is stored, and gives to nobody but an
-//! operator's backup.
+//! Keys and certificates. Muster generates them and seals them before they are stored; the complete
+//! set leaves the fleet only in an operator's backup.
 //!
 //! [`pki`] makes and checks certificates, [`seal`] encrypts every secret before it enters the log,
 //! [`backup`] writes all of a fleet into one file that only the operator's key opens, and [`audit`]

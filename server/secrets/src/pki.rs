@@ -1,10 +1,10 @@
-//! Certificates that Muster makes, checks and takes over.
+//! Certificates that Muster issues, checks and imports.
 //!
-//! In reading order: the fleet's own authorities (`fleet`, their public half in `anchors`) and what
-//! they issue (`issue`, `request`), the PKI of a Kubernetes cluster made before any machine exists
-//! (`cluster`), and one that is brought in (`import`, and `kubeconfig` for the way to its API).
-//! Time is always a parameter, in milliseconds since 1970; keys leave only as secrets, to be sealed
-//! by the caller.
+//! Reading order: the fleet's own CAs (`fleet`, with their certificates in `anchors`) and what they
+//! issue (`issue`, `request`); the PKI of a new Kubernetes cluster, generated before any machine
+//! exists (`cluster`); the PKI of an existing cluster (`import`, and `kubeconfig` for access to its
+//! API). Time is always a parameter, in milliseconds since 1970. Keys are returned only as secret
+//! types, for the caller to seal.
 //!
 //! Deliberately absent: verifying peers (`muster-trust` does that for both ends) and storing
 //! anything.

@@ -1,9 +1,9 @@
 //! Encryption of every secret before it enters the Raft log.
 //!
-//! In reading order: what a secret is in memory (`secret`), where the key of a server comes from
-//! (`key_source`, `seal_key`), how the fleet's data keys and a server's own secrets are kept under
-//! it (`wrapping`, `data_key`) and data keys given to another voter (`handover`), in which form the
-//! state holds either (`stored`), and how secrets are sealed with them (`sealer`).
+//! Reading order: secrets in memory (`secret`); where a server's seal key comes from (`key_source`,
+//! `seal_key`); how it wraps data keys and the server's own secrets (`wrapping`, `data_key`); how
+//! data keys are given to another voter (`handover`); how the state stores them (`stored`); and how
+//! they seal secrets (`sealer`).
 //!
 //! Deliberately absent: who may see a secret. That is decided in the log, before anything here is
 //! called.

@@ -28,12 +28,12 @@ impl Document {
         Self { tree, section, fields }
     }
 
-    /// Sets a field, unless there is nothing to say.
+    /// Sets a field, unless the value is `None`.
     pub(super) fn set(&mut self, name: &str, value: impl Into<Option<Value>>) {
         set(&mut self.tree, name, value);
     }
 
-    /// Merges a cluster file's fields in and takes the result down to the target's shapes.
+    /// Merges the cluster file's fields in, and converts the result to the target's API.
     pub(super) fn finish(mut self, extra: &Value, api: ConfigApi) -> Result<Map<String, Value>, ConfigError> {
         merge::merge(&mut self.tree, extra, self.fields);
         merge::take_down(&mut self.tree, self.fields, api, self.section)?;
@@ -41,14 +41,15 @@ impl Document {
     }
 }
 
-/// Sets a field of a tree, unless there is nothing to say.
+/// Sets a field of a tree, unless the value is `None`.
 pub(super) fn set(tree: &mut Map<String, Value>, name: &str, value: impl Into<Option<Value>>) {
     if let Some(value) = value.into() {
         tree.insert(name.to_owned(), value);
     }
 }
 
-/// Takes the merged phases out of a document; they go back in where the API knows them.
+/// Returns the merged `skipPhases`. The field stays in the document only if it is not empty and the
+/// API supports it.
 pub(super) fn settle_phases(tree: &mut Map<String, Value>, api: ConfigApi) -> Vec<String> {
     let phases = tree.remove("skipPhases").unwrap_or(Value::Null);
     let names = phases.as_array().into_iter().flatten().filter_map(Value::as_str);
@@ -75,8 +76,8 @@ pub(super) fn write(
     Ok(Rendered { file, masked, skip_phases })
 }
 
-/// Block style, and no folded text: a reader sees each value on one line. The writer quotes
-/// whatever YAML 1.1, which Kubernetes' parser follows, would take for something else than text.
+/// Writes block-style YAML with each value on one line. Strings are quoted if YAML 1.1, which
+/// Kubernetes' parser follows, would read them as another type.
 fn yaml(tree: &Map<String, Value>) -> Result<String, ConfigError> {
     let options = serde_saphyr::ser_options! { prefer_block_scalars: false };
     serde_saphyr::to_string_with_options(tree, options).map_err(|error| ConfigError::Yaml(error.to_string()))

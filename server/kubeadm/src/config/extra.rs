@@ -44,8 +44,8 @@ pub fn external_etcd_files(fields: &KubeadmFields) -> Option<String> {
     (!files.is_empty()).then(|| files.join(", "))
 }
 
-/// Whether kubeadm of that version knows one of its own feature gates, as far as Muster can tell:
-/// of a version whose sources were not read, the answer is yes.
+/// Whether kubeadm of that version knows this kubeadm feature gate. True for versions that Muster
+/// has no data on.
 #[must_use]
 pub fn has_feature_gate(version: &KubernetesVersion, name: &str) -> bool {
     feature_gates::why_not_kubeadms(name, version.minor()).is_none()
@@ -296,15 +296,16 @@ pub(super) struct Arg {
 }
 
 impl Arg {
-    /// The kubelet's `--node-ip` names a family with an address that no node has; any other is one
-    /// node's.
+    /// Whether this is `--node-ip` with an unspecified address, which only selects the address
+    /// family. Any other address belongs to a single node.
     fn is_for_all_nodes(&self) -> bool {
         self.name == NODE_IP && self.value.parse().is_ok_and(|address: IpAddr| address.is_unspecified())
     }
 }
 
-/// Arguments in either shape: the newest API's list, or the earlier map. `None` if neither. Numbers
-/// and flags are taken as their text, except fractions, whose text is not certain.
+/// Reads arguments as a list (newest API) or a map (earlier APIs); `None` for anything else.
+/// Integers and booleans are converted to text. Floats are refused, because their original text is
+/// not known.
 pub(super) fn read_args(value: &Value) -> Option<Vec<Arg>> {
     let text = |value: &Value| match value {
         Value::String(text) => Some(text.clone()),
@@ -336,7 +337,7 @@ fn unknown(fields: &[Field], name: &str) -> String {
     }
 }
 
-/// What Go's `time.ParseDuration` makes of it; negative ones make no sense here and are refused.
+/// Parses a duration like Go's `time.ParseDuration`, but refuses negative ones.
 fn go_duration(text: &str) -> Option<Duration> {
     // Seconds; of two units with the same beginning the longer comes first.
     const UNITS: [(&str, f64); 7] =

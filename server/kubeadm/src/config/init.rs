@@ -18,7 +18,7 @@ pub fn render_init(inputs: &InitInputs) -> Result<Rendered, ConfigError> {
     render_for(inputs.version.config_api(), inputs)
 }
 
-/// As `render_init`, for a given API: a kubeadm reads earlier APIs too, and one program can so
+/// As `render_init`, for a given API. kubeadm also reads earlier APIs, so one kubeadm binary can
 /// check two of them.
 pub(super) fn render_for(api: ConfigApi, inputs: &InitInputs) -> Result<Rendered, ConfigError> {
     check(api, &inputs.version, &inputs.extra)?;

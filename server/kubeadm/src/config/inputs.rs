@@ -40,8 +40,8 @@ pub struct InitInputs {
     pub node: NodeInputs,
     /// Where its API server listens.
     pub local_api: LocalApi,
-    /// At most `MAX_INIT_TOKENS`. If there is none, kubeadm makes one of its own up, in its default
-    /// group, for 24 h.
+    /// At most `MAX_INIT_TOKENS`. If there is none, kubeadm generates one in its default group,
+    /// valid for 24 h.
     pub tokens: Vec<InitToken>,
     /// Set when `--upload-certs` is to use this key.
     pub certificate_key: Option<CertificateKey>,
@@ -103,7 +103,7 @@ pub enum Discovery {
         endpoint: Endpoint,
         /// The CA's pins; any match is enough.
         pins: Vec<Pin>,
-        /// Believe whoever answers. Only looked at when there is no pin.
+        /// Skip verification of the CA. Used only when there is no pin.
         unsafe_skip: bool,
     },
 }
@@ -196,7 +196,7 @@ pub struct InitToken {
     pub ttl: Duration,
     /// What it is good for; *authentication* is needed, since kubeadm adds a group to every token.
     pub usages: Usages,
-    /// What it authenticates as; at least one, since kubeadm adds its default group to none.
+    /// The groups it authenticates as. At least one is needed, or kubeadm adds its default group.
     pub groups: Vec<BootstrapGroup>,
     /// For people.
     pub description: Option<String>,
@@ -213,8 +213,8 @@ pub struct Timeouts {
     pub kubelet_health_check: Option<Duration>,
     /// For one API call with its retries (1 min).
     pub kubernetes_api_call: Option<Duration>,
-    /// For one etcd call with its retries (2 min): queueing for the learner's place happens in
-    /// here.
+    /// For one etcd call with its retries (2 min). This includes waiting until etcd accepts another
+    /// learner.
     pub etcd_api_call: Option<Duration>,
     /// For the kubelet's certificate, its approval included (5 min).
     pub tls_bootstrap: Option<Duration>,

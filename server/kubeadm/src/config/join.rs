@@ -16,12 +16,12 @@ pub fn render_join(inputs: &JoinInputs) -> Result<Rendered, ConfigError> {
     render_for(inputs.version.config_api(), inputs)
 }
 
-/// A line for any POSIX shell in which stock kubeadm reads the same from its standard input: some
-/// of it has no flag. Secret as a whole.
+/// Renders a POSIX shell command that pipes the same configuration into stock kubeadm, because some
+/// settings have no flag. The whole line is secret.
 pub fn render_join_line(inputs: &JoinInputs) -> Result<SecretText, ConfigError> {
     let api = inputs.version.config_api();
     let (tree, skip_phases) = tree(api, inputs)?;
-    // `printf` and not `echo`: some shells' own takes the backslashes of JSON for itself.
+    // `printf`, not `echo`: the built-in `echo` of some shells interprets the backslashes in JSON.
     let json = Zeroizing::new(Value::from(tree).to_string());
     let quoted = Zeroizing::new(json.replace('\'', r"'\''"));
     let skip = if skip_phases.is_empty() { String::new() } else { format!(" --skip-phases {}", skip_phases.join(",")) };
@@ -169,7 +169,7 @@ pub(super) fn timeouts(timeouts: &Timeouts) -> Option<Value> {
     (!tree.is_empty()).then(|| tree.into())
 }
 
-/// kubeadm runs wherever it is started, so no path may depend on that.
+/// Requires an absolute path, because kubeadm's working directory is not known.
 pub(super) fn require_absolute(field: &'static str, path: &str) -> Result<(), ConfigError> {
     match path.starts_with('/') {
         true => Ok(()),

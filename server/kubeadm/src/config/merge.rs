@@ -1,8 +1,7 @@
-//! Puts a cluster file's own fields into what Muster renders, and takes the result down to an API's
-//! shapes.
+//! Merges a cluster file's own fields into what Muster renders, and converts the result to the
+//! target's API.
 //!
-//! The fields have been checked before (`extra`), so that what does not fit cannot occur here and
-//! is passed over.
+//! The fields were validated before (`extra`), so invalid ones cannot occur here and are ignored.
 
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -12,8 +11,8 @@ use super::extra::{Arg, NODE_IP, read_args};
 use super::schema::{self, Field, Shape};
 use crate::version::ConfigApi;
 
-/// Arguments whose value is a comma-separated list of `key=value`, where both sides have something
-/// to say.
+/// Arguments whose value is a comma-separated list of `key=value`. Muster's entries and the cluster
+/// file's are combined.
 const LIST_ARGS: [&str; 1] = ["node-labels"];
 
 /// Merges `theirs` into `ours`: theirs wins, objects are merged, phases and similar lists united,
@@ -60,8 +59,8 @@ pub(super) fn merge(ours: &mut Map<String, Value>, theirs: &Value, fields: &'sta
     }
 }
 
-/// Both lists without repetition, ours first. `all`, which kubeadm refuses beside other names,
-/// stands alone.
+/// The union of both lists, ours first. If it contains `all`, only that is kept: kubeadm refuses it
+/// beside other names.
 fn unite(ours: Option<&Value>, theirs: &Value) -> Value {
     let lists = [ours, Some(theirs)];
     let mut united: Vec<Value> = Vec::new();
@@ -77,8 +76,8 @@ fn unite(ours: Option<&Value>, theirs: &Value) -> Value {
     }
 }
 
-/// Ours that theirs does not name, then theirs; a list argument on both sides gets both contents,
-/// theirs last.
+/// Merges arguments by name; theirs win. For a list argument that both have, the entries are
+/// combined.
 fn merge_args(ours: Vec<Arg>, theirs: Vec<Arg>) -> Vec<Arg> {
     let mut merged = Vec::new();
     let mut theirs = theirs;

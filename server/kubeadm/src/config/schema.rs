@@ -33,7 +33,7 @@ pub(super) struct Field {
 pub(super) enum Shape {
     /// Text.
     Text,
-    /// Text that passes a check of kubeadm's, and what that asks for.
+    /// Text with a check that kubeadm also makes, and a description of what is expected.
     Checked(fn(&str) -> bool, &'static str),
     /// A list of names and addresses for a certificate, united with ours.
     Names,
@@ -60,7 +60,7 @@ pub(super) enum Shape {
     Tree(&'static [Field]),
     /// A list of objects that replaces ours.
     Trees(&'static [Field]),
-    /// Anything; whoever reads it checks it.
+    /// Any value; the program that reads it validates it.
     Open,
     /// Set by Muster alone, with the reason.
     Owned(&'static str),

@@ -9,9 +9,9 @@
 //! ```
 //!
 //! A random content key, sealed to the operator's public key (`muster-trust`'s HPKE), encrypts the
-//! chunks with AES-256-GCM. It is used for this archive only, so a nonce may count. The associated
-//! data of a chunk names the header, the chunk's number and whether it is the last: none can be
-//! left out, moved, taken from elsewhere or cut off without being noticed.
+//! chunks with AES-256-GCM. The key is used for this archive only, so the nonce can be a counter. A
+//! chunk's associated data covers the header, the chunk's number and whether it is the last. So
+//! removed, reordered, foreign or truncated chunks are detected.
 
 use std::fmt;
 
@@ -30,7 +30,8 @@ use crate::seal::{AssociatedData, DataKey};
 const DOMAIN: &str = "muster/backup/v1";
 const CHUNK_DOMAIN: &str = "muster/backup-chunk/v1";
 const KEY_BYTES: usize = 32;
-/// Plaintext of one chunk: small enough to be a message, large enough that tags cost nothing.
+/// Plaintext bytes per chunk: small enough for one message, large enough that the tags are
+/// negligible.
 pub(crate) const CHUNK_BYTES: usize = 64 * 1024;
 /// Longest sealed chunk: the mark, the ciphertext, the tag.
 pub const SEALED_CHUNK_BYTES_MAX: usize = 1 + CHUNK_BYTES + 16;
@@ -39,7 +40,7 @@ pub const HEADER_BYTES_MAX: usize = 4096;
 /// Longest archive, like a snapshot's bound.
 pub const ARCHIVE_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 
-/// What may be known of a backup without its key.
+/// The metadata of a backup, readable without its key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Head {
     /// The fleet it is of.
@@ -210,9 +211,9 @@ fn plaintext<'a>(
     if bytes as u64 > ARCHIVE_BYTES_MAX {
         return Err(BackupError::TooLarge { limit: ARCHIVE_BYTES_MAX });
     }
-    // Room for all of it from the start: growing would leave copies behind.
+    // Allocate the full size at once: reallocation would leave unwiped copies in memory.
     let mut plain = Zeroizing::new(Vec::with_capacity(bytes));
-    // Fewer than the bytes, of which there are at most 2^30.
+    // The number of keys is below `bytes`, which is at most 2^30.
     plain.extend_from_slice(&u32::try_from(keys.len()).unwrap_or(u32::MAX).to_be_bytes());
     for key in keys {
         plain.extend_from_slice(&key.epoch().to_be_bytes());
@@ -307,7 +308,7 @@ pub struct Contents {
 }
 
 impl Contents {
-    /// Takes all chunks' plaintext apart and holds the parts against each other.
+    /// Parses the joined plaintext of all chunks, and checks that its parts are consistent.
     ///
     /// # Errors
     /// [`BackupError::Contents`].
@@ -333,7 +334,7 @@ impl Contents {
         contents.check().map(|()| contents)
     }
 
-    /// How much there is of what people count.
+    /// The numbers of clusters, nodes and secrets.
     pub fn counts(&self) -> Counts {
         let State { clusters, nodes, .. } = &self.state;
         Counts { clusters: clusters.len(), nodes: nodes.len(), secrets: self.state.secrets().count() }

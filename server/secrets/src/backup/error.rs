@@ -3,10 +3,10 @@
 /// Why a backup was not made, or is not opened. No variant holds any of its content.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
-    /// The system refused.
+    /// An I/O error.
     #[error(transparent)]
     Io(#[from] std::io::Error),
-    /// Something else.
+    /// The file is not a backup.
     #[error("it is not a backup of Muster")]
     NotABackup,
     /// Made by another version of Muster.
@@ -18,7 +18,7 @@ pub enum BackupError {
         /// The format found.
         found: u32,
     },
-    /// The rest is missing.
+    /// The file is truncated.
     #[error("it is cut off: the file ends after {bytes} bytes, in the middle of the backup; take another copy of it")]
     Truncated {
         /// Size of the file.
@@ -39,7 +39,7 @@ pub enum BackupError {
     /// A passphrase where a key file was used, or the other way round.
     #[error("the key does not open it: it was made with the other kind of key (passphrase or key file)")]
     OtherKind,
-    /// Whole and under this key, but not what was sealed.
+    /// The checksum and the key are right, but a part fails authentication.
     #[error("part {part} of it is not what the server sealed: it was altered, or put together from several backups")]
     Altered {
         /// Number of the chunk, from 0.

@@ -28,8 +28,8 @@ pub const FORMAT: u32 = 2;
 const MAGIC: &[u8; 8] = b"MUSTBKUP";
 const DIGEST_BYTES: usize = 32;
 
-/// A backup being written. Every part is opened before it is kept, so that what was written is
-/// known to open; the plaintext is dropped at once.
+/// Writes a backup file. Each part is decrypted once before it is written, to prove that the backup
+/// can be opened. The plaintext is dropped at once.
 #[derive(Debug)]
 pub struct Writer<W> {
     out: W,
@@ -77,7 +77,7 @@ impl<W: Write> Writer<W> {
         self.put_part(chunk)
     }
 
-    /// Writes the end and gives back where it was written to, and how many bytes it is.
+    /// Writes the trailer. Returns the output and the total number of bytes.
     ///
     /// # Errors
     /// [`BackupError::Incomplete`] if the archive's last chunk has not come.
@@ -108,7 +108,7 @@ impl<W: Write> Writer<W> {
     }
 }
 
-/// A backup as it was read: whole, and closed.
+/// A backup that was read and passed its checksum, but is not decrypted yet.
 #[derive(Debug)]
 pub struct BackupFile {
     bytes: Vec<u8>,
@@ -165,7 +165,7 @@ impl BackupFile {
     pub fn open(&self, key: &BackupKey) -> Result<Contents, BackupError> {
         let private = key.unlock(&self.lock)?;
         let mut opening = Opening::new(&private, &self.bytes[self.header.clone()])?;
-        // Room for all of it from the start: growing would leave copies behind.
+        // Allocate the full size at once: reallocation would leave unwiped copies in memory.
         let mut plain = Zeroizing::new(Vec::with_capacity(self.bytes.len()));
         for chunk in &self.chunks {
             plain.extend_from_slice(&opening.open(&self.bytes[chunk.clone()])?);
@@ -183,8 +183,8 @@ struct Parts {
     chunks: Vec<Range<usize>>,
 }
 
-/// Where the parts lie. A file that ends before its end mark was cut off; what follows from lengths
-/// that are no parts' is left to the checksum.
+/// Locates the parts. A file that ends before its end mark is reported as truncated. Other
+/// corruption of the lengths is left to the checksum.
 fn parts(bytes: &[u8]) -> Result<Parts, BackupError> {
     let head = bytes.split_first_chunk::<8>().filter(|(magic, _)| *magic == MAGIC);
     let Some((_, rest)) = head else {

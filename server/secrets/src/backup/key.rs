@@ -1,5 +1,5 @@
-//! What an operator keeps to open a backup: a passphrase or a key file, and under it the private
-//! half of the backup's own key pair.
+//! The operator's key for a backup: a passphrase or a key file. It encrypts the private key of the
+//! backup's own key pair.
 
 use std::fmt;
 use std::io::Read;
@@ -70,7 +70,7 @@ impl BackupKey {
         SealKey::from_passphrase(SecretText::from(passphrase)).map(Self)
     }
 
-    /// Locks the private half of a backup's key pair. With a passphrase it takes a third of a
+    /// Encrypts the private key of a backup's key pair. With a passphrase it takes a third of a
     /// second.
     ///
     /// # Errors
@@ -102,7 +102,7 @@ fn load(source: KeySource, input: &mut dyn Read) -> Result<BackupKey, KeySourceE
     source.load(&mut Surroundings { environment: &|_| None, input }).map(BackupKey)
 }
 
-/// A backup's key pair as its file has it. Nothing in it is secret.
+/// A backup's public key and encrypted private key, as stored in its file. Nothing in it is secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Lock {
     public: SealingPublicKey,

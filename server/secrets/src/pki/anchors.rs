@@ -1,5 +1,4 @@
-//! The public half of a fleet's authorities: what peers are verified with. Every server knows it,
-//! relays included.
+//! The certificates of a fleet's CAs, used to verify peers. Every server has them, relays included.
 
 use std::sync::{Arc, PoisonError, RwLock};
 
@@ -19,7 +18,7 @@ pub struct FleetAnchors {
     server: CertificateDer<'static>,
     node: CertificateDer<'static>,
     operator: CertificateDer<'static>,
-    /// The authorities before these, while their certificates still count.
+    /// The previous CAs, while certificates issued by them are still accepted.
     former: Option<Arc<FleetAnchors>>,
 }
 
@@ -33,23 +32,25 @@ impl CurrentAnchors {
         Self(Arc::new(RwLock::new(Arc::new(anchors))))
     }
 
-    /// Those of this moment.
+    /// The current anchors.
     pub fn get(&self) -> Arc<FleetAnchors> {
         Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// From now on these.
+    /// Replaces the anchors.
     pub fn replace(&self, anchors: FleetAnchors) {
         *self.0.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(anchors);
     }
 
-    /// Whom the listener of `role` admits, at each moment.
+    /// The client verifier for the listener of `role`. It uses the anchors that are current at each
+    /// handshake.
     pub fn caller_verifier(&self, role: Role) -> CallerVerifier {
         let current = self.clone();
         CallerVerifier::new(move |leaf, _, now| current.get().role_verifier(role)?.check(leaf, now))
     }
 
-    /// Which other servers are admitted, at each moment. They show all that leads up to a root.
+    /// The client verifier for calls from other servers, which present their full chain. It uses
+    /// the anchors that are current at each handshake.
     pub fn server_caller_verifier(&self) -> CallerVerifier {
         let current = self.clone();
         CallerVerifier::new(move |leaf, rest, now| current.get().server_verifier().check(leaf, rest, now))
@@ -75,13 +76,13 @@ impl FleetAnchors {
         Ok(anchors)
     }
 
-    /// The same, and what `former` has issued counts, too.
+    /// Also accepts certificates issued by `former`.
     #[must_use]
     pub fn following(self, former: FleetAnchors) -> Self {
         Self { former: Some(Arc::new(former)), ..self }
     }
 
-    /// The authorities before these, while their certificates still count.
+    /// The previous CAs, while certificates issued by them are still accepted.
     pub fn former(&self) -> Option<&FleetAnchors> {
         self.former.as_deref()
     }
@@ -120,7 +121,7 @@ impl FleetAnchors {
         }
     }
 
-    /// What machines are told as `muster.ca`.
+    /// The pin of the root, which machines get as `muster.ca`.
     ///
     /// # Errors
     /// If the root cannot be read, which [`FleetAnchors::new`] rules out.
@@ -128,7 +129,7 @@ impl FleetAnchors {
         Ok(Pin::of_certificate(&self.root)?)
     }
 
-    /// What the listener of `role` admits.
+    /// The verifier for client certificates of `role`.
     ///
     /// # Errors
     /// If the intermediate cannot be an anchor, which [`FleetAnchors::new`] rules out.
@@ -137,7 +138,7 @@ impl FleetAnchors {
         RoleVerifier::new(role, &self.fleet, std::iter::once(self.intermediate(role).clone()).chain(former).collect())
     }
 
-    /// How other servers of the fleet are known.
+    /// The verifier for the fleet's other servers.
     pub fn server_verifier(&self) -> ServerVerifier {
         let verifier = ServerVerifier::new(Anchor::Root(self.root.clone())).expecting_fleet(&self.fleet);
         match self.former() {

@@ -8,16 +8,16 @@ use x509_parser::prelude::{FromDer, X509Certificate};
 
 use super::error::PkiError;
 
-/// Certificates begin this much in the past, as kubeadm's do, for machines whose clocks are slow.
+/// Certificates are backdated by this much, as kubeadm's are, for machines whose clocks are slow.
 pub(super) const BACKDATE_MS: u64 = 5 * 60 * 1000;
 /// Ten years of 365 days, as kubeadm's authorities live.
 pub(super) const AUTHORITY_LIFETIME_MS: u64 = 10 * 365 * 24 * 3600 * 1000;
 
-/// An authority that ends sooner is certified anew: nothing that is issued lives longer.
+/// A CA certificate with less validity left is renewed. No leaf certificate lives longer than this.
 const RENEW_BEFORE_MS: u64 = 366 * 24 * 3600 * 1000;
 
-/// Whether an authority's certificate is not valid at `now_ms`, or ends soon: a wrong clock made
-/// it, or it is old.
+/// Whether a CA certificate needs renewal: it is not valid at `now_ms` (it was issued with a wrong
+/// clock, or has expired), or it expires soon.
 pub(super) fn is_due(authority: &CertificateDer<'_>, now_ms: u64) -> bool {
     let dates = parse(authority).map(|parsed| dates_ms(&parsed));
     dates.map_or(true, |(from_ms, until_ms)| now_ms < from_ms || until_ms < now_ms.saturating_add(RENEW_BEFORE_MS))
@@ -37,13 +37,13 @@ pub(super) fn params(common_name: &str, not_before_ms: u64, not_after_ms: u64) -
     Ok(params)
 }
 
-/// The second that `ms` lies in; certificates know no fractions.
+/// Rounds `ms` down to a second, the precision of certificate dates.
 fn moment(ms: u64) -> Result<OffsetDateTime, PkiError> {
     let seconds = i64::try_from(ms / 1000).map_err(|_| PkiError::Time { ms })?;
     OffsetDateTime::from_unix_timestamp(seconds).map_err(|_| PkiError::Time { ms })
 }
 
-/// 126 random bits, positive and never short, whatever is drawn.
+/// A serial number with 126 random bits. It is always positive and 16 bytes long.
 fn serial() -> Result<SerialNumber, PkiError> {
     let mut bytes = [0; 16];
     aws_lc_rs::rand::fill(&mut bytes).map_err(|_| PkiError::Randomness)?;

@@ -155,9 +155,8 @@ impl ClusterPki {
         Ok(Self { files })
     }
 
-    /// Another certificate, PEM, for the key of an authority that this program made, with a life as
-    /// long as the present one's; `key` is its PEM. Nothing if the present one is valid at `now_ms`
-    /// and for a good while after it.
+    /// Renews the certificate of a CA that this program generated, with the same key and lifetime.
+    /// `present`, `key` and the result are PEM. Returns `None` if no renewal is due at `now_ms`.
     ///
     /// # Errors
     /// If the two can't be read.

@@ -1,5 +1,5 @@
-//! Certificates by which the leader shows itself to a cluster's API server: of one group, for an
-//! hour, never stored.
+//! Client certificates with which the leader authenticates to a cluster's API server. They name one
+//! group, last an hour, and are never stored.
 
 mod issuer_name;
 
@@ -10,7 +10,7 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, pem::P
 use super::certificate::{self, BACKDATE_MS};
 use super::error::PkiError;
 
-/// How long one lives; the leader makes another in good time.
+/// The lifetime of such a certificate. The leader issues a new one before it expires.
 pub const LINK_LIFETIME_MS: u64 = 3600 * 1000;
 
 /// Who is to be certified: the user and the group of Kubernetes.

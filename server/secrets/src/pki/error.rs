@@ -25,7 +25,7 @@ pub enum PkiError {
         /// The role asked for.
         role: Role,
     },
-    /// A lifetime of nothing.
+    /// The lifetime is less than a second.
     #[error("a certificate must live for at least one second")]
     Lifetime,
     /// A time that no certificate can state.

@@ -61,7 +61,7 @@ impl Authority {
 
     /// First and last moment, milliseconds since 1970.
     pub(super) fn dates_ms(&self) -> (u64, u64) {
-        // It was parsed when the authority was made; an unreadable one would be valid never.
+        // Cannot fail: it was parsed on construction. The fallback is never valid.
         certificate::parse(&self.certificate).map_or((0, 0), |parsed| certificate::dates_ms(&parsed))
     }
 }
@@ -72,8 +72,8 @@ impl fmt::Debug for Authority {
     }
 }
 
-/// A fleet that was just made. The root's key is apart from the rest, because nothing needs it
-/// until an intermediate is rotated: seal it and let it go.
+/// A newly generated fleet. The root's key is kept separate because it is only needed to rotate
+/// intermediates: seal it, then drop it.
 #[derive(Debug)]
 pub struct NewFleet {
     /// What a running server holds.
@@ -103,14 +103,14 @@ pub struct FleetPki {
     crossing: Vec<CertificateDer<'static>>,
 }
 
-/// Authorities that are to follow a fleet's present ones.
+/// The CAs that will replace a fleet's current ones.
 #[derive(Debug)]
 pub struct Successor {
     /// The new ones, root and intermediates, with keys of their own.
     pub fleet: NewFleet,
-    /// What servers show besides, so that whoever knows the old root alone believes them and learns
-    /// of the new one: the new authority for servers and the new root's key, both certified by the
-    /// old root, which they show after these.
+    /// Cross-signed certificates: the new server intermediate and the new root's key, both signed
+    /// by the old root. Servers present them, followed by the old root, so that clients that know
+    /// only the old root can verify them and learn the new one.
     pub crossing: Vec<CertificateDer<'static>>,
 }
 
@@ -120,14 +120,14 @@ impl FleetPki {
     /// # Errors
     /// If the fleet's id cannot stand in an identity, or the system has no randomness.
     pub fn generate(fleet: &str, now_ms: u64) -> Result<NewFleet, PkiError> {
-        // Refused here, before anything was made that nobody could be certified by.
+        // Reject an invalid fleet id before generating any keys.
         SpiffeId::new(fleet, Role::Server, "x")?;
         let root = mk_root(mk_key()?, now_ms)?;
         Ok(NewFleet { pki: Self::below(&root, fleet, now_ms)?, root_key: root.key() })
     }
 
-    /// The authorities of a restored fleet: new intermediates below the root that its machines know
-    /// by its pin. Nothing that the old intermediates certified is of this fleet.
+    /// Creates new intermediates under an existing root, for a restored fleet whose machines pin
+    /// that root. Certificates from the old intermediates do not belong to this fleet.
     ///
     /// # Errors
     /// If the fleet's id cannot stand in an identity, or the system has no randomness.
@@ -136,8 +136,8 @@ impl FleetPki {
         Self::with_keys(root, fleet, |_| mk_key(), now_ms)
     }
 
-    /// Whether an authority is not valid at `now_ms`, or ends before what it issues now: it was
-    /// made by a wrong clock, or is old.
+    /// Whether any CA certificate needs renewal: it is not valid at `now_ms`, or would expire
+    /// before a certificate issued now.
     pub fn is_due(&self, now_ms: u64) -> bool {
         let parts = &self.parts;
         let certificates =
@@ -145,8 +145,8 @@ impl FleetPki {
         certificates.into_iter().any(|der| certificate::is_due(der, now_ms))
     }
 
-    /// The same authorities, certified anew for ten years. Their keys stay, and so does all that
-    /// hangs on them: the pin by which machines know the fleet, and what was issued.
+    /// Reissues the CA certificates for ten years. The keys stay the same, so the fleet's pin and
+    /// all issued certificates remain valid.
     ///
     /// # Errors
     /// If `root_key` is not the root's, or the system has no randomness.
@@ -171,14 +171,13 @@ impl FleetPki {
         Ok(Successor { fleet, crossing })
     }
 
-    /// The same, and its servers show this after their own certificates: [`Successor::crossing`]
-    /// and the old root.
+    /// Sets the extra certificates that servers present: [`Successor::crossing`] and the old root.
     #[must_use]
     pub fn with_crossing(self, crossing: Vec<CertificateDer<'static>>) -> Self {
         Self { crossing, ..self }
     }
 
-    /// What holders of that role show after their own certificate.
+    /// The rest of the chain that holders of `role` present after their leaf.
     pub fn above(&self, role: Role) -> Vec<CertificateDer<'static>> {
         let crossing = self.crossing.iter().filter(|_| role == Role::Server);
         [self.authority(role).certificate(), self.root()].into_iter().chain(crossing).cloned().collect()

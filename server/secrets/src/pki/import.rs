@@ -1,8 +1,7 @@
-//! Taking over the PKI of a cluster that exists already.
+//! Imports the PKI of an existing cluster.
 //!
-//! Everything is checked before anything is kept, and what is wrong with any pair of files is told
-//! at once. What is kept is what was checked: each file is written anew from the parsed blocks, so
-//! that no unread text rides along.
+//! Everything is checked before anything is kept, and all problems are reported together. Each file
+//! is written again from its parsed PEM blocks, so unchecked text is never kept.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -157,7 +156,7 @@ impl Reading<'_> {
                 self.refuse::<()>(file::SA_PUB, Problem::PublicKeyOfAnother { key_file: file::SA_KEY });
             }
             (Some(key), public) => {
-                // kubeadm writes both; whoever kept the key alone lost nothing.
+                // kubeadm writes both files, but the public key can be derived if it is missing.
                 let public = public.unwrap_or_else(|| vec![key.pair.subject_public_key_info()]);
                 self.kept.insert(file::SA_PUB, text(&public));
                 self.kept.insert(file::SA_KEY, key.file);
@@ -170,8 +169,8 @@ impl Reading<'_> {
         }
     }
 
-    /// Where the key of etcd's authority is elsewhere, etcd is: then all control planes show it one
-    /// certificate, and a new one needs that too.
+    /// Without the key of etcd's CA, etcd is external. All control planes then share one client
+    /// certificate, which is imported too.
     fn etcd_client(&mut self) {
         let is_elsewhere = self.kept.contains_key(file::ETCD_CA_CRT) && !self.kept.contains_key(file::ETCD_CA_KEY);
         let pair = self.files.get(file::ETCD_CLIENT_CRT).zip(self.files.get(file::ETCD_CLIENT_KEY));
@@ -209,8 +208,8 @@ impl Reading<'_> {
             let der = item.map_err(|_| Problem::NotPem)?;
             let parsed = certificate::parse(&der).map_err(|_| Problem::NotACertificate)?;
             match check_authority(&parsed, self.now_ms) {
-                // After a rotation the old authority stands behind the new one until nobody has a
-                // certificate of it. Who verifies skips it.
+                // After a CA rotation, the old CA may remain in the bundle after the new one.
+                // Verifiers skip it once it has expired.
                 Err(Problem::Expired { .. }) if !bundle.reports.is_empty() => {}
                 outcome => outcome?,
             }
@@ -247,7 +246,7 @@ fn check_length(bytes: &[u8]) -> Result<(), Problem> {
     if bytes.len() > FILE_BYTES_MAX { Err(Problem::TooLong { bytes_max: FILE_BYTES_MAX }) } else { Ok(()) }
 }
 
-/// The certificate of this key, and what came after it.
+/// Checks that the first certificate belongs to `key` and is valid. Returns the whole chain as PEM.
 fn client_certificate(bytes: &[u8], key: &KeyPair, now_ms: u64) -> Result<String, Problem> {
     check_length(bytes)?;
     let mut text = String::new();
@@ -322,8 +321,8 @@ fn private_key(bytes: &[u8]) -> Result<ParsedKey, Problem> {
     Ok(ParsedKey { pair, file })
 }
 
-/// All of the file: while the key is being changed the API server takes tokens of the new one and
-/// of the old one (`--service-account-key-file`).
+/// Reads all keys in the file. During a key rotation the API server accepts tokens of both the new
+/// and the old key (`--service-account-key-file`).
 fn public_keys(bytes: &[u8]) -> Result<Vec<Vec<u8>>, Problem> {
     check_length(bytes)?;
     let keys = SubjectPublicKeyInfoDer::pem_slice_iter(bytes).map(|key| Ok(key?.as_ref().to_vec()));

@@ -15,8 +15,8 @@ use crate::seal::SecretBytes;
 const HOUR_MS: u64 = 3600 * 1000;
 /// How long a node's certificate lives: a day, renewed at two thirds.
 pub const NODE_LIFETIME_MS: u64 = 24 * HOUR_MS;
-/// How long a server's certificate lives: a day, renewed by the server itself at two thirds. For so
-/// long, whoever does not know that it was removed still speaks to it.
+/// How long a server's certificate lives: a day, renewed by the server itself at two thirds.
+/// Clients that do not know of a server's removal trust it for at most this long.
 pub const SERVER_LIFETIME_MS: u64 = 24 * HOUR_MS;
 /// How long the certificate of the first operator lives, which is made on the server's own machine:
 /// a year.
@@ -31,8 +31,8 @@ pub struct LeafTerms {
     pub id: String,
     /// DNS names and IP addresses, of servers only.
     pub names: Vec<String>,
-    /// Whether it says that its holder, a server, votes: its word then counts with servers that
-    /// have not heard of that yet.
+    /// Whether the certificate marks its server as a voter. Servers whose log does not show the
+    /// promotion yet then accept it as one.
     pub votes: bool,
     /// How long it lives from now on, in milliseconds; it never outlives its authority.
     pub lifetime_ms: u64,
@@ -87,7 +87,7 @@ pub struct NewIdentity {
 }
 
 impl NewIdentity {
-    /// The form in which connections show it.
+    /// The chain and key in the form that TLS connections use.
     pub fn to_tls(&self) -> TlsIdentity {
         let key = PrivatePkcs8KeyDer::from(self.key.expose().to_vec());
         TlsIdentity { chain: self.certified.chain.clone(), key: PrivateKeyDer::Pkcs8(key) }

@@ -1,10 +1,8 @@
-//! The kubeconfig of a cluster that is brought in: one server, its authority, one user, and
-//! everything inline.
+//! The kubeconfig of an imported cluster: one server, its CA and one user, all inline.
 //!
-//! A server of the fleet must not run what a file says (`exec`), read what it points to, or be sent
-//! elsewhere by it. Whatever asks for that is refused by its name. What is kept is written anew
-//! from what was read, so that nothing else rides along: neither other contexts nor other users'
-//! credentials.
+//! A fleet server must not run commands from a kubeconfig (`exec`), read files that it names, or be
+//! redirected by it. Such fields are refused by name. The stored kubeconfig is rendered from the
+//! parsed fields, so other contexts and other users' credentials are never kept.
 
 use std::fmt;
 
@@ -25,9 +23,9 @@ use document::{Cluster, Document, User};
 pub const BYTES_MAX: usize = 256 * 1024;
 /// Port of a server that names none: that of https.
 const HTTPS: u16 = 443;
-/// How files become inline.
+/// Advice for a kubeconfig that refers to files.
 const FLATTEN: &str = "give what `kubectl config view --raw --minify --flatten` prints, which has it inline";
-/// What stands in for credentials that only work elsewhere.
+/// Advice for credentials that work only on the operator's machine.
 const OWN: &str = "give Muster a client certificate or a token of its own, inline";
 
 /// One server and one user of a cluster.
@@ -41,7 +39,7 @@ pub struct Kubeconfig {
     pub login: Login,
 }
 
-/// What is shown to the API server.
+/// The credentials for the API server.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Login {
     /// A client certificate.
@@ -64,7 +62,7 @@ impl fmt::Debug for Login {
     }
 }
 
-/// Why a kubeconfig is not taken. Never with a value of it that may be secret.
+/// Why a kubeconfig is refused. Never contains a value that may be secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum KubeconfigError {
     /// It can't be read.
@@ -154,7 +152,7 @@ impl Kubeconfig {
         }
     }
 
-    /// Whether each of its authorities stands in that bundle, PEM.
+    /// Whether all of its CA certificates are in the PEM `bundle`.
     #[must_use]
     pub fn is_of(&self, bundle: &str) -> bool {
         let known: Vec<_> = certificates(bundle);
@@ -169,7 +167,7 @@ impl Kubeconfig {
         }
     }
 
-    /// A kubeconfig with this and nothing else, which reads as the same again.
+    /// Renders a minimal kubeconfig that parses back to the same value.
     #[must_use]
     pub fn render(&self) -> SecretText {
         let user = match &self.login {
@@ -287,7 +285,7 @@ fn login(user: &User) -> Result<Login, KubeconfigError> {
     }
 }
 
-/// A token goes into a header of HTTP.
+/// Checks that the token is valid in an HTTP header.
 fn bearer(token: Zeroizing<String>) -> Result<Login, KubeconfigError> {
     if token.bytes().all(|byte| byte.is_ascii_graphic()) {
         Ok(Login::Token(SecretText::from(token)))

@@ -8,7 +8,7 @@ use zeroize::Zeroizing;
 pub(super) fn encode(label: &str, der: &[u8]) -> Zeroizing<String> {
     let body = Zeroizing::new(STANDARD.encode(der));
     let lines = body.len().div_ceil(64);
-    // Room for all of it, so that no unwiped copy is left behind by growing.
+    // Allocate the full size at once: reallocation would leave unwiped copies in memory.
     let mut text = String::with_capacity(body.len() + lines + 2 * (label.len() + 17));
     text.push_str(&format!("-----BEGIN {label}-----\n"));
     let mut rest = body.as_str();

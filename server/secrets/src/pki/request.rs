@@ -1,5 +1,5 @@
-//! Reading what a machine asks for. A request proves a key; everything else in a certificate is
-//! ours to decide.
+//! Parses certificate signing requests. A request only proves possession of a key; the server
+//! decides everything else in the certificate.
 
 use muster_trust::{Pin, SpiffeId, statement};
 use rcgen::SubjectPublicKeyInfo;
@@ -109,7 +109,7 @@ fn identity(request: &X509CertificationRequest<'_>) -> Result<Option<String>, Re
     match extensions.as_slice() {
         [] => Ok(None),
         [one] => only_uri(one).map(Some),
-        // The worst first, for a clear refusal.
+        // Report a specific problem if there is one, for a clearer refusal.
         several => match several.iter().map(only_uri).find_map(Result::err) {
             Some(error) => Err(error),
             None => Err(RequestError::Names),
@@ -152,7 +152,7 @@ pub enum RequestError {
         /// The id that would be certified.
         id: String,
     },
-    /// A name before there is one.
+    /// The request names an identity, but the machine has none yet.
     #[error("a machine that enrols has no id yet; the certificate request must name nobody")]
     EarlyName,
     /// An attribute other than one request for extensions.

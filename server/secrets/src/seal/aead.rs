@@ -1,7 +1,7 @@
-//! AES-256-GCM-SIV with random nonces, and associated data that can be read in one way only.
+//! AES-256-GCM-SIV with random nonces, and an unambiguous encoding of associated data.
 //!
-//! GCM-SIV rather than GCM, because a nonce drawn twice then shows no more than that two equal
-//! secrets are equal; with plain GCM it would give the key away.
+//! With GCM-SIV, a repeated nonce reveals only whether two plaintexts are equal. With plain GCM it
+//! would reveal the authentication key.
 
 use aws_lc_rs::aead::{AES_256_GCM_SIV, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use zeroize::Zeroizing;
@@ -29,7 +29,8 @@ pub(super) fn seal(key: &Key, aad: &[u8], plaintext: &[u8]) -> Result<Vec<u8>, F
     Ok([nonce.as_slice(), &buffer].concat())
 }
 
-/// What [`seal`] sealed. Fails if the key, the associated data or any byte is another.
+/// Decrypts the output of [`seal`]. Fails if the key or the associated data differ, or any byte was
+/// changed.
 pub(super) fn open(key: &Key, aad: &[u8], sealed: &[u8]) -> Result<Zeroizing<Vec<u8>>, Failed> {
     let (nonce, ciphertext) = sealed.split_at_checked(NONCE_LEN).ok_or(Failed)?;
     let nonce = Nonce::try_assume_unique_for_key(nonce).map_err(|_| Failed)?;

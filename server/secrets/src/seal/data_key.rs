@@ -87,7 +87,7 @@ impl fmt::Debug for DataKey {
     }
 }
 
-/// Where a wrapped key belongs; it opens nowhere else.
+/// The fleet and server that a wrapped key is bound to. It cannot be unwrapped for any other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct WrapContext<'a> {
     /// The fleet's id.

@@ -12,7 +12,7 @@ use super::aead::{self, KEY_BYTES};
 use super::seal_key::{SealKey, SealKeyError};
 use super::secret::SecretText;
 
-/// No key or passphrase is longer; what is, was not meant to be one.
+/// Maximum size of a key file or passphrase, in bytes.
 const SOURCE_BYTES_MAX: usize = 4096;
 
 /// Where a server's seal key comes from.
@@ -46,7 +46,8 @@ pub enum PassphraseSource {
     StandardInput,
 }
 
-/// What surrounds the process, passed in so that only the composition root touches it.
+/// The process's environment and standard input, passed in so that only the composition root
+/// accesses them.
 pub struct Surroundings<'a> {
     /// Looks an environment variable up.
     pub environment: &'a dyn Fn(&str) -> Option<String>,
@@ -73,8 +74,8 @@ impl KeySource {
                     return Err(KeySourceError::CredentialName);
                 }
                 let path = directory.join(name);
-                // systemd guards the directory itself; a file in it may show group bits that are an
-                // ACL's mask.
+                // No permission check: systemd protects the directory, and a file's group bits
+                // there may be an ACL mask.
                 let file = File::open(&path).map_err(|error| unreadable(&path, &error))?;
                 key_of(&path, &read_all(file).map_err(|error| unreadable(&path, &error))?)
             }
@@ -133,7 +134,7 @@ fn write_new(path: &Path, bytes: &[u8]) -> io::Result<()> {
 
 fn read_private(path: &Path) -> Result<Zeroizing<Vec<u8>>, KeySourceError> {
     let file = File::open(path).map_err(|error| unreadable(path, &error))?;
-    // Of the open file, so that it cannot be exchanged in between.
+    // Check the open file, not the path, so that it cannot be swapped in between.
     let metadata = file.metadata().map_err(|error| unreadable(path, &error))?;
     check_private(path, &metadata)?;
     read_all(file).map_err(|error| unreadable(path, &error))
@@ -155,7 +156,7 @@ fn check_private(path: &Path, metadata: &Metadata) -> Result<(), KeySourceError>
 }
 
 fn read_all(source: impl Read) -> io::Result<Zeroizing<Vec<u8>>> {
-    // The whole room at once: growing would leave unwiped copies behind.
+    // Allocate the full size at once: reallocation would leave unwiped copies in memory.
     let mut bytes = Zeroizing::new(Vec::with_capacity(SOURCE_BYTES_MAX + 1));
     let limit = u64::try_from(SOURCE_BYTES_MAX).unwrap_or(u64::MAX).saturating_add(1);
     source.take(limit).read_to_end(&mut bytes)?;

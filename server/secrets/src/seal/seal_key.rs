@@ -101,8 +101,8 @@ impl fmt::Debug for SealKey {
     }
 }
 
-/// Tells a wrong key from a damaged record. It says nothing about a key of 32 random bytes, and
-/// about a passphrase no more than the ciphertext itself says to whoever guesses.
+/// A short id of the key, to tell a wrong key from a damaged record. It reveals nothing about a
+/// random key, and helps to guess a passphrase no more than the ciphertext does.
 pub(super) fn key_id(key: &Key) -> [u8; KEY_ID_BYTES] {
     let key = hmac::Key::new(hmac::HMAC_SHA256, key.as_slice());
     let tag = hmac::sign(&key, b"muster/seal-key-id/v1");
@@ -139,7 +139,7 @@ impl Derivation {
                 let (iterations, rest) = rest.split_first_chunk::<4>()?;
                 let (salt, rest) = rest.split_first_chunk::<SALT_BYTES>()?;
                 let iterations = NonZeroU32::new(u32::from_be_bytes(*iterations))?;
-                // Fewer would be somebody's attempt to make guessing cheap, more to keep us busy.
+                // Fewer iterations would make guessing cheap; more would be a denial of service.
                 let bearable = (ITERATIONS.get()..=ITERATIONS_MAX).contains(&iterations.get());
                 bearable.then_some((Derivation::Pbkdf2 { iterations, salt: *salt }, rest))
             }

@@ -16,9 +16,8 @@ const FORMAT: u8 = 1;
 /// value with its record.
 pub const SECRET_BYTES_MAX: usize = 48 * 1024;
 
-/// What a secret is and where it belongs. Sealed under one context it opens under no other, so that
-/// whoever can write the storage cannot put one secret in another's place, nor an old one in a new
-/// one's.
+/// What a secret is and where it belongs. A secret opens only with the context it was sealed with,
+/// so an attacker who can write to storage cannot swap secrets or replay an old one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SecretContext<'a> {
     /// Uid of the cluster; empty for secrets of the fleet itself.
@@ -199,7 +198,7 @@ pub enum OpenError {
         /// The format.
         format: u8,
     },
-    /// Not what was sealed, or not where it was sealed for.
+    /// The secret was altered, or was sealed with another context.
     #[error("the sealed secret is damaged, or was sealed for another place")]
     Altered,
 }

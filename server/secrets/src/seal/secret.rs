@@ -1,5 +1,5 @@
-//! Secrets in memory: wiped when dropped, unprintable, and exposed only by a word that can be
-//! searched for.
+//! Secrets in memory: wiped when dropped, never printed, and readable only through `expose`, which
+//! is easy to search for.
 
 use std::fmt;
 

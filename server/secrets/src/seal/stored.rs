@@ -19,7 +19,7 @@ const ENCAPSULATED_BYTES: usize = 32;
 pub struct OwnKeys {
     /// From its key source.
     pub seal: SealKey,
-    /// The one before, while what is under it is being put under the present one.
+    /// The previous seal key, while its data is being re-wrapped with the current one.
     pub before: Option<SealKey>,
     /// Other voters seal data keys to its public half.
     pub sealing: SealingPrivateKey,
@@ -73,7 +73,7 @@ impl StoredDataKey {
         }
     }
 
-    /// The present seal key does not open it, and there is one from before that may.
+    /// Whether the current seal key fails to open it and there is a previous seal key to try.
     pub fn needs_the_key_before(&self, keys: &OwnKeys, own: &WrapContext<'_>, epoch: u32) -> bool {
         match self {
             Self::Wrapped(wrapped) => {

@@ -1,5 +1,5 @@
-//! Feature gates that a version does not know. kubeadm refuses one of its own, and a component that
-//! is told of one does not start.
+//! Feature gates that a Kubernetes version does not know. kubeadm refuses an unknown gate of its
+//! own, and other components do not start with one.
 //!
 //! Read off the sources of 1.31 to 1.36 (`pkg/features`, `k8s.io/apiserver/pkg/features` and
 //! others; `cmd/kubeadm/app/features`).

@@ -1,6 +1,6 @@
-//! The name of an authority, byte for byte in what it signs. rcgen 0.14 reads a name into a map,
-//! which keeps the last of equal attributes: of `DC=com, DC=example` the last. A certificate under
-//! that name belongs to no authority that anybody knows.
+//! Copies the CA's name byte for byte into a certificate's issuer field. rcgen 0.14 parses names
+//! into a map, so of repeated attributes such as `DC=com, DC=example` it keeps only the last. The
+//! issuer would then not match the CA.
 
 use rcgen::{KeyPair, SigningKey as _};
 use rustls_pki_types::CertificateDer;
@@ -11,8 +11,8 @@ use crate::pki::error::PkiError;
 const SEQUENCE: u8 = 0x30;
 const BIT_STRING: u8 = 0x03;
 
-/// The certificate with that name (DER) as its issuer's, signed anew with the issuer's key if it
-/// had another.
+/// Sets the certificate's issuer to `name` (DER) and signs it again with `key`, unless it already
+/// has that issuer.
 pub(super) fn exactly(
     certificate: CertificateDer<'static>,
     name: &[u8],
@@ -25,7 +25,7 @@ pub(super) fn exactly(
         return Ok(certificate);
     }
     let broken = || PkiError::Mismatch { what: "a certificate that was just made can't be taken apart" };
-    // Before the issuer come version, serial number and algorithm: none of them holds a name.
+    // The first match is the issuer: only version, serial number and algorithm precede it.
     let at = signed.windows(had.len()).position(|part| part == had).ok_or_else(broken)?;
     let content = content_of(signed).ok_or_else(broken)?;
     let before = signed.get(signed.len() - content.len()..at).ok_or_else(broken)?;

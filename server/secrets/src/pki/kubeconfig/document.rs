@@ -37,7 +37,7 @@ struct NamedCluster {
     cluster: Cluster,
 }
 
-/// A server and how to know it.
+/// An API server and how to verify it.
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) struct Cluster {
@@ -85,8 +85,8 @@ fn secret<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Zeroizing
 }
 
 impl Document {
-    /// Reads one. What is wrong with it is told by its place only: a reader of YAML quotes what it
-    /// could not read.
+    /// Parses a kubeconfig. Errors give only line and column, because the YAML parser's messages
+    /// quote the input.
     pub(super) fn read(text: &str) -> Result<Self, KubeconfigError> {
         let options = serde_saphyr::options! { with_snippet: false };
         serde_saphyr::from_str_with_options(text, options).map_err(|error| {
