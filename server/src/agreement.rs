@@ -1,16 +1,16 @@
-//! Replicas must agree: each voter says at the end of every window of the log what its state went
-//! through in it, the log itself counts the votes, and who differs from the majority stops at once.
-//! It is the leader as well as anybody else.
+//! Detects diverged replicas. At the end of each window of the log, every voter proposes its state
+//! hash, and the state counts them. A server that differs from the majority stops at once, even the
+//! leader.
 //!
-//! A server that stops so may hold what no other has, in memory or in a snapshot. It is ended like
-//! one with a broken disk: no answer, no last snapshot. Started again it rebuilds its state from
-//! its disk; if that is wrong too, the next window ends it again.
+//! Such a server may hold corrupt state, in memory or in a snapshot. It ends as after a disk
+//! failure: no more responses and no final snapshot. After a restart it rebuilds its state from
+//! disk. If that is wrong too, the next window ends it again.
 //!
-//! Where no majority agrees nobody is known to be right, and all voters stop once, so that nothing
-//! is decided on a state that may be wrong. Started again they compare anew.
+//! If no majority agrees, no server is known to be right. All voters then stop once, so that
+//! nothing is decided on a state that may be wrong. After a restart they compare again.
 //!
-//! Absent on purpose: repairs. A replica that went another way has a cause, and its words are what
-//! a person finds it by.
+//! Absent on purpose: repairs. A divergence has a cause, and a person needs the error message to
+//! find it.
 
 use std::collections::BTreeSet;
 
@@ -28,8 +28,8 @@ pub async fn run(ledger: Ledger, server: u64) {
     }
 }
 
-/// Tells each window that closes, if this server votes. One that could not be told is not missed:
-/// the next one is due soon.
+/// Proposes the hash of each finished window, if this server votes. A failed proposal is not
+/// retried: the next window follows soon.
 async fn speak(ledger: &Ledger, server: u64) {
     let mut checkpoints = ledger.checkpoints();
     loop {
@@ -62,8 +62,8 @@ fn disputes(state: &State) -> BTreeSet<u64> {
     state.comparisons.iter().filter(|(_, comparison)| comparison.disputed).map(|(index, _)| *index).collect()
 }
 
-/// Why this server has to stop, if it does. `own` is what it has itself, by now: not what it said
-/// before it was started anew.
+/// Why this server has to stop, if it does. `own` holds its current hashes, not those it reported
+/// before a restart.
 fn verdict(state: &State, server: u64, own: &[Checkpoint], old: &BTreeSet<u64>) -> Option<String> {
     let wrong = own.iter().find(|own| {
         let comparison = state.comparisons.get(&own.index);

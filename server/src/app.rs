@@ -53,16 +53,16 @@ use unlock::Unlocked;
 pub use first_context::FirstContext;
 pub use sockets::Sockets;
 
-/// A fresh log elects its one voter within a second; replaying a long one takes longer. Among
-/// several servers, how often waiting for the others is said aloud.
+/// How long to wait for the log to become ready. A sole voter is elected within a second, but
+/// replaying a long log takes longer. With several servers, this is the interval of the warning
+/// that no leader exists yet.
 const READY_WITHIN: Duration = Duration::from_secs(60);
-/// How often a server looks whether this host's operator can still reach the fleet: a few small
-/// files are read.
+/// How often this host's operator credentials are checked. It reads a few small files.
 const OPERATOR_EVERY: Duration = Duration::from_secs(10);
 /// How long streams may take to end before the process does.
 const GRACE: Duration = Duration::from_secs(5);
 
-/// Who wants to know how a server comes up.
+/// Callbacks for the stages of a server's start.
 pub trait Progress: Send + Sync {
     /// A key file was made by a first start.
     fn key_made(&self, path: &std::path::Path);
@@ -70,8 +70,8 @@ pub trait Progress: Send + Sync {
     fn sealed(&self, why: &str);
     /// The server serves.
     fn serving(&self, server: &Server);
-    /// A voter keeps this host's operator able to reach the fleet: called when it serves, and again
-    /// and again after that.
+    /// Lets a voter keep this host's operator credentials valid. Called when the server begins to
+    /// serve, and periodically after that.
     fn operator(&self, context: &FirstContext<'_>);
 }
 
@@ -103,7 +103,7 @@ pub async fn serve(
     tasks.spawn(shutdown.clone().run_until_cancelled_owned(observing));
     let id = start.server();
     let unlocked = tokio::select! {
-        // First: a server that has its key stands in for nobody.
+        // Polled first, so that the stand-in never answers if the key is available.
         biased;
         unlocked = unlock::wait(&config, start, progress, &stage) => unlocked?,
         () = shutdown.cancelled() => return Ok(()),
@@ -130,8 +130,8 @@ pub async fn serve(
     outcome
 }
 
-/// Which server of which fleet this is. The first start of all founds the fleet; a member
-/// remembers, whether or not anybody else is there.
+/// Determines this server's fleet and identity. The very first start founds the fleet. A member
+/// reads them from its disk, without needing other servers.
 async fn own_place(
     config: &Config,
     group: &Group,
@@ -208,8 +208,8 @@ fn places(config: &Config) -> UrlSettings {
     }
 }
 
-/// The operator's own certificate for what that section serves. One that can't be used ends the
-/// start: it would be noticed too late.
+/// Loads the operator's own certificate for that config section. An unusable one stops the start,
+/// because it would otherwise be noticed too late.
 fn web_certificate(section: &'static str, https: &Https) -> anyhow::Result<Option<Arc<WebCertificate>>> {
     Ok(https.files().map(|files| WebCertificate::read(section, files)).transpose()?.map(Arc::new))
 }
@@ -221,7 +221,7 @@ fn sign_in(config: &Config) -> anyhow::Result<Option<Arc<SignIn>>> {
     Ok(place.map(|(authority, certificate)| Arc::new(SignIn::new(&authority, certificate))))
 }
 
-/// A server that knows its place.
+/// A server whose fleet and identity are known.
 struct Running {
     config: Config,
     id: u64,
@@ -244,14 +244,14 @@ impl Running {
         sockets: listeners::Sockets,
         progress: &dyn Progress,
     ) -> anyhow::Result<()> {
-        // What its own disk knows: a voter's certificate may have run out while it was down, and it
-        // needs nobody to mend that.
+        // Load the keys from the local state first: a voter whose certificate expired while it was
+        // down can renew it by itself.
         follow::take_keys(&self.server, &self.own);
         let listeners::Sockets { machines, operators, discovery, dashboard } = sockets;
         let listen = listeners::Listen { server: &self.server, identity: self.own.cell(), shutdown: &self.shutdown };
         self.spawn(self.own.clone().renew(self.server.clone()));
-        // First, so that operators can ask whom this server waits for; the rest of what they want
-        // waits until it serves.
+        // Started first, so that operators can ask which servers this one waits for. Their other
+        // calls wait until it serves.
         let serves = CancellationToken::new();
         self.listen(|| listen.to_operators(operators, &serves))?;
         let ready = async {
@@ -283,7 +283,7 @@ impl Running {
         }
     }
 
-    /// Sees to it that whoever is root on a voter's host can command the fleet.
+    /// Makes sure that root on a voter's host has working operator credentials.
     async fn keep_operator(&self, progress: &dyn Progress) {
         if let Some(context) = FirstContext::of(&self.server) {
             progress.operator(&context);
@@ -307,8 +307,8 @@ impl Running {
         Ok(())
     }
 
-    /// Until there is a leader, and the state here holds all that it held when this server stopped.
-    /// Without a majority that takes as long as it takes; health says so.
+    /// Waits until there is a leader and the local state has caught up. Without a majority this
+    /// waits indefinitely; the health checks report that.
     async fn until_ready(&self) -> anyhow::Result<()> {
         loop {
             match self.group.consensus.wait_ready(READY_WITHIN).await {
@@ -342,11 +342,11 @@ impl Running {
         self.spawn(kubernetes::run(server.clone()));
         self.spawn(membership::run(server.clone(), config.server.promote_after.duration()));
         self.spawn(agreement::run(group.ledger.clone(), *id));
-        // Writes down what is left when the server stops.
+        // Not cancelled at shutdown: it first writes the remaining history.
         self.tasks.spawn(history::run(group.ledger.clone(), server.history.clone(), self.shutdown.clone()));
     }
 
-    /// Ends all tasks, politely first, then the log.
+    /// Stops all tasks, with a grace period, and then the log.
     async fn stop(self) {
         let _ = sd_notify::notify(&[sd_notify::NotifyState::Stopping]);
         self.shutdown.cancel();
@@ -358,18 +358,18 @@ impl Running {
     }
 }
 
-/// Why a start would be refused for what lies in the data directory. Changes nothing.
+/// Returns why the data directory would prevent a start, if it would. Changes nothing.
 pub fn refusal(config: &Config) -> Option<anyhow::Error> {
     start_mode::look(config).err()
 }
 
-/// Why a start would be refused for an operator's own certificate that the settings name.
+/// Returns why a web certificate named in the settings would prevent a start, if it would.
 pub fn refused_certificate(config: &Config) -> Option<anyhow::Error> {
     let sections = [("discovery", &config.discovery), ("dashboard", &config.dashboard)];
     sections.into_iter().find_map(|(section, https)| web_certificate(section, https).err())
 }
 
-/// Everything the binary is built of speaks TLS with one provider; said once, first thing.
+/// Installs the default TLS crypto provider for the whole process. Call it once, at the very start.
 pub fn install_crypto_provider() {
     let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
 }

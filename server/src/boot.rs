@@ -2,9 +2,9 @@
 //! script that starts it. Nothing here is secret, and nothing that it says depends on which
 //! machines there are.
 //!
-//! The script carries the fleet's pin, which chooses the server; the agent's bytes are as
-//! trustworthy as the kernel, which came the same way. Whatever fetches an agent after boot checks
-//! it: `SHA256SUMS` and `muster snippet` name its digest.
+//! The script carries the fleet's pin, which authenticates the server. The agent's binary is as
+//! trustworthy as the kernel, which arrives the same way. A download of the agent after boot can be
+//! verified: `SHA256SUMS` and `muster snippet` give its digest.
 
 mod script;
 
@@ -29,15 +29,16 @@ use script::{Script, ScriptQuery};
 /// machines at once need 128 MiB at most.
 pub(crate) const CHUNK_BYTES: usize = 128 * 1024;
 
-/// The pages. They are there before the server knows its fleet, and say so.
+/// The boot pages. They are served before the server knows its fleet, and then say that it is not
+/// ready.
 #[derive(Clone, Default)]
 pub struct BootPages(Arc<OnceLock<Server>>);
 
 impl BootPages {
-    /// From now on there are scripts and, once they have been looked at, files: those of this
-    /// release in `brought`, earlier ones in `kept`.
+    /// Starts serving scripts and, once they are verified, files: this release's from `brought`,
+    /// earlier ones from `kept`.
     pub fn open(&self, server: &Server, brought: &std::path::Path, kept: &std::path::Path) {
-        // Told once.
+        // Only the first call has an effect.
         let _ = self.0.set(server.clone());
         let (releases, brought, kept) = (server.releases.clone(), brought.to_owned(), kept.to_owned());
         tokio::task::spawn_blocking(move || {
@@ -63,13 +64,13 @@ impl BootPages {
     }
 }
 
-/// An answer to a machine or to whoever looks why it does not boot: one line.
+/// A one-line error response.
 fn refused(status: StatusCode, why: &str) -> Response {
     (status, [(header::CACHE_CONTROL, "no-store")], format!("{why}\n")).into_response()
 }
 
-/// A relay hands out nothing, so that no DHCP server or balancer comes to depend on one: whoever
-/// took it over would be root on those machines.
+/// A relay serves no boot files, so that no DHCP server or load balancer comes to rely on one. An
+/// attacker who controlled the relay would be root on the machines that boot from it.
 async fn voters_only(State(pages): State<BootPages>, request: Request, next: Next) -> Response {
     if pages.0.get().is_some_and(|server| !server.identity.peer().votes) {
         return refused(StatusCode::SERVICE_UNAVAILABLE, "this server is a relay: machines boot from voters only");
@@ -140,8 +141,8 @@ async fn file(
     }
 }
 
-/// What boot loaders call an architecture, by Linux's name. iPXE and GRUB say `i386` on every
-/// machine that starts by BIOS, and none that runs Kubernetes has 32 bits.
+/// Maps a boot loader's architecture name to Linux's. iPXE and GRUB report `i386` on every BIOS
+/// machine, but no Kubernetes node is 32-bit.
 fn own_name(file: &str) -> String {
     file.replace("i386", "x86_64").replace("amd64", "x86_64").replace("arm64", "aarch64")
 }

@@ -49,7 +49,7 @@ pub struct Config {
     pub seal: Seal,
     /// What is logged and how.
     pub log: Log,
-    /// Where all that was read from, if somebody named the file.
+    /// The settings file, if one was named explicitly.
     #[serde(skip)]
     pub file: Option<PathBuf>,
 }
@@ -58,8 +58,8 @@ pub struct Config {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Server {
-    /// Its number among the servers of the fleet, which the fleet gives it and its data directory
-    /// remembers; if it is written out, a start with another one is refused.
+    /// Its id among the fleet's servers. The fleet assigns it and the data directory stores it. If
+    /// it is set here, a start with a different id is refused.
     pub id: Option<NonZeroU64>,
     /// Its log and snapshots.
     pub data_dir: PathBuf,
@@ -78,8 +78,8 @@ pub struct Server {
     /// `HOST:PORT` of every server's operator listener, as written into contexts; empty: only this
     /// one.
     pub operator_urls: Vec<String>,
-    /// `HOST:PORT` of other servers' peer listeners, for the day on which all moved at once: see
-    /// [`crate::peers::whereabouts`].
+    /// `HOST:PORT` of other servers' peer listeners. Needed only if all servers have moved at once:
+    /// see [`crate::peers::addresses`].
     pub peer_addresses: Vec<String>,
     /// How long a server must have kept up with the leader before it gets the data keys and its
     /// vote.
@@ -123,8 +123,8 @@ pub struct Seal {
     /// ([`Config::seal_path`]); the credential named `seal-key` for `credential`; the credential
     /// `seal-passphrase` or a question on the terminal for `passphrase`.
     pub path: Option<PathBuf>,
-    /// While the seal key is changed: the file with the one before, of the same kind. A start puts
-    /// what is under it under the present one and says when it may go.
+    /// The file with the previous seal key, of the same kind, during a key change. At startup the
+    /// server re-wraps its keys with the current one, and logs when this file can be removed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub previous: Option<PathBuf>,
 }
@@ -180,7 +180,7 @@ impl Default for Server {
             node_urls: Vec::new(),
             operator_urls: Vec::new(),
             peer_addresses: Vec::new(),
-            // Vault's own, and three times what a slow disk or a restart takes.
+            // The same as Vault's default, and three times what a slow disk or a restart takes.
             promote_after: Span::seconds(10),
         }
     }
@@ -205,8 +205,8 @@ impl Default for Log {
 }
 
 impl Config {
-    /// The settings in force: those of `file`, or of [`DEFAULT_FILE`] if that exists, under those
-    /// of this process' environment.
+    /// The effective settings: those of `file`, or of [`DEFAULT_FILE`] if it exists, overridden by
+    /// environment variables.
     ///
     /// # Errors
     /// [`ConfigError`], which names the file, the line and the key or the variable.
@@ -220,8 +220,8 @@ impl Config {
         config.overridden_by(process_variable)
     }
 
-    /// What starts a server with these settings: by hand, or as a unit where systemd runs this
-    /// process, too.
+    /// The command that starts a server with these settings. It is a `systemctl` command if this
+    /// process runs under systemd and no file was named.
     #[must_use]
     pub fn start_command(&self) -> String {
         match &self.file {
@@ -275,7 +275,7 @@ impl Config {
         Ok(config)
     }
 
-    /// These settings with those variables over them that are set and not empty.
+    /// Overrides these settings with the environment variables that are set and not empty.
     ///
     /// # Errors
     /// [`ConfigError::Variable`] for a value that does not fit.
@@ -332,17 +332,15 @@ impl Config {
         })
     }
 
-    /// All settings as a file that [`Config::parse`] reads back as these, each with a word on what
-    /// it is.
+    /// All settings as a commented file that [`Config::parse`] reads back unchanged.
     pub fn print(&self) -> String {
         print::print(self)
     }
 }
 
 impl Server {
-    /// The host that others are told: `advertise`, or the address it listens on, or, when it
-    /// listens on all, the address that the machine would speak from to the outside; loopback on a
-    /// machine without a route.
+    /// The host that others are told: `advertise`, or else the listen address. If that is
+    /// unspecified, the source address of the default route, or loopback if there is no route.
     pub fn advertised_host(&self) -> String {
         if let Some(host) = &self.advertise {
             return host.clone();

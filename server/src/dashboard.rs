@@ -1,10 +1,10 @@
-//! The fleet's pages from this server, for operators' other devices. `muster_cli::dashboard`
-//! renders them; here is who has signed in.
+//! Serves the dashboard to operators' browsers. `muster_cli::dashboard` renders the pages; this
+//! module tracks who is signed in.
 //!
-//! Whoever has is that operator and nothing more: each call comes from [`Inside`] as theirs, and
-//! passes all that a call from outside passes. One copy of the records serves everybody. It is read
-//! with the rights of somebody who is signed in, from the first who comes until the last who
-//! leaves.
+//! A signed-in browser has exactly its operator's rights: each call goes through [`Inside`] as that
+//! operator, and passes the same checks as an external call. All browsers share one copy of the
+//! records. It is kept up to date with the rights of a signed-in operator, for as long as anybody
+//! is signed in.
 
 use std::{
     net::{IpAddr, Ipv4Addr},
@@ -49,7 +49,7 @@ use crate::{
 
 /// How long a browser stays signed in: a day at work.
 const SESSION_LIVES: Duration = Duration::from_secs(8 * 3600);
-/// Browsers that are signed in; the one whose time ends first gives way.
+/// Maximum signed-in browsers. Beyond that, the session that expires first is dropped.
 const SESSIONS_MAX: usize = 256;
 /// The type of an answer that lasts for as long as a page is open.
 const EVENTS: &str = "text/event-stream";
@@ -65,9 +65,9 @@ struct Inner {
     /// This server's own name in what people read.
     url: Uri,
     site: Site,
-    /// Where sessions of the client live, each of which belongs to one thread.
+    /// The thread for client sessions, which are not `Send`.
     thread: LocalPoolHandle,
-    // Held for an operation of a map, never over an await.
+    // Locked only for a map operation, never across an await.
     signed_in: Mutex<SignedIn>,
 }
 
@@ -83,7 +83,7 @@ struct Browser {
     actions: Actions,
     board: Arc<OpenBoard>,
     over: CancellationToken,
-    /// With the browser ends what its pages hear.
+    /// Ends the browser's event streams when this record is dropped.
     _over: DropGuard,
 }
 
@@ -99,8 +99,8 @@ impl Drop for OpenBoard {
     }
 }
 
-/// Answers on connections whose handshake is done, which `incoming` bounds, until it ends or
-/// `shutdown`.
+/// Serves the connections from `incoming` until it ends, or until `shutdown`. `incoming` does the
+/// handshakes and limits their number.
 pub async fn serve<S>(incoming: impl Stream<Item = (S, IpAddr)> + Unpin, desk: Desk, shutdown: CancellationToken)
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
@@ -108,7 +108,7 @@ where
     connection::serve(incoming, router(desk).layer(from_fn(hold)), shutdown).await;
 }
 
-/// What an open page hears of changes outlives the time that a connection has for its requests.
+/// Exempts a page's event stream from the normal lifetime of a connection.
 async fn hold(request: Request, next: Next) -> Response {
     let download = request.extensions().get::<Download>().cloned();
     let answer = next.run(request).await;
@@ -131,8 +131,8 @@ impl Desk {
             site: Site {
                 scheme: "https://",
                 hosts: Vec::new(),
-                // Browsers take this prefix as an order: from here alone, over TLS, for all of this
-                // host.
+                // With this prefix, browsers accept the cookie only from this host, over TLS, and
+                // for the whole host.
                 cookie: "__Host-muster".to_owned(),
                 attributes: "; Secure; HttpOnly; SameSite=Strict; Path=/".to_owned(),
                 command: "muster dashboard --link",
@@ -171,14 +171,14 @@ impl Desk {
         let key = Digest(*operator.spki_fingerprint.as_bytes());
         let reason = timeout(lives, until_revoked(&self.0.server, operator.spiffe.id(), &key));
         let _ = over.run_until_cancelled(reason).await;
-        // At once: whoever holds this sees nobody whose time is over.
+        // Cancel and remove under one lock, so that nobody sees an ended session.
         let mut signed_in = self.signed_in();
         over.cancel();
         signed_in.browsers.retain(|browser| !browser.over.is_cancelled());
     }
 
-    /// The records, kept up to date with the rights of one of those who are signed in, then of
-    /// another one.
+    /// Opens the shared records. They are followed with the rights of one signed-in operator; when
+    /// that session ends, another takes over.
     fn open_board(&self) -> OpenBoard {
         let (board, desk) = (Board::default(), Arc::downgrade(&self.0));
         let followed = board.clone();
@@ -190,7 +190,8 @@ impl Desk {
         OpenBoard { board, follows }
     }
 
-    /// The fleet as somebody calls it who is signed in, and what is cancelled when that is over.
+    /// A client with the rights of some signed-in operator, and the token that is cancelled when
+    /// that session ends.
     fn of_somebody(&self) -> Option<(Fleet, CancellationToken)> {
         let signed_in = self.signed_in();
         let Browser { channel, over, .. } = signed_in.browsers.all().next()?;

@@ -1,9 +1,9 @@
 //! Discovery files over HTTPS, for `kubeadm join --discovery-file https://…` on machines without an
 //! agent.
 //!
-//! Who asks shows nothing, and gets what `cluster-info` says; or shows a token of a join line as
-//! user and password, and gets the file with this token. Whoever serves it is verified by the
-//! asking machine with its own trust store: kubeadm knows no other way.
+//! An anonymous caller gets the contents of `cluster-info`. A caller that presents a join line's
+//! token as user and password gets the file with that token. The machine verifies this server with
+//! its own trust store; kubeadm supports nothing else.
 //!
 //! Absent on purpose: anything that changes something, lists something, or tells a wrong cluster
 //! from a wrong token; a log of who asks for what (a token that was used is in the events).
@@ -38,8 +38,8 @@ use crate::{
 };
 use muster_kubeadm::token::BootstrapToken;
 
-/// Answers on connections whose handshake is done, which `incoming` bounds, until it ends or
-/// `shutdown`.
+/// Serves the connections from `incoming` until it ends, or until `shutdown`. `incoming` does the
+/// handshakes and limits their number.
 pub async fn serve<S>(
     incoming: impl Stream<Item = (S, IpAddr)> + Unpin,
     files: DiscoveryFiles,
@@ -112,14 +112,14 @@ fn refused(why: &NoFile) -> Response {
     said(status, &sentence)
 }
 
-/// A sentence for people, in a form that kubeadm repeats: it takes whatever comes, with whatever
-/// status, for a kubeconfig, and says no more than that it knows no object of this kind.
+/// An error message in a form that kubeadm prints. kubeadm parses any response as a kubeconfig,
+/// whatever the status, and reports only an unknown `kind`. So the message is put there.
 fn said(status: StatusCode, sentence: &str) -> Response {
     let kind = serde_json::Value::from(format!("muster: {sentence}"));
     closing(status, format!("apiVersion: v1\nkind: {kind}\n"))
 }
 
-/// One request a connection: whoever guesses pays a handshake for each.
+/// Closes the connection after the response, so that each guess costs a handshake.
 fn closing(status: StatusCode, body: String) -> Response {
     let headers = [
         (header::CONTENT_TYPE, "application/yaml; charset=utf-8"),

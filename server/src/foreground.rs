@@ -1,4 +1,4 @@
-//! `muster serve`: a server in the foreground, with words for whoever started it.
+//! `muster serve`: runs a server in the foreground, with messages for the person who started it.
 
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
@@ -33,8 +33,7 @@ pub async fn run(args: ServeArgs) -> anyhow::Result<()> {
 
 #[expect(clippy::disallowed_methods, reason = "a second signal means now, without the grace that the first one gives")]
 fn stop_on_signal(shutdown: CancellationToken) -> anyhow::Result<impl Future<Output = ()>> {
-    // Once somebody listens for it, SIGHUP ends nobody: a server outlives the terminal that it was
-    // started in.
+    // Installing a handler disables SIGHUP's default action, so the server outlives its terminal.
     drop(signal(SignalKind::hangup())?);
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     Ok(async move {
@@ -54,7 +53,7 @@ fn stop_on_signal(shutdown: CancellationToken) -> anyhow::Result<impl Future<Out
 
 #[derive(Default)]
 struct Words {
-    /// What was said last of the operator's context.
+    /// The last logged result of writing the operator's context.
     operator: Mutex<Option<Result<(), String>>>,
 }
 

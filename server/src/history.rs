@@ -1,10 +1,10 @@
-//! Events and the audit log from before the state's own: the state keeps the latest ten thousand
-//! events, on every server alike, and this server's disk the latest million, so that
-//! `muster events --since 90d` has an answer. Of the audit log it keeps all: `history/audit.rs`.
+//! Older events and audit records, on this server's disk. The state keeps the latest ten thousand
+//! events; the disk keeps the latest million, for queries like `muster events --since 90d`. The
+//! audit log is kept in full: `history/audit.rs`.
 //!
-//! Events are copies of what was committed, and nothing but that list rests on them. So they need
-//! no fsync of their own while the state still has them, a server that was off has a gap, and files
-//! that can't be read are put aside. sled keeps them; no other file names it.
+//! Events are copies of committed data, and only the event list depends on them. So they need no
+//! fsync while the state still has them, a server that was down has a gap, and unreadable files are
+//! moved aside. They are stored in sled, which no other module uses.
 
 mod audit;
 
@@ -23,29 +23,28 @@ use crate::ledger::Ledger;
 
 /// Events that are kept: at a few hundred bytes each some hundred MiB at most.
 const KEPT_MAX: u64 = 1_000_000;
-/// Between two looks at what is new. The state keeps ten thousand, which is more than a second of
-/// the greatest load.
+/// The polling interval. The state keeps ten thousand events, more than one second at peak load.
 const LOOK: Duration = Duration::from_secs(1);
-/// So many new ones are written at once, or those of a minute.
+/// New events are written once there are this many, or after a minute.
 const ENOUGH: u64 = 2_048;
 const LOOKS_MAX: u32 = 60;
-/// Events that are read from the state at once: applying waits for readers.
+/// Events per read from the state. A reader blocks the applying of entries.
 const PAGE: usize = 256;
-/// Events in one value: each value that sled takes costs it as much as many of them.
+/// Events per sled value. sled's overhead for a value costs as much as many events.
 const TOGETHER: usize = 64;
 /// sled's page cache, in bytes. Old events are seldom read.
 const CACHE_BYTES: u64 = 1024 * 1024;
 
 /// The events on this server's disk; without a disk there are none. Cheap to clone.
 ///
-/// A value holds some that follow each other, and its key is the sequence of the last one.
+/// Each value holds consecutive events, and its key is the sequence number of the last one.
 #[derive(Clone, Debug, Default)]
 pub struct History(Option<Arc<HistoryStore>>);
 
 #[derive(Debug)]
 struct HistoryStore {
     directory: PathBuf,
-    /// None after an error of the disk, until they are opened anew.
+    /// `None` after a disk error, until the files are reopened.
     files: Mutex<Option<Files>>,
 }
 
@@ -63,7 +62,7 @@ impl Files {
     }
 }
 
-/// Whether the disk refuses, and not what is on it.
+/// Whether the error comes from the disk itself, not from corrupt data.
 fn is_of_disk(error: &::sled::Error) -> bool {
     use ErrorKind::{PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull};
     let ::sled::Error::Io(error) = error else { return false };
@@ -77,8 +76,8 @@ pub fn directory(data_directory: &Path, fleet: &str) -> PathBuf {
 }
 
 impl History {
-    /// Opens what lies in `directory`. What can't be read is put aside, and the log says so: no
-    /// server stays down for it. Where the disk refuses, it is tried again with each later call.
+    /// Opens the history in `directory`. Unreadable data is moved aside and logged, so that it
+    /// cannot prevent a start. After a disk error, each later call tries to open it again.
     #[must_use]
     pub fn open(directory: &Path) -> Self {
         let opened = match Files::open(directory) {
@@ -96,8 +95,8 @@ impl History {
         Self(Some(Arc::new(HistoryStore { directory: directory.to_owned(), files: Mutex::new(opened.ok()) })))
     }
 
-    /// Works with the files. After one error of the disk sled 0.34.7 refuses everything, also when
-    /// the disk is well again; so they are opened anew by the next call.
+    /// Runs `work` on the files. After one disk error, sled 0.34.7 fails every call even when the
+    /// disk has recovered, so the next call reopens them.
     fn with<T: Default>(&self, work: impl FnOnce(&Files) -> Result<T, ::sled::Error>) -> Result<T, ::sled::Error> {
         let Some(HistoryStore { directory, files }) = self.0.as_deref() else { return Ok(T::default()) };
         let lock = || files.lock().unwrap_or_else(PoisonError::into_inner);
@@ -137,7 +136,7 @@ impl History {
         let Some(last) = events.last() else { return Ok(()) };
         let mut batch = ::sled::Batch::default();
         for together in events.chunks(TOGETHER) {
-            // Records are what snapshots hold, so they have a JSON.
+            // Cannot fail: events are also serialised in snapshots.
             let value = serde_json::to_vec(together).unwrap_or_default();
             batch.insert(&key(together.last().map_or(0, |event| event.sequence)), value);
         }

@@ -36,9 +36,9 @@ const UNITS: [&str; 3] = [
     "/lib/systemd/system/muster.service",
 ];
 
-/// Looks at this host as a server's, unless it is an operator's own machine: who has a context, and
-/// no data of a server, is not about to start one. Installed packages, their settings and units say
-/// nothing: they are on both.
+/// Inspects this host as a server's, unless it is an operator's workstation, with a context but no
+/// server data. Installed packages, settings and units are not used to decide that, since both
+/// kinds of host have them.
 pub fn look(args: &DoctorArgs, has_context: bool) -> HostLook {
     look_with(Config::load(args.settings.as_deref()), args, has_context)
 }
@@ -102,7 +102,7 @@ fn sealed(config: &Config) -> Checked {
     opened.err().map_or(Ok(None), checked)
 }
 
-/// What an error says of this host. Where this user may not look, it says nothing of that.
+/// Turns an error into a finding. A permission error means that the check could not be made.
 fn checked(error: anyhow::Error) -> Checked {
     let text = format!("{error:#}");
     if is_denied(error.as_ref()) { Err(format!("{text}; {AS_SERVER}")) } else { Ok(Some(text)) }
@@ -119,7 +119,7 @@ fn is_denied(error: &(dyn Error + 'static)) -> bool {
 fn missing_credential(unit: &str) -> Option<PathBuf> {
     let path = unit.lines().find_map(|line| line.strip_prefix("LoadCredentialEncrypted=seal-key:"))?;
     let path = PathBuf::from(path.trim());
-    // Who may not look does not know.
+    // A permission error does not prove that the file is missing.
     matches!(path.try_exists(), Ok(false)).then_some(path)
 }
 

@@ -1,4 +1,4 @@
-//! Who this server is, as its own disk remembers it from the first start on.
+//! This server's identity, as stored on its own disk since the first start.
 //!
 //! ```text
 //! <data directory>/
@@ -7,8 +7,8 @@
 //!   member            which server of which fleet this host is: what is left when the data directory was wiped
 //! ```
 //!
-//! Reading order: this file (what is remembered), [`keys`] (the private halves), [`seal_key`]
-//! (where the seal key comes from), [`marker`] (the word outside of the data directory).
+//! Reading order: this file (what is stored), [`keys`] (the private keys), [`seal_key`] (where the
+//! seal key comes from), [`marker`] (the file outside the data directory).
 //!
 //! Absent on purpose: what the fleet knows of this server; that is in the replicated state.
 
@@ -35,15 +35,15 @@ use keys::IdentityKey;
 const FILE: &str = "identity.json";
 /// Layout of the file; first release, 2026-11.
 const FORMAT: u32 = 1;
-/// What the two private keys are kept as.
+/// The `kind` with which each private key is wrapped.
 const IDENTITY_KEY: &str = "server-identity-key";
 const SEALING_KEY: &str = "server-sealing-key";
 
-/// What a server is remembered to be.
+/// This server's membership, as stored on its disk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum MembershipStatus {
-    /// It founds a fleet, and did not get to the end of it yet.
+    /// It is founding a fleet, and has not finished yet.
     Founder,
     /// It asked to join a fleet, and was not let in yet.
     Applicant,
@@ -192,7 +192,7 @@ impl Identity {
         self.stored.fingerprint
     }
 
-    /// Remembers another standing. After a crash it is the old one or this one.
+    /// Stores a new membership status. The write is atomic.
     ///
     /// # Errors
     /// If the disk refuses; the file is then as it was.
@@ -201,7 +201,7 @@ impl Identity {
         self.write().inspect_err(|_| self.stored.standing = before)
     }
 
-    /// Keeps the same private keys under another seal key from now on.
+    /// Re-wraps the same private keys with another seal key.
     ///
     /// # Errors
     /// If the system has no randomness or the disk refuses; the file is then as it was.
@@ -240,12 +240,12 @@ impl WrappedKeys {
     }
 }
 
-/// The private halves. They never leave the server.
+/// The private keys. They never leave the server.
 #[derive(Debug)]
 pub struct Private {
     /// Proves who it is.
     pub identity: IdentityKey,
-    /// Open what is meant for it alone.
+    /// The keys that decrypt what is sealed to this server.
     pub own: OwnKeys,
 }
 

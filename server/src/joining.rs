@@ -1,9 +1,9 @@
-//! `muster server join`: this host asks to become one of a fleet's servers, and waits for an
-//! operator. What it made and was given is on disk before anybody hears of it, so the same command
-//! goes on after an interruption, with the same keys.
+//! `muster server join`: this host asks to become a server of a fleet, and waits for an operator's
+//! approval. Keys and results are saved to disk before they are reported, so after an interruption
+//! the same command continues with the same keys.
 //!
-//! Reading order: this file (the host's side), `room` (what lies in the data directory before),
-//! [`conversation`] (the wire's; a member renews its certificate by it, too).
+//! Reading order: this file (the host's side), `room` (checks the existing data directory),
+//! [`conversation`] (the protocol, which members also use to renew their certificates).
 
 pub mod conversation;
 mod room;
@@ -41,7 +41,7 @@ const ENROLMENT_PORT: u16 = 9443;
 const TOKEN_FILE_MAX: u64 = 4096;
 /// Before the second try; doubled with each further one.
 const PAUSE_FIRST: Duration = Duration::from_millis(500);
-/// Never longer: an approval is noticed soon after the fleet is back.
+/// The longest pause, so that an approval is noticed soon after the fleet is reachable again.
 const PAUSE_LONGEST: Duration = Duration::from_secs(10);
 
 /// Asks, waits, and leaves a data directory with which `muster serve` runs as a member.
@@ -74,7 +74,7 @@ pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
     let membership = until_admitted(&applicant, &urls).await?;
     let (marker, before) = (Marker::of(&membership), Marker::read(&marker::path(&config)));
     identity.remember(MembershipStatus::Member(membership))?;
-    // The marker itself is replaced by the first start, when there is a log to be missed.
+    // The marker is replaced only at the first start, once there is a log whose loss it can detect.
     eprintln!("This is {marker} now; its certificate is in {}.", config.server.data_dir.display());
     if let Some(before) = before.filter(|before| before.fleet == marker.fleet) {
         eprintln!("It was server {0} before. If that is still listed: muster server remove {0}", before.server);
@@ -103,7 +103,7 @@ fn prepare(config: &Config) -> anyhow::Result<(Identity, Private)> {
     }
 }
 
-/// One server after the other, for as long as it takes an operator to decide.
+/// Asks the servers in turn until an operator has decided.
 async fn until_admitted(applicant: &Applicant<'_>, urls: &[Uri]) -> anyhow::Result<crate::identity::Membership> {
     let (mut told, mut pause) = (String::new(), PAUSE_FIRST);
     let own = applicant.key.fingerprint().to_string();
@@ -118,7 +118,7 @@ async fn until_admitted(applicant: &Applicant<'_>, urls: &[Uri]) -> anyhow::Resu
             Err(err) if err.is_retryable() => tell(&mut told, format!("{err}; trying on")),
             Err(err) => return Err(failure(err).into()),
         }
-        // It was heard, so the next try is no burden.
+        // The server accepted the request, so reset the back-off.
         pause = if asked { PAUSE_FIRST } else { (pause * 2).min(PAUSE_LONGEST) };
         tokio::time::sleep(pause).await;
     }
@@ -137,7 +137,7 @@ fn words(seen: &Pending, own: &str) -> String {
     )
 }
 
-/// Says something once, however often it is so.
+/// Prints a message unless it equals the previous one.
 fn tell(told: &mut String, words: String) {
     if *told != words {
         eprintln!("{words}");
@@ -159,8 +159,7 @@ fn failure(error: JoinError) -> Failure {
     }
 }
 
-/// What others will be told of this server; they can't be told of a port that changes with each
-/// start.
+/// The addresses that this server announces. Its ports must be fixed, since others store them.
 fn places(config: &Config) -> anyhow::Result<ServerAddresses> {
     let ports = config.server.ports;
     if [ports.enrolment, ports.nodes, ports.operators, ports.peers].contains(&0) {

@@ -1,20 +1,19 @@
-//! The leader's link to the API of each linked cluster, and the only code that names `kube`; and
-//! its look at their etcd.
+//! The leader's link to the API server and the etcd of each linked cluster. The only code that uses
+//! `kube`.
 //!
-//! One link per cluster, held by the leader alone, in its term alone (`task`). It certifies itself
-//! for an hour with the cluster's own authority, or shows what the kubeconfig of a cluster that was
-//! brought in holds (`survey` looks at one before, and `rights` installs what joining nodes need
-//! there), connects to the endpoint or else to a joined control plane (`transport`), and then does
-//! three things until something goes wrong (`link`): it makes and deletes bootstrap tokens
-//! (`tokens`, `signatures`) and sees whether they are there (`compare`), decides upon certificate
-//! requests (`requests`, `claim`) and passes on what Nodes say (`nodes`). What goes wrong becomes a
-//! word of a closed list (`trouble`), which the cluster's record shows, and a pause that grows.
-//! Beside it, and without it, the leader looks at the cluster's etcd and takes out of it what is
-//! decided (`etcd`).
+//! There is one link per cluster, held only by the leader and only during its term (`task`). The
+//! link authenticates with a one-hour certificate from the cluster's own CA, or with the kubeconfig
+//! of an imported cluster (`survey` inspects such a cluster first, and `rights` installs the RBAC
+//! that joining nodes need). It connects to the endpoint, or else to a joined control plane
+//! (`transport`). Until an error occurs (`link`), it creates, deletes and checks bootstrap tokens
+//! (`tokens`, `signatures`, `compare`), decides on certificate requests (`requests`, `claim`), and
+//! records the status of Nodes (`nodes`). An error is classified (`trouble`), shown in the
+//! cluster's record, and followed by a growing back-off. Independently of the link, the leader
+//! monitors the cluster's etcd and removes members as decided in the log (`etcd`).
 //!
-//! Everything is decided in the log and done after, so that it is safe when done twice or late:
-//! Kubernetes knows nothing of terms. What is not finished is found again by the next link, because
-//! each begins with a list. No answer is believed to have an end (`bounded`).
+//! Every action is decided in the log first and carried out afterwards, and is safe to repeat or to
+//! run late, because Kubernetes knows nothing of Raft terms. Each link begins with a list, so it
+//! finds what the previous one left unfinished. The size of every response is limited (`bounded`).
 //!
 //! Absent on purpose: reading Secrets; a cache that outlives a connection; anything for detached
 //! clusters.
@@ -46,7 +45,7 @@ use muster_state::{Change, ClusterId};
 pub use survey::{confirm_endpoint, survey};
 pub use task::run;
 
-/// Whether a change is one of that cluster's record.
+/// A filter for changes to that cluster's record.
 fn of_cluster(id: &ClusterId) -> impl Fn(&Change) -> bool + Send + use<> {
     let id = id.clone();
     move |change| matches!(change, Change::Cluster(changed) if *changed == id)

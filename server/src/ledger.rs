@@ -27,9 +27,8 @@ use muster_storage::process;
 
 pub use muster_consensus::{Checkpoint, Margin, Member, MembershipError, Peer, ReadError, Role, Status};
 
-/// How long a command may wait for its reply. Longer than a fail-over, and shorter than a client
-/// waits before it goes to another server, so that it hears that there is no leader and not
-/// nothing.
+/// How long a command may wait for its reply. It is longer than a fail-over and shorter than a
+/// client's timeout, so that the client is told that there is no leader instead of hearing nothing.
 const PROPOSE_WITHIN: Duration = Duration::from_secs(5);
 
 /// How long a read waits for a majority, for the same reasons.
@@ -68,7 +67,7 @@ impl ProposeError {
         matches!(self, Self::Consensus(muster_consensus::ProposeError::Fenced))
     }
 
-    /// The closed word for clients.
+    /// The reason for clients, one of a fixed set of words.
     pub fn word(&self) -> &'static str {
         match self {
             Self::Refused(refusal) => refusal.word(),
@@ -92,8 +91,8 @@ impl Ledger {
         Self { consensus, watches, confirmed: Confirmed::default(), fence: None }
     }
 
-    /// The same for work that only the leader of the term does: what it proposes is carried out in
-    /// that term or not at all.
+    /// A ledger for the leader's work in `term`. Its commands are carried out in that term or not
+    /// at all.
     #[must_use]
     pub fn as_leader(&self, term: u64) -> Self {
         Self { fence: Some(term), ..self.clone() }
@@ -104,7 +103,8 @@ impl Ledger {
         self.carry_out(None, command).await
     }
 
-    /// Carries out a command for a caller whose retries are answered once and done once.
+    /// Carries out a caller's command idempotently: a retry gets the same reply and is not executed
+    /// again.
     pub async fn propose_for<V: TypedCommand>(&self, request: Request, command: V) -> Result<V::Reply, ProposeError> {
         self.carry_out(Some(request), command).await
     }
@@ -133,8 +133,8 @@ impl Ledger {
     async fn carry_out<V: TypedCommand>(&self, request: Option<Request>, command: V) -> Result<V::Reply, ProposeError> {
         let id = request.as_ref().map(|request| request.id.clone()).unwrap_or_default();
         let reply = self.submit(CommandEnvelope { request, command: command.into() }).await?;
-        // A stored reply of another command comes back when a request id is used for two commands
-        // with the same body.
+        // The reply has the wrong type if one request id was used for two different commands with
+        // the same body.
         Ok(V::reply(reply).ok_or(Refusal::RequestReused(id))?)
     }
 
@@ -173,20 +173,20 @@ impl Ledger {
         Ok(read)
     }
 
-    /// Watches changes for which `concerns` holds, from now on: nobody is woken for others. To miss
-    /// nothing, watch first and read after.
+    /// Watches the changes for which `concerns` holds, from now on. Other changes do not wake the
+    /// watcher. To miss nothing, watch first and read after.
     pub fn watch(&self, concerns: impl Fn(&Change) -> bool + Send + 'static) -> Watch {
         Watch { changes: self.consensus.watch(concerns) }
     }
 
-    /// Watches one node from now on, at the cost of its own changes and those of the servers. To
-    /// miss nothing, watch first and read after.
+    /// Watches one node from now on. Only changes of that node and of the servers wake the watcher.
+    /// To miss nothing, watch first and read after.
     pub fn watch_node(&self, id: &NodeId) -> NodeWatch {
         self.watches.watch(id.clone())
     }
 
-    /// Watches the fleet's own records, its operators among them, from now on, at the cost of their
-    /// changes alone. After the server has stopped nothing changes any more, and nobody is woken.
+    /// Watches the fleet's own records, including its operators, from now on. Only their changes
+    /// wake the watcher. After the server has stopped, it is never woken.
     pub fn watch_fleet(&self) -> watch::Receiver<()> {
         self.watches.watch_fleet()
     }

@@ -1,7 +1,7 @@
 //! Logs: to standard error only, as readable lines or as one flat JSON object per line.
 //!
-//! Absent on purpose: files and rotation (the service manager's work), and any scrubbing. Secrets
-//! are types that cannot be printed; a filter here would only hide that one was handed over.
+//! Absent on purpose: files and rotation (the service manager's work), and scrubbing. Secrets have
+//! types that cannot be printed; a filter here would only hide a leak.
 
 mod json;
 
@@ -20,12 +20,14 @@ use tracing_subscriber::{EnvFilter, Registry};
 use crate::config::{Log, LogFormat};
 use crate::web::traces::{self, Traces};
 
-/// openraft repeats several times a second that a peer is not reached, for as long as it is not.
-/// Muster says once what matters of that. sled 0.34.7 logs while a thread ends, when
-/// tracing-subscriber 0.3.23 has nothing left to write a line with, and panics: at level trace that
-/// ended a server that was stopping. OpenTelemetry repeats each span that no collector took.
-/// kube-client 5.0.0 writes every answer that it can't read, whole, so that a cluster could write
-/// what it likes, and as much.
+/// Log targets that are silenced by default:
+///
+/// - openraft logs an unreachable peer several times a second. Muster logs that once.
+/// - sled 0.34.7 logs while a thread exits, which makes tracing-subscriber 0.3.23 panic. At level
+///   trace that crashed a stopping server.
+/// - OpenTelemetry logs every span that it cannot export.
+/// - kube-client 5.0.0 logs unreadable responses whole, so a cluster could write anything to the
+///   log.
 const QUIET: &str = "openraft=off,sled=info,opentelemetry=off,kube_client=off";
 
 /// Why logging could not start.
@@ -70,8 +72,8 @@ pub fn start(log: &Log, traces: Option<&Traces>) -> Result<(), LoggingError> {
     let subscriber = subscriber(log, io::stderr)?;
     let started = match traces {
         Some(traces) => subscriber.with(traces.layer()).try_init(),
-        // Not `with(None)`: beside a filtered layer it has tracing-subscriber 0.3.23 make every
-        // span, for nobody.
+        // Not `with(None)`: next to a filtered layer, that makes tracing-subscriber 0.3.23 create
+        // every span needlessly.
         None => subscriber.try_init(),
     };
     started.map_err(LoggingError::from)
@@ -84,7 +86,7 @@ fn subscriber<W>(
 where
     W: for<'a> MakeWriter<'a> + Clone + Send + Sync + 'static,
 {
-    // What follows takes its place if it names the same target.
+    // A later directive for the same target overrides an earlier one.
     let filter = EnvFilter::builder()
         .parse(format!("{QUIET},{}=off,{}", traces::TARGET, log.level))
         .map_err(|source| LoggingError::Level { level: log.level.clone(), source })?;
@@ -98,8 +100,8 @@ where
     Ok(tracing_subscriber::registry().with(layer.with_filter(filter)))
 }
 
-/// A line for each event: what others have said is in many of them, and its line ends must not
-/// begin another one.
+/// Writes each event as one line. Events often quote foreign text, whose line breaks must not start
+/// a new log line.
 struct OneLine<F>(F);
 
 impl<S, N, F> FormatEvent<S, N> for OneLine<F>

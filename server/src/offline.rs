@@ -1,5 +1,5 @@
-//! Work on the disk of a server that does not run: `muster storage`, `muster restore`. The data
-//! directory's lock says whether it does.
+//! Commands that work on a stopped server's disk: `muster storage` and `muster restore`. The data
+//! directory's lock ensures that the server is stopped.
 
 mod lead_alone;
 mod restore;
@@ -30,8 +30,8 @@ pub async fn storage(command: StorageCommand) -> anyhow::Result<()> {
     }
 }
 
-/// Seals everything that the server has to that key. No log decides on it: whoever has this disk
-/// and its seal key has all of that already.
+/// Seals a backup of this server to `public`. No approval through the log is needed: whoever has
+/// the disk and its seal key already has all the data.
 ///
 /// # Errors
 /// Those of [`Survivor::open`].

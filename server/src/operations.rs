@@ -72,17 +72,17 @@ pub struct Server {
     pub id: u64,
     /// SPIFFE id of this server, named in audit records.
     pub spiffe: String,
-    /// What this server shows and signs with.
+    /// This server's certificate and key, for TLS and for signing.
     pub identity: Arc<IdentityCell>,
-    /// The replicated truth.
+    /// The replicated state, and the way to change it.
     pub ledger: Ledger,
-    /// Events from before the state's own.
+    /// Older events and audit records, which the state no longer holds.
     pub history: History,
     /// The public half of the fleet's authorities.
     pub anchors: CurrentAnchors,
     /// The fleet's keys; only a voter has them.
     pub keyring: Keyring,
-    /// Which start of this server it is, as its data directory counts them.
+    /// This server's generation: how often it has started on its data directory.
     pub start: u64,
     /// Agents attached here.
     pub sessions: Sessions,
@@ -94,7 +94,7 @@ pub struct Server {
     pub releases: Releases,
     /// How operators sign in to its pages, if it serves them.
     pub sign_in: Option<Arc<SignIn>>,
-    /// Cancelled when this server stops: whoever holds a stream ends it then.
+    /// Cancelled when this server stops. Handlers of streams end them then.
     pub stopping: CancellationToken,
 }
 
@@ -110,7 +110,7 @@ impl Server {
         self.ledger.read(|state| self.places.boot_urls(state, self.id))
     }
 
-    /// Takes over the authorities that the state names.
+    /// Updates the trust anchors from the state.
     pub fn follow_authorities(&self) {
         let Some(fleet) = self.ledger.read(|state| state.fleet.clone()) else { return };
         match keyring::anchors(&fleet) {
@@ -126,8 +126,8 @@ impl Server {
         pin.map(|pin| pin.to_string()).unwrap_or_default()
     }
 
-    /// Whether machines take its word: it holds the fleet's keys, and its certificate says that it
-    /// votes.
+    /// Whether machines accept this server's instructions: it holds the fleet's keys and a voter's
+    /// certificate.
     pub fn speaks_to_machines(&self) -> bool {
         self.keys().is_ok() && self.identity.peer().votes
     }
@@ -148,7 +148,7 @@ impl Server {
 )]
 pub struct NotAVoter;
 
-/// Only the leader knows who answers and may step down, and it was not reached.
+/// The operation needs the leader, which could not be reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("only the leader knows this, and {}", leader.map_or_else(|| "there is none now".to_owned(), |id| format!("server {id} was not reached")))]
 pub struct NotHere {
@@ -188,7 +188,7 @@ pub enum OperationError {
     /// It was begun and did not end in time.
     #[error("{0}")]
     Timeout(String),
-    /// A fault of ours.
+    /// An internal error.
     #[error("internal error")]
     Internal(#[from] anyhow::Error),
 }

@@ -1,5 +1,5 @@
-//! Servers among themselves, on 9446: the wire of [`muster_consensus`], and what a relay asks of a
-//! voter.
+//! Communication between servers, on port 9446: the transport of [`muster_consensus`], and a
+//! relay's requests to a voter.
 //!
 //! ```text
 //! consensus ──> client ──> connection ──> dial ══ TLS ══> listener ──> service ──> consensus
@@ -37,13 +37,13 @@ pub use raft_access::RaftAccess;
 // For those who call over the wire and do not enter consensus.
 pub use muster_consensus::{Peer, ServerId, TransportError};
 
-/// Bytes of one message, either way. What is larger travels in pieces.
+/// Maximum bytes of one message, in either direction. Larger data is sent in chunks.
 pub const MESSAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// Bytes of entries in one message beyond which they go in several: at 1 MiB one message delays the
-/// next heartbeat by a tenth of a second on a line of 100 Mbit/s.
+/// Entries are split into several messages beyond this many bytes. At 100 Mbit/s, a message of 1
+/// MiB delays the next heartbeat by a tenth of a second.
 pub const APPEND_BYTES_MAX: usize = 1024 * 1024;
-/// The status by which a server tells another process that this one's start is over. Nothing else
-/// is answered with it.
+/// The status code that tells the caller that another process has replaced it under the same server
+/// id. It is used for nothing else.
 const START_IS_OVER: tonic::Code = tonic::Code::Aborted;
 /// Bytes of one piece of a snapshot.
 pub const CHUNK_BYTES_MAX: usize = 512 * 1024;

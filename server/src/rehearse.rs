@@ -1,7 +1,7 @@
-//! `muster rehearse`: machines by the thousand come from power on to Ready, and something goes
-//! wrong half-way. They run in this process; their servers are processes of their own, or those of
-//! a fleet that exists. Everything is real (sockets, TLS, Raft, disks, the agents' own loop,
-//! journal and enrolment) except the kubeadm call itself.
+//! `muster rehearse`: takes thousands of simulated machines from power-on to Ready, with a fault
+//! half-way. The machines run in this process; the servers are separate processes, or those of an
+//! existing fleet. Everything is real (sockets, TLS, Raft, disks, the agents' own loop, journal and
+//! enrolment) except the kubeadm call itself.
 
 mod fault;
 mod machines;
@@ -43,8 +43,8 @@ const FILES_BESIDE: u64 = 256;
 /// cores.
 const LIST_WITHIN: Duration = Duration::from_secs(120);
 
-/// Rehearses; an error unless every machine became Ready and nothing was lost. `fleet` is the way
-/// to one that exists.
+/// Runs a rehearsal. Fails unless every machine became Ready and nothing was lost. `fleet` is the
+/// context of an existing fleet to use.
 pub async fn run(args: RehearseArgs, fleet: Option<Context>) -> anyhow::Result<()> {
     let fault = fault_of(&args)?;
     crate::logging::start(&Log { level: "warn,openraft=error,muster_agent=error".into(), ..Log::default() }, None)?;
@@ -63,8 +63,8 @@ pub async fn run(args: RehearseArgs, fleet: Option<Context>) -> anyhow::Result<(
     outcome
 }
 
-/// What goes wrong, whether it was asked for or not. A leader's end needs servers of the
-/// rehearsal's own, and others that take over.
+/// The fault to inject: the requested one, or a default. Killing or freezing the leader needs at
+/// least three servers started by the rehearsal.
 fn fault_of(args: &RehearseArgs) -> Result<Fault, Failure> {
     let can_lose_leader = !args.on_fleet && args.servers >= 3;
     match args.fault {
@@ -92,7 +92,7 @@ fn allow_files_for(nodes: u32) -> anyhow::Result<()> {
     Ok(setrlimit(Resource::Nofile, rustix::process::Rlimit { current: limit.maximum, ..limit })?)
 }
 
-/// Ctrl-C, or whoever ends this process in order: its servers are to end with it.
+/// Waits for Ctrl-C or SIGTERM, so that the servers can be stopped with this process.
 async fn interrupted() {
     match (signal(SignalKind::interrupt()), signal(SignalKind::terminate())) {
         (Ok(mut interrupt), Ok(mut terminate)) => {
@@ -101,7 +101,7 @@ async fn interrupted() {
                 _ = terminate.recv() => {}
             }
         }
-        // Without signals nothing can interrupt us but the end.
+        // If the handlers cannot be installed, wait forever.
         _ => std::future::pending().await,
     }
 }
@@ -132,7 +132,7 @@ async fn on_own_servers(
     }
 }
 
-/// In a cluster of its own, which does not outlive the rehearsal.
+/// Rehearses on an existing fleet, in a temporary cluster.
 async fn on_fleet(
     args: &RehearseArgs,
     fault: Fault,
@@ -217,7 +217,7 @@ async fn nodes(session: &Session, cluster: &str) -> anyhow::Result<Vec<Node>> {
 fn spec(cluster: &str, args: &RehearseArgs) -> ClusterSpec {
     let pool =
         |role: Role, admission, count| Pool { count, admission: Some(admission), ..Pool::new(role.word(), role) };
-    // A control plane gets keys of authorities, so each is known by name.
+    // Control planes receive CA keys, so each is a named node.
     let count = args.control_planes.min(args.nodes);
     let nodes = (1..=count).filter_map(|number| NodeName::parse(&format!("control-plane-{number}")).ok());
     let nodes = nodes.map(NamedNode::new).collect();

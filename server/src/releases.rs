@@ -46,8 +46,8 @@ pub struct ReleaseFile {
 }
 
 impl Releases {
-    /// Takes the release in `brought` over into `kept` and forgets all but the one before. Without
-    /// a release there, what was kept is served. Reads and hashes some 20 MB.
+    /// Copies the release in `brought` into `kept`, and deletes all older ones except the previous.
+    /// If `brought` has no release, the kept ones are served. Reads and hashes about 20 MB.
     ///
     /// # Errors
     /// If the disk refuses. A release that is damaged is passed over, with a warning.
@@ -56,7 +56,7 @@ impl Releases {
         if let Some(current) = releases.first() {
             tracing::info!(release = %current.name, files = current.files.len(), "machines can boot with this server's files");
         }
-        // Opened once.
+        // Only the first call has an effect.
         let _ = self.0.set(releases);
         Ok(())
     }
@@ -76,7 +76,7 @@ impl Releases {
 }
 
 impl Release {
-    /// Where a file of it lies. No other path is ever opened for somebody who asks.
+    /// The path of one of its files. Only listed files are ever served.
     pub fn path(&self, file: &str) -> Option<PathBuf> {
         self.files.iter().find(|one| one.name == file).map(|one| self.folder.join(&one.name))
     }
@@ -163,8 +163,8 @@ fn take_over(brought: &Path, kept: &Path) -> anyhow::Result<Vec<Release>> {
     Ok(releases)
 }
 
-/// What was kept, the newest first. Damaged folders are removed: the package has them still, or
-/// nobody has.
+/// The kept releases, newest first. Damaged folders are removed; the current release is copied
+/// again from the package.
 fn before(kept: &Path, present: Option<&Release>) -> anyhow::Result<Vec<Release>> {
     let mut found: Vec<(SystemTime, Release)> = Vec::new();
     for entry in fs::read_dir(kept)? {

@@ -14,8 +14,8 @@ use tokio_util::sync::CancellationToken;
 
 /// Lines kept per node: a whole `kubeadm init -v` is about 400.
 const LINES_MAX: usize = 1_000;
-/// Nodes whose lines are kept: with lines of 1 KiB at most this is 256 MiB at the very worst. The
-/// longest silent goes first.
+/// Maximum nodes whose lines are kept. With lines of up to 1 KiB, that is 256 MiB at worst. The
+/// node that has been silent longest is dropped first.
 const NODES_WITH_LINES_MAX: usize = 256;
 
 /// A line of a node's output, scrubbed by its agent.
@@ -32,8 +32,8 @@ pub struct OutputLine {
 }
 
 impl Session {
-    /// Attaches it. An older one of the same node ends: a node has one agent. So not before the
-    /// fleet has taken the agent for the node's.
+    /// Attaches this session and ends an older one of the same node, since a node has one agent.
+    /// Call it only after the fleet has accepted the agent as the node's.
     pub fn take_place(&self) {
         let mut streams = self.sessions.inner.streams.lock().unwrap_or_else(PoisonError::into_inner);
         let newer = streams.by_node.get(&self.node).filter(|(number, _)| *number > self.number);
@@ -77,7 +77,7 @@ pub struct Session {
 }
 
 impl Sessions {
-    /// Numbers a stream, which is attached when it has taken the node's place.
+    /// Creates a numbered session. It is not attached until `take_place` is called.
     pub fn open(&self, node: &NodeId) -> Session {
         let mut streams = self.inner.streams.lock().unwrap_or_else(PoisonError::into_inner);
         streams.last += 1;
@@ -121,7 +121,7 @@ impl Sessions {
         let mut logged = self.inner.logged.subscribe();
         let first = async {
             loop {
-                // Before the look, so that a line that comes after it wakes this again.
+                // Before reading, so that a line that arrives afterwards wakes this loop.
                 logged.mark_unchanged();
                 let lines = self.lines_after(node, sequence);
                 if !lines.is_empty() || logged.changed().await.is_err() {

@@ -1,9 +1,9 @@
-//! Who may come to this server's pages: codes, by which an operator signs in on another device, and
-//! what its browser keeps after that. Both are random, known here by their hashes alone, and
-//! forgotten when the server stops.
+//! Sign-in for this server's dashboard: one-time codes with which an operator signs in on another
+//! device, and the cookies that browsers then keep. Both are random, stored only as hashes, and
+//! lost when the server stops.
 //!
-//! Absent on purpose: rights. Each call of whoever has signed in is looked at like every other one
-//! of that operator's.
+//! Absent on purpose: rights. Each call of a signed-in browser is checked like any other call of
+//! that operator.
 
 mod kept;
 
@@ -24,14 +24,14 @@ use crate::web::certificate::WebCertificate;
 
 /// How long a code works: to walk to the rack, and no longer.
 pub const CODE_LIVES: Duration = Duration::from_secs(10 * 60);
-/// Codes at a time; the one that ends first gives way.
+/// Maximum live codes. Beyond that, the one that expires first is dropped.
 const CODES_MAX: usize = 256;
-/// Wrong codes from one network in [`WRONG_WITHIN`]. Nobody guesses one of 128 bits, and nobody
-/// shall try.
+/// Maximum wrong codes per network in [`WRONG_WITHIN`]. A 128-bit code cannot be guessed anyway.
 const WRONG_MAX: u32 = 20;
 /// See [`WRONG_MAX`].
 const WRONG_WITHIN: Duration = Duration::from_secs(60);
-/// Networks of which that is remembered: whoever has more of them must not keep operators out.
+/// Maximum networks whose wrong codes are counted. Further ones are not limited, so that an
+/// attacker with many networks cannot lock operators out.
 const GUESSING_MAX: usize = 4_096;
 
 /// The way to the pages of a server that serves them.
@@ -39,7 +39,7 @@ pub struct SignIn {
     /// `https://HOST:PORT`, as other devices reach it.
     url: String,
     certificate: Arc<WebCertificate>,
-    // Both are held for an operation of a map.
+    // Both are locked only for a map operation.
     codes: Mutex<ExpiringMap<Peer>>,
     wrong: Mutex<BTreeMap<IpAddr, (Instant, u32)>>,
 }
@@ -47,7 +47,7 @@ pub struct SignIn {
 /// Why there is no link.
 #[derive(Debug, thiserror::Error)]
 pub enum NoLink {
-    /// Browsers would warn of these pages, and people must not get used to that.
+    /// The web certificate has expired. Browsers would warn, and people must not get used to that.
     #[error("{0}")]
     RunOut(String),
     /// There can be no code.
@@ -55,7 +55,7 @@ pub enum NoLink {
     NoRandomness(#[from] NoRandomness),
 }
 
-/// A code that lets nobody in.
+/// Why a code was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refused {
     /// It was never made, was used, or has run out.

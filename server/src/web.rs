@@ -42,24 +42,24 @@ use connection::{GRACE, answer};
 pub use health::{Check, Health, HealthReporter};
 use places::{ConnectionSlot, ConnectionSlots};
 
-/// Connections at a time, those included that have not asked for anything yet: they end within
+/// Maximum open connections, including those that have sent no request yet. Those are closed within
 /// seconds.
 pub(crate) const OPEN_MAX: usize = 16_384;
 /// The same from one network.
 const OPEN_PER_NETWORK_MAX: usize = 4_096;
-/// Connections at a time that have asked for something: a hall of machines that has just got its
-/// power back, each with a download, and the scrapers beside it.
+/// Maximum connections that have sent a request: enough for many machines that download at once
+/// after a power cut, plus the scrapers.
 pub(crate) const CONNECTIONS_MAX: usize = 4_096;
-/// The same from one network, behind which a rack may stand: a host that opens more must not make
-/// this server look dead to its balancer.
+/// The same limit per network, which may hold a rack. One host must not be able to make this server
+/// look dead to its load balancer.
 const CONNECTIONS_PER_NETWORK_MAX: usize = 256;
-/// How often histograms are folded; without it they would grow until the next scrape.
+/// How often histogram samples are aggregated. Otherwise they would pile up until the next scrape.
 const UPKEEP_EVERY: Duration = Duration::from_secs(5);
-/// The check that no server passes while there is no majority. Whoever only forwards to servers
-/// leaves it out, by `?exclude=majority`: streams of machines outlive a lost majority, and there is
-/// no better server to send them to.
+/// The check that fails on every server while there is no majority. Load balancers should skip it
+/// with `?exclude=majority`: agent streams survive a lost majority, and no other server would be
+/// better.
 pub const MAJORITY: &str = "majority";
-/// After a failed `accept`, which mostly means that descriptors ran out.
+/// Pause after a failed `accept`, which usually means that file descriptors ran out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Serves health, metrics and `pages` on `listener` until `shutdown`; answers under way are
@@ -87,12 +87,12 @@ pub async fn serve(
         }
     }
     drop(listener);
-    // Whatever is left after the grace is dropped with the set.
+    // Connections that are still open after the grace period are aborted with the set.
     let _ = timeout(GRACE, async { while connections.join_next().await.is_some() {} }).await;
 }
 
-/// Answers whoever calls a listener that has no key for TLS yet: plain HTTP with `/readyz`, which
-/// says why. Ends only by being dropped.
+/// Serves plain HTTP on a listener that has no TLS key yet; its `/readyz` says why. Runs until it
+/// is dropped.
 pub async fn stand_in(listener: &TcpListener, health: &Health) -> Infallible {
     let health = health.clone();
     let router = Router::new().route("/readyz", get(move |query| told("readyz", health.readiness(), query)));
@@ -120,8 +120,8 @@ impl Room {
         Self { open: ConnectionSlots::new(OPEN_MAX, OPEN_PER_NETWORK_MAX), asking: Arc::new(asking) }
     }
 
-    /// Accepts the next connection that there is room for; the others are closed at once. What it
-    /// gives answers it.
+    /// Accepts the next connection that is within the limits, and closes the others at once.
+    /// Returns the future that serves it.
     async fn next(
         &self,
         listener: &TcpListener,
@@ -149,7 +149,7 @@ impl Room {
     }
 }
 
-/// The place of one connection, taken with its first request: whoever says nothing takes none.
+/// A connection's slot, which is taken at its first request. A silent connection takes none.
 struct Seat {
     from: IpAddr,
     asking: Arc<ConnectionSlots>,
@@ -169,8 +169,8 @@ fn router(health: Health, metrics: PrometheusHandle) -> Router {
     let alias = health.clone();
     Router::new()
         .route("/livez", get(move |query| told("livez", live.liveness(), query)))
-        // What probed this before there were two restarts on failure, so it means the same as
-        // livez.
+        // Probes that use `/healthz` restart the server on failure, so it means the same as
+        // `/livez`.
         .route("/healthz", get(move |query| told("livez", alias.liveness(), query)))
         .route("/readyz", get(move |query| told("readyz", health.readiness(), query)))
         .route("/metrics", get(move || scraped(metrics.clone())))

@@ -76,7 +76,8 @@ const TABLE: &[(&str, Listener)] = &[
     ("/muster.internal.raft.v1.PeerService/Converse", Listener::Peers),
 ];
 
-/// What operators may call who do not administer. All else takes an administrator.
+/// The calls that operators without the administrator role may make. All others need an
+/// administrator.
 const ROLES: &[(OperatorRole, &[&str])] = &[
     (
         OperatorRole::Look,
@@ -96,7 +97,7 @@ const ROLES: &[(OperatorRole, &[&str])] = &[
             "ListServers",
             "GetSeal",
             "ListOperators",
-            // For the caller alone.
+            // These two affect only the caller.
             "RenewOperator",
             "CreateDashboardLink",
         ],
@@ -108,14 +109,15 @@ const ROLES: &[(OperatorRole, &[&str])] = &[
     ),
 ];
 
-/// What an operator must be to call this path.
+/// The role that an operator needs to call this path.
 pub fn role_for(path: &str) -> OperatorRole {
     let call = path.rsplit('/').next().unwrap_or_default();
     let row = ROLES.iter().find(|(_, calls)| calls.contains(&call));
     row.map_or(OperatorRole::Administer, |(role, _)| *role)
 }
 
-/// The name of the RPC at this path, if there is one: never a caller's own text.
+/// The name of the RPC at this path, if there is one. It comes from the table, never from the
+/// caller.
 pub fn call_at(path: &str) -> Option<&'static str> {
     TABLE.iter().find(|(row, _)| *row == path).and_then(|(row, _)| row.rsplit('/').next())
 }

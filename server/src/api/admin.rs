@@ -1,5 +1,4 @@
-//! Journey C: what operators do and see. Every call is parsed, handed on and rendered; one file per
-//! group of calls.
+//! The operators' API. Every call is parsed, handed on and rendered; one file per group of calls.
 
 mod approval;
 mod audit;

@@ -33,8 +33,8 @@ use crate::{
 
 /// A machine signs within a second; a minute covers the slowest.
 const PROOF_TIMEOUT: Duration = Duration::from_secs(60);
-/// A pending machine holds its stream this long, then comes again: bounds what a forgotten queue
-/// costs.
+/// A pending machine's stream is closed after this long, and the machine reconnects. This limits
+/// the cost of a forgotten queue.
 const PENDING_TIMEOUT: Duration = Duration::from_secs(3600);
 /// Messages of one conversation: challenge, a few times pending, the decision.
 const ANSWERS: usize = 4;
@@ -92,7 +92,8 @@ impl EnrolmentService for Enrolment {
     }
 }
 
-/// Counts a refusal if it was the machine's identity that was refused, and not the moment.
+/// Counts a refusal as an authentication failure if it was about the machine's identity, not a
+/// temporary condition.
 fn count(reason: Reason) {
     let failure = match reason {
         Reason::TokenUnknown
@@ -136,7 +137,7 @@ impl From<SignError> for End {
     }
 }
 
-/// Sends the last answer: what came out, or why nothing did.
+/// Sends the final response: the result, a refusal, or an error.
 async fn end<A>(
     ended: Result<A, End>,
     from: &str,
@@ -186,8 +187,8 @@ async fn conversation(
     Ok(issued(server, &enrolled.node, certificate))
 }
 
-/// Waits until whoever waits for an operator may be let in; an error if the conversation ends
-/// before.
+/// Waits for a change to the pending record. Fails if the caller leaves, the server stops, or
+/// `closing` is reached.
 async fn until_news<A>(
     server: &Server,
     answers: &mpsc::Sender<A>,
@@ -204,8 +205,8 @@ async fn until_news<A>(
     }
 }
 
-/// Hello, challenge, proof: how every conversation here begins. Whatever is sent after that is
-/// thrown away, with `asked`.
+/// Runs the start of every conversation: hello, challenge, proof. `asked` is then dropped, so later
+/// messages are discarded.
 async fn prove<A>(
     server: &Server,
     mut asked: Streaming<EnrolRequest>,

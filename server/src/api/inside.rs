@@ -1,5 +1,5 @@
-//! Operators who call from inside of this process, on whose behalf a browser asked: the same
-//! services, behind the same checks.
+//! In-process calls on behalf of an operator's browser. They reach the same services behind the
+//! same checks.
 
 use std::io;
 
@@ -14,7 +14,7 @@ use tonic::{
 use super::listener::Accepted;
 use crate::web::grpc::GrpcMetrics;
 
-/// Bytes on their way in each direction.
+/// The buffer size in each direction, in bytes.
 const ON_THE_WAY: usize = 64 * 1024;
 
 /// The operators' services, without a socket. Cheap to clone.
@@ -31,8 +31,8 @@ impl Inside {
         Self { routes, runtime: Handle::current() }
     }
 
-    /// A way for whoever has proved to be that operator. It ends and opens like a connection from
-    /// outside: with the operator's certificate, and with a revocation.
+    /// A channel for a caller that has proved to be that operator. Like an outside connection, it
+    /// ends when the operator's certificate expires or the operator is revoked.
     #[must_use]
     pub fn channel(&self, operator: &Peer) -> Channel {
         let (inside, operator) = (self.clone(), operator.clone());

@@ -1,4 +1,4 @@
-//! Journey B: an instruction reaches its node, and reports come back.
+//! The nodes' API: an instruction reaches its node, and reports come back.
 
 pub(in crate::api) mod instruction;
 mod stream;
@@ -23,10 +23,10 @@ use crate::{
     peers::backend::{CertificateAsk, Renewal, SignError},
 };
 
-/// Messages to one agent that wait for its connection. Instructions are built from the latest state
-/// when there is room, so a slow reader gets the latest and never a growing queue.
+/// The queue to one agent's connection. Instructions are built from the latest state when there is
+/// room, so a slow agent gets the latest one and the queue does not grow.
 const TO_AGENT: usize = 8;
-/// An agent says who it is with its first packet; a slow line needs seconds.
+/// The time limit for an agent's hello. It is the first packet, but a slow link needs seconds.
 const HELLO_WITHIN: Duration = Duration::from_secs(30);
 
 /// The join service.
@@ -56,8 +56,8 @@ impl JoinService for Join {
         let (server, instance) = (self.server.clone(), hello.instance);
         let line = stream::NodeStream { server, node, session, out: to_agent, instance };
         let (began, begun) = oneshot::channel();
-        // Apart from this call, which ends when the caller goes: what is recorded as begun is
-        // recorded as ended too.
+        // In its own task, because this call is cancelled when the caller leaves. An attachment
+        // that was recorded must also be recorded as ended.
         tokio::spawn(stream::run(line, hello, from_agent, began));
         begun.await.map_err(|_| Status::internal("the stream ended before it began"))??;
         Ok(Response::new(Box::pin(ReceiverStream::new(stream).map(|message| *message))))
@@ -74,8 +74,8 @@ impl JoinService for Join {
     }
 }
 
-/// To a node that was removed or has another key, it is its certificate that is not accepted: only
-/// then does its agent prove itself anew.
+/// A node that was removed or has another key is told that its certificate is not accepted. Only
+/// then does its agent enrol again.
 fn of_identity(error: SignError) -> Status {
     match error {
         SignError::Refused(Refusal::NotFound { .. }) => {

@@ -1,11 +1,11 @@
-//! TCP to TLS to gRPC, with a limit on everything an unknown peer can make us hold, and for how
-//! long.
+//! Accepts connections (TCP, TLS, then gRPC), with limits on what an unknown peer can make this
+//! server hold, and for how long.
 //!
-//! A connection arrives, which ends within seconds: it is silent, or shakes hands, and counts
-//! against its own network alone. It takes a turn of the handshakes once it has said all that a
-//! client says first, and only for as long as this server has work with it: whoever stops half-way
-//! keeps nobody waiting. Once the handshake is done, and with it the certificate was seen, it takes
-//! one of the listener's places. It keeps that for as long as it has calls under way.
+//! A new connection is "arriving" until its handshake is done, for a few seconds at most. It gets a
+//! handshake turn only after its whole `ClientHello` has arrived, and only for the short time that
+//! this server needs for its own part. So a client that stalls in the handshake does not block
+//! others. After the handshake, with the certificate verified, the connection takes one of the
+//! listener's slots. It keeps the slot as long as it has active calls.
 
 mod accepted;
 mod idle;
@@ -41,39 +41,40 @@ use crate::web::{
     places::ConnectionSlots,
 };
 
-/// Connections of one listener that arrive: each may leave a message of the handshake unfinished,
-/// which is kept meanwhile.
+/// Maximum arriving connections per listener. Each may hold an incomplete handshake message in
+/// memory.
 pub(crate) const ARRIVING_MAX: usize = 6_144;
-/// Those of them that are kept for networks with few: it takes 128 more networks to fill them.
+/// Arriving slots reserved for networks that hold few. Filling them takes 128 more networks.
 const ARRIVING_RESERVE: usize = 1_024;
-/// The same from one network. A site of thousands may come back at the same moment from behind one
-/// address.
+/// Maximum arriving connections per network. A site of thousands behind one address may reconnect
+/// at once.
 const ARRIVING_PER_NETWORK_MAX: usize = 4_096;
-/// For a client's first message, which it sends as soon as it is connected, and then for the rest
-/// of the handshake: ten round trips of a bad line fit into each.
+/// Timeout for the `ClientHello`, and again for the rest of the handshake. Each allows ten round
+/// trips on a bad line.
 const STEP_WITHIN: Duration = Duration::from_secs(5);
-/// Bytes of a client's first message. Ours and browsers send less than 2 KiB, post-quantum keys
-/// included.
+/// Maximum bytes of a `ClientHello`. Our clients and browsers send less than 2 KiB, including
+/// post-quantum keys.
 pub(crate) const FIRST_MESSAGE_MAX: u64 = 8 * 1024;
-/// Handshakes that this server works on.
+/// Maximum concurrent handshake turns.
 const HANDSHAKES_MAX: usize = 1_024;
-/// The same from one network; its others wait, and nobody else does. A thousand a second get
-/// through.
+/// Maximum concurrent handshake turns per network. Only that network's other connections wait.
+/// About a thousand a second get through.
 const HANDSHAKES_PER_NETWORK_MAX: usize = 64;
-/// A handshake gives its turn back after this: our part of it takes a millisecond, and what it
-/// waits for then is the other end. More connections than may arrive from one network in
-/// [`STEP_WITHIN`] get a turn in that time, so that those who never answer can't take them all.
+/// A handshake releases its turn after this long: the server's part takes a millisecond, and the
+/// rest is waiting for the client. Within [`STEP_WITHIN`], a network gets more turns than it can
+/// have arriving connections, so clients that never answer cannot hold all turns.
 const TURN: Duration = Duration::from_millis(50);
-/// How long whoever has spoken waits for its handshake. Clients give up after ten seconds.
+/// How long a connection waits for a turn after its `ClientHello`. Clients give up after ten
+/// seconds.
 const TURN_WITHIN: Duration = Duration::from_secs(10);
-/// How often one listener says that others do not take this server's dates. They try again and
-/// again.
+/// Minimum interval between warnings that clients reject the dates of this server's certificate.
+/// Such clients retry constantly.
 const SAY_EVERY: Duration = Duration::from_secs(60);
-/// Calls that are under way when their connection must end are answered within this, or not at all.
+/// How long active calls may still take when their connection must be closed.
 const LAST_ANSWERS_WITHIN: Duration = Duration::from_secs(1);
-/// What an answer that is ready takes to the socket.
+/// Time allowed for a finished response to reach the socket.
 const SENT_WITHIN: Duration = Duration::from_millis(20);
-/// Connections of one node. It needs two; those that a bad line has left behind end within half a
+/// Maximum connections per node. It needs two; dead ones left by a bad line end within half a
 /// minute.
 pub(crate) const PER_NODE_MAX: usize = 32;
 /// Accepted connections that tonic has not taken yet.
@@ -111,8 +112,8 @@ impl Connection {
         Self { remote, peer, calls: Calls::none_yet(), over: CancellationToken::new(), is_watched: Arc::default() }
     }
 
-    /// Ends the connection, and with it all its streams, about a second after `reason` is there at
-    /// the latest. Only the first reason counts.
+    /// Closes the connection and all its streams at most about a second after `reason` completes.
+    /// Only the first call has an effect.
     pub(crate) fn ends_with(&self, reason: impl Future<Output = ()> + Send + 'static) {
         if self.is_watched.swap(true, Ordering::Relaxed) {
             return;
@@ -120,8 +121,8 @@ impl Connection {
         let (over, calls) = (self.over.clone(), self.calls.clone());
         tokio::spawn(async move {
             if over.run_until_cancelled(reason).await.is_some() {
-                // The call by which somebody took his own rights away was carried out: its answer
-                // leaves first.
+                // Let active calls finish, so that an operator who revoked their own rights still
+                // gets the response.
                 let _ = timeout(LAST_ANSWERS_WITHIN, calls.until_none()).await;
                 sleep(SENT_WITHIN).await;
                 over.cancel();
@@ -134,7 +135,8 @@ impl Connection {
         self.over.clone().cancelled_owned()
     }
 
-    /// A call that is under way until the value is dropped: for so long the connection is not idle.
+    /// Marks a call as active until the returned value is dropped. The connection is not idle
+    /// meanwhile.
     pub(crate) fn begin_call(&self) -> Call {
         self.calls.begin()
     }
@@ -196,7 +198,7 @@ async fn accept_loop(
     }
 }
 
-/// What the handshakes of one network wait for.
+/// The handshake turns of one network.
 struct Turns(Semaphore);
 
 impl Default for Turns {
@@ -205,7 +207,7 @@ impl Default for Turns {
     }
 }
 
-/// What connections pass on their way in.
+/// Runs handshakes and applies the connection limits.
 struct Acceptor {
     tls: Arc<ServerConfig>,
     handshakes: Semaphore,
@@ -215,13 +217,12 @@ struct Acceptor {
     dates: Seldom,
 }
 
-/// When something was said last that can be said several times a second for days. Held for a
-/// comparison.
+/// Rate-limits a log message that could otherwise repeat several times a second for days.
 #[derive(Default)]
 struct Seldom(Mutex<Option<Instant>>);
 
 impl Seldom {
-    /// Whether to say it now; if so, it counts as said.
+    /// Returns whether to log now, and if so records that.
     fn is_due(&self, now: Instant) -> bool {
         let mut said = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let is_due = said.is_none_or(|said| now.duration_since(said) >= SAY_EVERY);
@@ -233,7 +234,7 @@ impl Seldom {
 }
 
 impl Acceptor {
-    /// From the first byte to a place; `None` if it does not come so far.
+    /// Runs the handshake and takes a slot. Returns `None` if either fails.
     async fn let_in(&self, stream: TcpStream, remote: SocketAddr, turns: &Turns) -> Option<Accepted> {
         let _ = stream.set_nodelay(true);
         let begun = hear(stream, remote).await?;
@@ -288,14 +289,14 @@ impl Acceptor {
     }
 }
 
-/// Waits for all of a client's first message. Not for the socket to be readable: tokio says that of
-/// one that was just accepted, too.
+/// Waits for the whole `ClientHello`. Waiting for the socket to be readable is not enough: tokio
+/// reports a newly accepted socket as readable.
 async fn hear(mut stream: TcpStream, remote: SocketAddr) -> Option<StartHandshake<TcpStream>> {
     let (read, write) = stream.split();
     let message = LazyConfigAcceptor::new(FirstMessage::default(), join(read.take(FIRST_MESSAGE_MAX), write));
     match timeout(STEP_WITHIN, message).await {
         Ok(Ok(begun)) => Some(StartHandshake::from_parts(begun.accepted, stream)),
-        // Whoever only looks whether the port is open shows no identity.
+        // A mere port probe is not an authentication failure.
         Ok(Err(err)) if err.kind() == io::ErrorKind::UnexpectedEof => None,
         Ok(Err(err)) => {
             failed(remote, &err);
@@ -313,8 +314,8 @@ fn failed(remote: SocketAddr, err: &io::Error) {
     metrics::authentication_failed(AuthenticationFailure::Handshake);
 }
 
-/// The other end found that this server's certificate is over, or not valid yet: it ends the
-/// handshake with the same word for both.
+/// Whether the client rejected this server's certificate as expired or not yet valid. Both give the
+/// same TLS alert.
 fn is_about_dates(error: &io::Error) -> bool {
     let tls = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
     matches!(tls, Some(rustls::Error::AlertReceived(AlertDescription::CertificateExpired)))

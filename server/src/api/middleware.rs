@@ -1,4 +1,4 @@
-//! What calls pass on their way to a service, and answers on their way back.
+//! Middleware: the checks before a call reaches its service, and the headers of its answer.
 
 use std::{sync::Arc, time::Duration};
 
@@ -29,21 +29,21 @@ pub const SERVERS: &str = "muster-servers";
 /// The fleet's id, a slash, and the numbers of removed servers, separated by commas. So a command
 /// line refuses those, as agents do.
 pub const REMOVED: &str = "muster-removed-servers";
-/// For how long no majority has confirmed what this server has, milliseconds. Only there if that is
-/// longer than a fail-over takes: then an answer may show the past.
+/// How long no majority has confirmed this server's state, in milliseconds. Present only if that is
+/// longer than a fail-over takes: the answer may then be stale.
 pub const UNCONFIRMED: &str = "muster-unconfirmed-ms";
 /// Longest list of URLs in a header: 64 servers have 3 KiB, and a client takes 16 KiB of headers.
 const SERVERS_BYTES_MAX: usize = 8 * 1024;
-/// The one call that is answered from what a server has while it comes up: without it nobody could
-/// ask one that was started again without a majority whom it waits for. If it asks for more than
-/// that, it says itself that nobody leads.
+/// The only call that is answered from local state while the server is starting. Without it, nobody
+/// could ask a server that restarted without a quorum whom it waits for. If the call asks for
+/// confirmed data, it reports by itself that there is no leader.
 const LIST: &str = "/muster.admin.v1.AdminService/ListServers";
-/// How long a call waits for the server to serve: longer than a start among others takes, shorter
-/// than a client's patience.
+/// How long a call waits for the server to be ready: longer than a start in a running fleet takes,
+/// shorter than a client's timeout.
 const SERVES_WITHIN: Duration = Duration::from_secs(4);
 
-/// The services of a listener, which answer only what the table allows there, and whose calls keep
-/// their connection open.
+/// Wraps a listener's services. Only the calls in the access table are answered, and a running call
+/// keeps its connection open.
 pub fn guard(routes: Routes, listener: Listener) -> Routes {
     let refusals = RefusedCalls::default();
     let pass = move |request: Request, next: Next| {
@@ -61,11 +61,11 @@ pub fn guard(routes: Routes, listener: Listener) -> Routes {
     routes.into_axum_router().layer(from_fn(pass)).into()
 }
 
-/// The same for operators: each call is checked for the caller's role, and answers have headers
-/// about the fleet. Until `serves` is cancelled most calls wait.
+/// Wraps the operators' services. Each call is also checked for the caller's role, and answers get
+/// headers about the fleet. Until `serves` is cancelled, most calls wait.
 pub fn guard_operators(routes: Routes, server: Server, serves: CancellationToken) -> Routes {
     let (server, refusals) = (Arc::new(server), RefusedCalls::default());
-    // One layer for all: each layer has a copy of those behind it made for each call.
+    // A single layer does all of it, because each layer clones the layers behind it for every call.
     let pass = move |request: Request, next: Next| {
         let (server, serves, refusals) = (server.clone(), serves.clone(), refusals.clone());
         async move {
@@ -86,8 +86,8 @@ pub fn guard_operators(routes: Routes, server: Server, serves: CancellationToken
     routes.into_axum_router().layer(from_fn(pass)).into()
 }
 
-/// Why the call is refused, if it is. Operators are who the fleet says, in each call: a certificate
-/// alone says who somebody was.
+/// Why the call is refused, if it is. The operator's role is looked up in the state for every call:
+/// a certificate alone does not show a revocation.
 fn check_operator(server: &Arc<Server>, request: &Request) -> Option<Status> {
     let needed = role_for(request.uri().path());
     let connection = request.extensions().get::<Connection>();
@@ -120,12 +120,12 @@ fn check_operator(server: &Arc<Server>, request: &Request) -> Option<Status> {
     }
 }
 
-/// Waits until that operator's key commands no more.
+/// Waits until that operator's key is no longer accepted.
 pub async fn until_revoked(server: &Server, name: &str, key: &Digest) {
     let mut fleet = server.ledger.watch_fleet();
     while server.ledger.read(|state| state.role_of_operator(name, key)).is_some() {
         if fleet.changed().await.is_err() {
-            // The server stops, and ends its connections in order.
+            // The server is stopping and closes its connections itself.
             std::future::pending::<()>().await;
         }
     }
@@ -141,7 +141,7 @@ fn begin_call(request: &Request) -> Option<Call> {
     request.extensions().get::<Connection>().map(Connection::begin_call)
 }
 
-/// A call lasts until the end of its answer.
+/// Keeps the call counted as running until its response body ends.
 fn hold_connection(answer: Response, call: Option<Call>) -> Response {
     answer.map(move |body| {
         Body::new(body.map_frame(move |frame| {
@@ -151,7 +151,7 @@ fn hold_connection(answer: Response, call: Option<Call>) -> Response {
     })
 }
 
-/// Why the call is refused, if the server does not serve soon.
+/// Waits until the server is ready. Returns a refusal if that takes too long.
 async fn wait_to_serve(serves: &CancellationToken, path: &str) -> Option<Status> {
     let waits = !serves.is_cancelled() && path != LIST;
     let is_late = waits && timeout(SERVES_WITHIN, serves.cancelled()).await.is_err();

@@ -21,13 +21,13 @@ use super::middleware::guard;
 use crate::peers::{ServerId, service::Caller};
 use crate::web::grpc::GrpcMetrics;
 
-/// A handful of servers with two connections each, some of them dialled anew before the old one is
-/// known to be gone. Several may stand behind one address. They keep connections for the next call.
+/// A few servers with two connections each, some reconnecting before the old connection is known to
+/// be gone. Several may share one address. Idle connections stay open for the next call.
 pub(crate) const PEERS: Limits = Limits { connections: 256, per_network: 128, idle: None };
 /// Calls of one connection: heartbeats, and relays with thousands of agents.
 const STREAMS_PER_CONNECTION: u32 = 256;
-/// What may be under way to us unasked, per call and per connection: a message of entries without a
-/// pause.
+/// The HTTP/2 flow-control windows per call and per connection: enough for one message of log
+/// entries without a pause.
 const WINDOW_BYTES: u32 = 2 * 1024 * 1024;
 const CONNECTION_WINDOW_BYTES: u32 = 8 * 1024 * 1024;
 /// Calls that a peer gave up while this server was stalled are reset all at once: ten a second for
@@ -35,12 +35,13 @@ const CONNECTION_WINDOW_BYTES: u32 = 8 * 1024 * 1024;
 const RESETS_MAX: usize = 600;
 /// Bytes of headers: ours are small.
 const HEADERS_MAX: u32 = 8 * 1024;
-/// A peer that vanished without a word is noticed within interval and time-out.
+/// A peer that disappears silently is noticed within the interval plus the timeout.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Serves peers that `servers` admits by that clock with what [`crate::peers::service::service`]
-/// made; `disconnected` hears whose connections end. The future ends when the listener has drained.
+/// Serves `service`, made by [`crate::peers::service::service`], to the peers that `servers`
+/// accepts at the time of `clock`. `disconnected` is called when a peer's connection ends. The
+/// future ends when the listener has drained.
 ///
 /// # Errors
 /// If the identity can't be used.
@@ -85,7 +86,7 @@ where
     })
 }
 
-/// Tells whose connection it was, once it has ended.
+/// Calls `ended` with the peer's id once its connection has ended.
 fn watch(connection: Connection, ended: impl Fn(ServerId)) -> Option<impl Future<Output = ()>> {
     let server: ServerId = connection.peer.as_ref()?.spiffe.id().parse().ok()?;
     Some(async move {
@@ -94,7 +95,7 @@ fn watch(connection: Connection, ended: impl Fn(ServerId)) -> Option<impl Future
     })
 }
 
-/// The service knows a caller by what the connection proved.
+/// Gives the service the caller's identity from the TLS connection.
 fn name_caller(mut request: Request<()>) -> Result<Request<()>, Status> {
     let peer = request.extensions().get::<Connection>().and_then(|connection| connection.peer.clone());
     if let Some(peer) = peer {

@@ -1,8 +1,8 @@
-//! Who was refused which call, in the server's log. Not in events or the audit log: whoever may do
-//! nothing must not write to those.
+//! Logs who was refused which call. This goes only to the server's log: a caller without rights
+//! must not be able to write events or audit records.
 //!
-//! Absent on purpose: callers without a certificate. They have no name, and there is no end to
-//! them.
+//! Absent on purpose: callers without a certificate. They have no name, and their number is
+//! unlimited.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -18,8 +18,8 @@ use super::{access::call_at, listener::Connection};
 
 /// Repeats are counted for this long: a machine that is locked asks every few seconds, for days.
 const WINDOW: Duration = Duration::from_secs(600);
-/// Pairs of key and call that are told apart in one window. One key makes some sixty at most, so it
-/// hides nobody else.
+/// The most pairs of key and call that are counted separately in one window. One key makes about
+/// sixty at most, so it can't hide the others.
 const PAIRS_MAX: usize = 1024;
 /// Characters of a reason, which may repeat what the caller sent.
 const REASON_MAX: usize = 200;
@@ -33,7 +33,7 @@ impl Attempt {
     }
 }
 
-/// Those of one listener. Cheap to clone.
+/// The refused calls of one listener. Cheap to clone.
 #[derive(Clone, Default)]
 pub(super) struct RefusedCalls(Arc<Mutex<Counts>>);
 

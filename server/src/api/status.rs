@@ -9,7 +9,7 @@ use crate::{
     peers::backend::SignError,
 };
 
-/// Metadata key of the closed word that says why.
+/// The gRPC metadata key for the reason, one of a fixed set of words.
 pub const REASON: &str = "muster-reason";
 
 /// The status for an operation that was not done.
@@ -44,7 +44,7 @@ pub fn of_propose(error: ProposeError) -> Status {
     }
 }
 
-/// The status for a group of servers that did not change.
+/// The status for a failed membership change.
 fn of_membership(error: &MembershipError) -> Status {
     let (code, word) = match error {
         MembershipError::NotLeader { .. } => (Code::Unavailable, "NotLeader"),
@@ -131,7 +131,7 @@ pub fn of_signing(error: SignError) -> Status {
     }
 }
 
-/// The end of a node's stream whose place another one has taken.
+/// The status for a node's stream that another stream or agent has replaced.
 pub fn taken_over(by: &str) -> Status {
     with_reason(Code::Aborted, format!("another {by} of this node has taken over"), "TakenOver")
 }

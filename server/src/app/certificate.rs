@@ -1,5 +1,4 @@
-//! The certificate that this server shows: remembered with its identity, and issued anew by a voter
-//! for itself.
+//! This server's certificate. It is stored with the server's identity, and a voter renews its own.
 
 use std::{
     collections::BTreeMap,
@@ -27,10 +26,11 @@ use crate::{
     operations::Server,
 };
 
-/// How often a server that can't sign looks whether its certificate wants renewing: far more often
-/// than needed, at no cost.
+/// How often a server without CA keys checks whether its certificate needs renewal. The check is
+/// cheap.
 const RENEW_PAUSE: Duration = Duration::from_secs(600);
-/// The same once it has run out: until then other servers do not speak to this one.
+/// The interval once the certificate has expired. Other servers reject this one until it is
+/// renewed.
 const OVERDUE_PAUSE: Duration = Duration::from_secs(5);
 /// Another server answers a member that asks for its certificate within a second.
 const ANSWER_WITHIN: Duration = Duration::from_secs(20);
@@ -41,7 +41,7 @@ pub(super) struct Own(Arc<Inner>);
 
 struct Inner {
     config: Config,
-    // Held while the file is written, which nobody waits for in a hurry.
+    // Locked while the identity file is written. Nothing urgent waits for this lock.
     identity: Mutex<Identity>,
     key: IdentityKey,
     cell: Arc<IdentityCell>,
@@ -58,8 +58,8 @@ impl Own {
         let marker = Marker::of(membership);
         let path = marker::path(config);
         if let Err(err) = marker.write(&path) {
-            // It only guards against a mistake; a file system that can't hold it is no reason not
-            // to serve.
+            // The marker only guards against a mistake, so failing to write it does not stop the
+            // server.
             tracing::warn!(path = %path.display(), err = %err, "the marker of this host was not written");
         }
         let identity = Mutex::new(identity);
@@ -90,17 +90,17 @@ impl Own {
         Self::of_member(config, identity, key)
     }
 
-    /// What listeners and calls show.
+    /// The identity that listeners and outgoing calls present.
     pub(super) fn cell(&self) -> Arc<IdentityCell> {
         Arc::clone(&self.0.cell)
     }
 
-    /// Issues a new certificate for the same key, shows it from now on and remembers it. While the
-    /// present one is good its dates stay: a machine that has only booted may have a wrong clock,
-    /// and others would not take a certificate of tomorrow.
+    /// Issues, stores and presents a new certificate for the same key. If the current one is still
+    /// good, its dates are kept: a freshly booted machine may have a wrong clock, and peers would
+    /// reject a certificate that is not valid yet.
     ///
     /// # Errors
-    /// If it can't be signed or remembered; the old one is shown on.
+    /// If it cannot be signed or stored. The old certificate stays in use.
     pub(super) fn reissue(&self, pki: &FleetPki, now_ms: u64) -> anyhow::Result<()> {
         let (Inner { config, key, cell, .. }, server) = (&*self.0, self.membership()?.server);
         let made_ms = cell.peer().not_after_ms.saturating_sub(SERVER_LIFETIME_MS);
@@ -113,8 +113,8 @@ impl Own {
         self.adopt(|membership| membership.chain = chain)
     }
 
-    /// Whether others see a voter's certificate that these authorities have issued, in the first
-    /// two thirds of its life.
+    /// Whether the current certificate is a voter's, was issued by these CAs, and is in the first
+    /// two thirds of its lifetime.
     pub(super) fn is_good(&self, pki: &FleetPki, now_ms: u64) -> bool {
         let (peer, above) = (self.0.cell.peer(), pki.above(Role::Server));
         let leads_up = self.membership().is_ok_and(|membership| membership.chain().get(1..) == Some(above.as_slice()));
@@ -153,9 +153,9 @@ impl Own {
         self.change(|membership| membership.servers = servers)
     }
 
-    /// Has a server that can't sign get another certificate at two thirds of the present one's
-    /// life, when that has run out, or when the fleet has other authorities. It needs no other
-    /// server to speak to this one, so it may begin first.
+    /// Renews the certificate of a server without CA keys: after two thirds of its lifetime, after
+    /// expiry, or after a CA rotation. It does not depend on being accepted by peers, so it may
+    /// start before that.
     pub(super) async fn renew(self, server: Server) {
         loop {
             let (peer, now_ms) = (self.0.cell.peer(), server.ledger.clock_ms());
@@ -173,14 +173,15 @@ impl Own {
             let mut watch = server.ledger.watch(|change| *change == Change::Fleet);
             tokio::select! {
                 () = tokio::time::sleep(pause) => {}
-                // It may have other authorities; this server takes them over at the same word.
+                // The CAs may have changed. Pause while this server loads them in response to the
+                // same change.
                 _ = watch.changed() => tokio::time::sleep(OVERDUE_PAUSE).await,
             }
         }
     }
 
-    /// A server that can't sign asks the others, in the conversation with which it joined: it works
-    /// with a certificate that has run out, too.
+    /// Asks other servers for a new certificate, with the protocol by which this server joined.
+    /// That also works with an expired certificate.
     async fn ask_for_another(&self, server: &Server) -> anyhow::Result<()> {
         let applicant = Applicant {
             pin: server.anchors.get().pin()?,
@@ -227,7 +228,7 @@ impl Own {
         identity.membership().cloned().context("this server is no member of a fleet")
     }
 
-    /// Changes what is remembered, if it is another thing then.
+    /// Applies `change` to the stored membership, and writes it if it differs.
     fn change(&self, change: impl FnOnce(&mut Membership)) -> anyhow::Result<()> {
         let mut identity = self.0.identity.lock().unwrap_or_else(PoisonError::into_inner);
         let before = identity.membership().context("this server is no member of a fleet")?;
@@ -240,7 +241,8 @@ impl Own {
     }
 }
 
-/// Whoever can sign holds the fleet's keys, which only voters get: it certifies itself as one.
+/// Issues this server's certificate. Only voters get the CA keys, so it is always a voter's
+/// certificate.
 fn certify(
     config: &Config,
     key: &IdentityKey,
@@ -252,8 +254,8 @@ fn certify(
     Ok(pki.certify(&key.request()?, &terms, now_ms)?.chain)
 }
 
-/// What this server is called: by all, and where discovery files are served with this certificate,
-/// by machines without an agent.
+/// The names in this server's certificate: its advertised host, and the discovery host if discovery
+/// files are served with this certificate.
 fn names(config: &Config) -> Vec<String> {
     let mut names = vec![config.server.advertised_host()];
     let discovery = config.discovery.authority(&config.server).filter(|_| config.discovery.files().is_none());

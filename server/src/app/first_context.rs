@@ -21,11 +21,10 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 
 use crate::{identity::keys::IdentityKey, operations::Server};
 
-/// What a command line on this host needs to reach this fleet as an operator. A certificate is made
-/// when one is needed. Whoever is root on a voter's host may always command the fleet, and the
-/// fleet's events tell of it; to exchange the key, remove its file. An operator who was revoked
-/// stays so until somebody on this host asks for another key, by an empty file in the place of the
-/// old one.
+/// The operator credentials for a command line on this host; the certificate is issued on demand.
+/// Root on a voter's host may always command the fleet, and this is recorded in the fleet's events.
+/// To replace the key, delete its file. A revoked operator stays revoked until somebody on this
+/// host requests a new key by replacing the key file with an empty one.
 pub struct FirstContext<'a> {
     server: &'a Server,
     /// The operator's name and key, once they are written.
@@ -33,15 +32,15 @@ pub struct FirstContext<'a> {
 }
 
 impl<'a> FirstContext<'a> {
-    /// Nothing on a server that can't sign.
+    /// Returns `None` on a server without CA keys.
     pub(super) fn of(server: &'a Server) -> Option<Self> {
         server.keys().is_ok().then_some(Self { server, written: Mutex::default() })
     }
 
-    /// Writes certificate, key (0600) and a context named `name` that points to them, by paths that
-    /// still hold when the folder is copied. One that is there already learns the servers as they
-    /// are now, and gets another certificate for its key in good time; one of another fleet, or
-    /// with other credentials, is left alone.
+    /// Writes the certificate, the key (0600) and a context `name` that refers to them by relative
+    /// paths, so that the folder can be copied. An existing context gets the current list of
+    /// servers, and its certificate is renewed when due. A context of another fleet, or with other
+    /// credentials, is left alone.
     ///
     /// # Errors
     /// If the name is taken, or the disk refuses.
@@ -49,7 +48,7 @@ impl<'a> FirstContext<'a> {
         let server = self.server;
         let folder = config.parent().context("the configuration file has no folder")?;
         fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;
-        // Whoever types on this host asks this server first.
+        // A command line on this host tries this server first.
         let mut learned = server.urls().operators;
         learned.sort_by_key(|url| !server.places.own.operators.contains(url));
         let (certificate, key) = (format!("{name}.crt"), format!("{name}.key"));
@@ -77,11 +76,11 @@ impl<'a> FirstContext<'a> {
         self.certify(&folder.join(certificate), &folder.join(key))
     }
 
-    /// Tells the fleet of the operator that was written, if it does not know that key yet. One that
-    /// was revoked stays so.
+    /// Registers the written operator with the fleet, unless its key is already known. A revoked
+    /// operator stays revoked.
     pub(super) async fn add_operator(&self) {
         let written = self.written.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        // Somebody else's credentials are kept valid, and no more.
+        // Another operator's credentials are renewed, but not registered.
         let Some((name, key)) = written.filter(|(name, _)| *name == name_of(self.server)) else { return };
         let (ledger, id) = (&self.server.ledger, self.server.id);
         if ledger.read(|state| state.operators.get(&name).is_some_and(|operator| operator.key == key)) {
@@ -99,7 +98,7 @@ impl<'a> FirstContext<'a> {
         self.server.ledger.read(revoked)
     }
 
-    /// The operator of a host whose server is no more.
+    /// Whether `name` is the host operator of a removed server.
     fn is_of_removed(&self, name: &str) -> bool {
         let server = name.strip_prefix(OF_HOSTS).and_then(|id| id.parse::<u64>().ok());
         let is_removed = |state: &State| Some(state.servers.get(&server?)?.standing.is_removed());
@@ -110,21 +109,22 @@ impl<'a> FirstContext<'a> {
         *self.written.lock().unwrap_or_else(PoisonError::into_inner) = Some((name, key));
     }
 
-    /// Sees to it that the certificate is valid for a third of its life at least.
+    /// Renews the certificate unless at least a third of its lifetime is left.
     fn certify(&self, certificate: &Path, key: &Path) -> anyhow::Result<()> {
         let (pki, now_ms) = (&self.server.keys()?.pki, self.server.ledger.clock_ms());
-        // What another fleet certified is of no use, nor is its key: the fleet was restored, under
-        // the same pin and a new id.
+        // Discard a certificate and key of another fleet id. After a restore, the fleet has the
+        // same pin but a new id.
         let present = read(certificate).filter(|peer| peer.spiffe.fleet() == self.server.fleet.as_str());
-        // Nor is what this host had when its server was another one, which was removed.
+        // Also discard credentials from a removed server that ran on this host earlier.
         let present = present.filter(|peer| !self.is_of_removed(peer.spiffe.id()));
         let kept = present.as_ref().and_then(|_| read_key(key));
-        // Two servers may share a host, and its user may be another operator.
+        // Keep the existing name: two servers may share a host, or its user may be another
+        // operator.
         let name = present.as_ref().filter(|_| kept.is_some()).map(|peer| peer.spiffe.id().to_owned());
         let name = name.unwrap_or_else(|| name_of(self.server));
         let is_good =
             |peer: Peer| (peer.not_before_ms..peer.renew_at_ms()).contains(&now_ms).then_some(peer.spki_fingerprint);
-        // Two files can't be replaced at once: power may have failed in between.
+        // Certificate and key are not replaced atomically, so check that they match.
         let is_led_up = leads_up(certificate, &self.server.anchors.get());
         let certified = present.filter(|_| is_led_up).and_then(is_good).map(|key| Digest(*key.as_bytes()));
         if let Some(key) = certified.filter(|key| kept.as_ref().map(IdentityKey::fingerprint) == Some(*key)) {

@@ -1,5 +1,5 @@
-//! What a running server takes over from the state without a restart: the fleet's keys when it
-//! becomes a voter or a new epoch begins, the other servers' addresses, and its own removal.
+//! Follows the state while the server runs: loads the fleet's keys when it becomes a voter or a new
+//! epoch begins, stores the other servers' addresses, and stops the server when it is removed.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -10,10 +10,11 @@ use tokio::time::Instant;
 use super::{certificate::Own, threads::StopReason};
 use crate::{identity::KnownServer, operations::Server};
 
-/// How often a removal is looked at without a change: the group changes after the state.
+/// The polling interval for this server's removal. Raft's membership changes later than the state,
+/// and without a notification.
 const TICK: Duration = Duration::from_secs(1);
-/// A removed voter stays until the group goes on without it. Without a leader for so long, it has:
-/// nobody speaks to it.
+/// A removed voter keeps running until the group no longer needs it. It assumes so after this long
+/// without a leader.
 const ALONE_AFTER: Duration = Duration::from_secs(10);
 
 /// Runs until it is dropped, or the server was removed.
@@ -37,8 +38,8 @@ pub(super) async fn run(server: Server, own: Own, id: u64, stop_reason: StopReas
     }
 }
 
-/// For ever: for a server that waits for the others. They may be waiting for its clock to be put
-/// right, and its certificate with it.
+/// Keeps the certificate valid while the server waits for its peers; never returns. The peers may
+/// be rejecting it until its clock, and with it its certificate, is corrected.
 pub(super) async fn keep_certificate(server: &Server, own: &Own) {
     loop {
         tokio::time::sleep(TICK).await;
@@ -46,9 +47,8 @@ pub(super) async fn keep_certificate(server: &Server, own: &Own) {
     }
 }
 
-/// Opens what the state holds for this server, if that is more than what is open. With its keys a
-/// server signs for itself, as a voter: the leader gives it the vote once it shows that
-/// certificate.
+/// Loads any new keys that the state holds for this server. With them the server issues itself a
+/// voter's certificate, which the leader must see before promoting it.
 pub(super) fn take_keys(server: &Server, own: &Own) {
     let Some(fleet) = server.ledger.read(|state| state.fleet.clone()) else { return };
     server.follow_authorities();
@@ -74,10 +74,10 @@ pub(super) fn take_keys(server: &Server, own: &Own) {
     }
 }
 
-/// Other members, for the day on which this one has nothing but its disk.
+/// Stores the other members' addresses on disk, for a start at which no other source is available.
 fn remember(server: &Server, own: &Own, id: u64) {
     let servers = server.ledger.read(|state| others(state, id));
-    // A state that was not brought up to date yet knows less than the disk.
+    // Keep what is on disk: the state may not have caught up yet.
     if servers.is_empty() {
         return;
     }
@@ -102,7 +102,7 @@ struct Leaving {
 }
 
 impl Leaving {
-    /// The state says that it is removed, and the group needs it no longer to go on.
+    /// Whether this server is removed in the state, and the group no longer needs its vote.
     fn is_over(&mut self, server: &Server, id: u64) -> bool {
         let standing = server.ledger.read(|state| state.servers.get(&id).map(|record| record.standing));
         if !matches!(standing, Some(ServerStanding::Removed { .. })) {

@@ -1,5 +1,5 @@
-//! This server among the others: its log, opened over the wire between servers, and the
-//! announcement of its start.
+//! This server's part in the Raft group: opens its log with the peer transport, and announces its
+//! start.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ use crate::{
     },
 };
 
-/// Both would speak in one name.
+/// The message with which a replaced process stops. Two processes must not run as one server.
 const OVER: &str = "another process runs as this server since, on a copy of this data or with the data of which this is a copy; this one \
                     stops. Find it with `muster server list`, and keep one of the two: wipe the other's data directory, and bring it \
                     in as a new server with `muster server join`";
@@ -95,7 +95,7 @@ impl Group {
         let (client, access, peer) = (self.client.clone(), self.access.clone(), self.consensus.peer());
         let mut announcer = Announcer::new(client.clone(), access, peer.clone(), (id, start, place));
         announcer.search(config.server.peer_addresses.iter().map(|address| Peer { address: address.clone() }));
-        // No task that a stop waits for: it is needed until the log has ended.
+        // Not a tracked task: the peer listener must run until the log has shut down.
         let consensus = self.consensus.peer();
         let disconnected = move |from| consensus.disconnected(from);
         let (answers, hangs_up) = (service::service(answers), self.hangs_up.clone());
@@ -105,7 +105,8 @@ impl Group {
         announcer.until_accepted().await.map_err(|why| sentence(why, id))?;
         let stop_reason = stop_reason.clone();
         running.spawn(async move {
-            // One that never answers must not keep this server from hearing the others.
+            // Wait for both at once: a peer that never answers must not block reports from the
+            // others.
             let refused = async {
                 match announcer.until_answered().await {
                     Ok(()) => std::future::pending().await,
@@ -120,8 +121,8 @@ impl Group {
         Ok(())
     }
 
-    /// Ends the log, and listens to other servers until then: the one to which leadership is handed
-    /// over needs this one's vote.
+    /// Shuts the log down, and only then the peer listener: the next leader needs this server's
+    /// vote during the handover.
     pub(super) async fn shutdown(&self) {
         self.consensus.shutdown().await;
         self.hangs_up.cancel();

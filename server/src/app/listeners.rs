@@ -33,10 +33,11 @@ use crate::{
     web::{certificate::WebCertificate, grpc::GrpcMetrics},
 };
 
-/// Unknown machines. Racks behind one address boot at once, and may wait for an operator for hours.
+/// Limits for unknown machines. A whole rack behind one address may boot at once, and wait hours
+/// for an operator.
 const ENROLMENT: Limits = Limits { connections: 16_000, per_network: 2_048, idle: Some(IDLE_MAX) };
-/// Nodes hold one connection each; a renewal overlaps. A site of 4,000 may stand behind one
-/// address, and no single address can take all places.
+/// Limits for nodes. Each holds one connection, or two during a renewal. A site of 4,000 may share
+/// one address, but no single address can take all slots.
 const NODES: Limits = Limits { connections: 24_000, per_network: 8_000, idle: Some(IDLE_MAX) };
 /// People and pipelines.
 const OPERATORS: Limits = Limits { connections: 512, per_network: 256, idle: Some(IDLE_MAX) };
@@ -45,8 +46,8 @@ const OPERATORS: Limits = Limits { connections: 512, per_network: 256, idle: Som
 const DISCOVERY: Limits = Limits { connections: 4_096, per_network: 512, idle: None };
 /// Operators' browsers, each with a handful of connections; a site may stand behind one address.
 const BROWSERS: Limits = Limits { connections: 512, per_network: 128, idle: None };
-/// How long a connection may have no call under way. Clients connect when they have something to
-/// ask; agents and watches keep a call under way for as long as they like.
+/// How long a connection may be open without an active call. Clients connect only when they have a
+/// request; agents and watches keep a call open.
 const IDLE_MAX: Duration = Duration::from_secs(15);
 /// Messages from unknown machines: the largest facts and CSR that the state takes are 24 KiB,
 /// signatures and keys less than one.
@@ -60,28 +61,28 @@ const TO_AGENTS_MAX: usize = 16 * 1024 * 1024;
 /// Messages to operators: a list of ten thousand nodes with their facts and steps is about 30 MiB,
 /// and the command line takes as much as this.
 const TO_OPERATORS_MAX: usize = 64 * 1024 * 1024;
-/// A peer that vanished without a word is noticed within keep-alive interval and time-out.
+/// A peer that disappears silently is noticed within the keep-alive interval plus its timeout.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Calls of one connection: an operator's command line needs a handful.
+/// Concurrent calls per operator connection. The command line needs only a few.
 const OPERATORS_CALLS: u32 = 32;
-/// The same of a machine: its stream, and a renewal beside it.
+/// Concurrent calls per node connection: its stream, and a renewal.
 const MACHINES_CALLS: u32 = 2;
-/// The same of an unknown machine: one conversation.
+/// Concurrent calls per connection of an unknown machine: one enrolment.
 const STRANGERS_CALLS: u32 = 1;
-/// What a machine may send before it is read, per call and per connection. Ten thousand of them may
-/// all be hostile.
+/// The HTTP/2 flow-control window for machines, per stream and per connection. It is small because
+/// ten thousand of them may all be hostile.
 const MACHINES_WINDOW_BYTES: u32 = 64 * 1024;
 /// Bytes of headers: ours are small.
 const HEADERS_MAX: u32 = 8 * 1024;
 
-/// Where machines come in.
+/// The sockets for machines.
 pub(super) struct Machines {
     pub(super) enrolment: TcpListener,
     pub(super) nodes: TcpListener,
 }
 
-/// Where anybody but other servers comes in.
+/// All sockets except the one for other servers.
 pub(super) struct Sockets {
     pub(super) machines: Machines,
     pub(super) operators: TcpListener,
@@ -89,10 +90,10 @@ pub(super) struct Sockets {
     pub(super) dashboard: Option<TcpListener>,
 }
 
-/// Where stock kubeadm comes in.
+/// The socket from which stock kubeadm fetches discovery files.
 pub(super) struct Web {
     pub(super) socket: TcpListener,
-    /// The operator's own; without it, the fleet's is shown.
+    /// The operator's own certificate. Without it, the server's fleet certificate is used.
     pub(super) certificate: Option<Arc<WebCertificate>>,
 }
 
@@ -104,8 +105,8 @@ pub(super) struct Listen<'a> {
 }
 
 impl Listen<'_> {
-    /// Starts the listener for operators, who get little before `serves` is cancelled; the future
-    /// ends when it has drained.
+    /// Starts the listener for operators. Most calls wait until `serves` is cancelled. The future
+    /// ends when the listener has drained.
     pub(super) fn to_operators(
         &self,
         socket: TcpListener,

@@ -1,4 +1,4 @@
-//! The main loop as health sees it: once a second, what is well, and the figures of this server.
+//! The health loop: once a second it runs the health checks and records this server's metrics.
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,8 +16,8 @@ use crate::{
 
 /// How often everything is looked at.
 const EVERY: Duration = Duration::from_secs(1);
-/// Applied may trail committed by this much on a busy server; more means that its answers lie in
-/// the past.
+/// Maximum entries by which the state may lag behind the log. With more, this server's answers are
+/// stale.
 const LAG_MAX: u64 = 1_000;
 
 /// Certificates are valid from five minutes before they are made: a clock that is further behind
@@ -34,7 +34,7 @@ struct HealthInputs {
     sealed: Option<String>,
     /// The replicated truth, once it is open.
     ledger: Option<Ledger>,
-    /// What it shows to others, once it is known.
+    /// This server's certificate, once it is known.
     shown: Option<Arc<IdentityCell>>,
     /// The server serves: others have let it take part, and its state is up to date.
     serves: bool,
@@ -62,7 +62,7 @@ impl Stage {
         self.0.send_modify(|seen| seen.ledger = Some(ledger.clone()));
     }
 
-    /// What this server shows to others.
+    /// Records this server's certificate.
     pub(super) fn shows(&self, identity: Arc<IdentityCell>) {
         self.0.send_modify(|seen| seen.shown = Some(identity));
     }
@@ -97,8 +97,7 @@ pub(super) async fn run(stage: Stage, sessions: Sessions, reporter: HealthReport
     }
 }
 
-/// What must be well for this server to be sent work. `silence`: for how long no majority has been
-/// heard of.
+/// The readiness checks. `silence` is the time since a majority was last confirmed.
 fn checks(status: Option<&Status>, sealed: Option<String>, serves: bool, silence: Option<Duration>) -> Vec<Check> {
     let Some(status) = status else {
         return vec![Check::new("seal", sealed), Check::new("log", Some("not open yet".to_owned()))];
@@ -123,7 +122,7 @@ fn checks(status: Option<&Status>, sealed: Option<String>, serves: bool, silence
     ]
 }
 
-/// Other servers do not speak to one whose certificate has run out.
+/// Fails if this server's certificate has expired. Other servers reject it then.
 fn certificate(shown: &Peer, now_ms: u64) -> Check {
     let run_out = (now_ms > shown.not_after_ms).then(|| {
         format!(
@@ -134,8 +133,8 @@ fn certificate(shown: &Peer, now_ms: u64) -> Check {
     Check::new("certificate", run_out)
 }
 
-/// Whoever is sent to a server with a wrong clock is refused for the dates of certificates that are
-/// good.
+/// Fails if this server's clock is far off. It would reject valid certificates because of their
+/// dates.
 fn clock(status: &Status, now_ms: u64) -> Check {
     let offset_ms = status.members.get(&status.id).and_then(|own| own.clock_offset_ms).unwrap_or(0);
     let wrong = (offset_ms.unsigned_abs() > CLOCK_OFF_MAX_MS).then(|| {

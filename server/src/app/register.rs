@@ -1,5 +1,5 @@
-//! Each start tells the fleet of itself: where this server is reached, its keys, its version, and
-//! how often its data directory was opened. The founder comes into the list of servers so.
+//! Registers each start with the fleet: this server's addresses, keys, version and start count.
+//! This is also how the founder gets its server record.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::{
     operations::urls::Urls,
 };
 
-/// Between two attempts; without a leader there is nothing to hurry for.
+/// Pause between attempts. Retrying faster is useless while there is no leader.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// What this start says of itself.
@@ -36,7 +36,7 @@ pub(super) fn start(config: &Config, own: &Own, server: u64, sealing_key: Bytes,
     }
 }
 
-/// Proposes it until it is taken, or refused for good, which ends the server.
+/// Proposes the registration until it is applied. A final refusal stops the server.
 pub(super) async fn run(ledger: Ledger, start: RecordServer, stop_reason: StopReason) {
     loop {
         match ledger.propose(start.clone()).await {

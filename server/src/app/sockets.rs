@@ -7,9 +7,8 @@ use tokio::net::{TcpListener, TcpSocket};
 
 use crate::config::{Config, Ports};
 
-/// Connections of one listener that the system holds until they are accepted; `net.core.somaxconn`
-/// may allow less. A hall of machines that gets its power back comes within milliseconds, and the
-/// system resets some of those that it has no room for.
+/// The listen backlog; `net.core.somaxconn` may lower it. After a power cut many machines connect
+/// within milliseconds, and the kernel resets some of the connections that do not fit.
 const WAITING_MAX: u32 = 4096;
 
 /// Sockets, bound before anything else so that a taken port fails in the first second.
@@ -23,10 +22,10 @@ pub struct Sockets {
     pub(super) dashboard: Option<TcpListener>,
 }
 
-/// As [`TcpListener::bind`], with room for more.
+/// As [`TcpListener::bind`], with a larger backlog.
 fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-    // A server that starts again takes its port back while connections of before still end.
+    // Lets a restarted server bind its port while old connections are still closing.
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
     socket.listen(WAITING_MAX)

@@ -53,7 +53,7 @@ pub(super) fn look(config: &Config) -> anyhow::Result<Start> {
     Ok(start)
 }
 
-/// What a refusal names.
+/// The paths that error messages mention.
 #[derive(Clone, Copy)]
 struct DataPaths<'a> {
     data_dir: &'a Path,
@@ -72,12 +72,12 @@ fn decide(
             "{data_dir} holds a request to join a fleet that was not granted yet: run the same `muster server join …` again, and \
              `muster serve` when it has ended well"
         ),
-        // Under this very number it had a log before. A marker of another number is of an earlier
-        // life of this host.
+        // The marker shows that this server id had a log before. A marker with another id is from
+        // an earlier server on this host.
         (Some(identity), false, Some(marker)) if identity.membership().is_some_and(|own| marker.names(own)) => {
             bail!("{data_dir} has an identity but no log any more. {}", gone(&marker, places))
         }
-        // Without a log it has just joined, or founds: the log is still to be made.
+        // If there is no log yet, the server has just joined or is founding the fleet.
         (Some(identity), _, _) => Ok(Start::Resume(Box::new(identity))),
         (None, _, Some(marker)) => bail!("{data_dir} has no identity. {}", gone(&marker, places)),
         (None, true, None) => bail!(
@@ -88,8 +88,8 @@ fn decide(
     }
 }
 
-/// A server that forgot what it acknowledged must not come back under its number, nor found another
-/// fleet by mistake.
+/// The message for a host that has lost its data. It must not come back under its old id, or found
+/// a new fleet by mistake.
 fn gone(was: &Marker, DataPaths { data_dir, marker }: DataPaths<'_>) -> String {
     let (server, data_dir, marker) = (was.server, data_dir.display(), marker.display());
     format!(

@@ -1,18 +1,17 @@
-//! Which threads run what, and why they have to end. The log and the other servers have the
-//! program's own one, all other work has these.
+//! The server's threads, and its reason for stopping. The log and peer connections run on the main
+//! runtime, all other work on the threads here.
 
 use tokio::{
     runtime::{Builder, EnterGuard, Runtime},
     sync::watch,
 };
 
-/// The threads for clients and for all that this server does by itself. A thousand TLS handshakes
-/// at once, or the plan for ten thousand machines, keep them busy for seconds, and delay no
-/// heartbeat.
+/// The threads for clients and background tasks. A thousand TLS handshakes, or planning for ten
+/// thousand machines, can keep them busy for seconds without delaying a heartbeat.
 pub(super) struct WorkThreads(Option<Runtime>);
 
 impl WorkThreads {
-    /// Starts one for two cores: to wake a thread on another core costs more than most tasks do.
+    /// Starts one thread per two cores: waking a thread on another core costs more than most tasks.
     ///
     /// # Errors
     /// If the system gives no more threads.
@@ -30,7 +29,7 @@ impl WorkThreads {
 
 impl Drop for WorkThreads {
     fn drop(&mut self) {
-        // A plain drop would wait for its threads, which no task may do.
+        // A plain drop would block on the threads, which is not allowed inside a task.
         if let Some(runtime) = self.0.take() {
             runtime.shutdown_background();
         }
@@ -46,7 +45,7 @@ impl StopReason {
         Self(watch::Sender::new(None))
     }
 
-    /// The server must end, and what its operator should read.
+    /// Stops the server with a message for its operator. Only the first reason is kept.
     pub(super) fn end(&self, why: anyhow::Error) {
         self.0.send_if_modified(|reason| {
             let first = reason.is_none();
@@ -63,7 +62,7 @@ impl StopReason {
         let reason = watch.wait_for(Option::is_some).await.ok().and_then(|reason| reason.clone());
         match reason {
             Some(reason) => anyhow::anyhow!(reason),
-            // This value holds a sender, so there is always one.
+            // Unreachable: `self` holds a sender, so the channel cannot close.
             None => std::future::pending().await,
         }
     }

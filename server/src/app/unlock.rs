@@ -1,5 +1,5 @@
-//! The private halves of this server: opened with its seal key, or made by a first start. Nothing
-//! is served before.
+//! This server's private keys: decrypted with its seal key, or generated at the first start.
+//! Nothing is served before that.
 
 use std::time::Duration;
 
@@ -16,18 +16,18 @@ use crate::{
 /// How often a sealed server looks for its key again.
 const PAUSE: Duration = Duration::from_secs(2);
 
-/// A server that can prove who it is and open what is meant for it.
+/// This server's identity with its decrypted private keys.
 #[derive(Debug)]
 pub(super) struct Unlocked {
     pub(super) identity: Identity,
     pub(super) private: Private,
 }
 
-/// Waits for the seal key. A missing or wrong one leaves the server sealed: it says so, changes
-/// nothing, and looks again.
+/// Waits for the seal key. While it is missing or wrong, the server stays sealed: it reports that,
+/// changes nothing, and tries again.
 ///
 /// # Errors
-/// What looking again would not mend.
+/// Errors that a retry would not fix.
 pub(super) async fn wait(
     config: &Config,
     mut start: Start,
@@ -53,7 +53,7 @@ pub(super) async fn wait(
     }
 }
 
-/// One look. The inner error gives the start back, to be tried again.
+/// One attempt. The inner error returns `start` for the next attempt.
 fn unlock(
     config: &Config,
     start: Start,
@@ -67,7 +67,7 @@ fn unlock(
     let identity = match start {
         Start::Resume(identity) => *identity,
         Start::Found => {
-            // Held while the file is made, so that two first starts do not make two.
+            // Lock the directory, so that two concurrent first starts do not create two identities.
             let _owned = DataDirectory::open(data_dir)?;
             match Identity::read(data_dir)? {
                 Some(identity) => identity,
@@ -85,8 +85,8 @@ fn unlock(
     }
 }
 
-/// Opens the private halves. If that takes the seal key from before, they are kept under the
-/// present one from here on.
+/// Decrypts the private keys. If that needs the previous seal key, they are re-encrypted with the
+/// current one.
 fn open(config: &Config, identity: &mut Identity, key: SealKey) -> anyhow::Result<Private> {
     let Some(before) = seal_key::before(config)? else { return Ok(identity.open(key)?) };
     match identity.open(key) {
@@ -97,7 +97,8 @@ fn open(config: &Config, identity: &mut Identity, key: SealKey) -> anyhow::Resul
         Err(IdentityError::Seal(UnwrapError::WrongKey)) => {
             let old =
                 identity.open(before).context("neither the seal key nor seal.previous opens this server's identity")?;
-            // Held while the file is replaced: a server that runs on it would know nothing of it.
+            // Lock the directory while the file is replaced: a server running on it would not
+            // notice the change.
             let _owned = DataDirectory::open(&config.server.data_dir)?;
             let OwnKeys { seal: before, sealing, .. } = old.own;
             let own = OwnKeys { seal: seal_key::find(config, false, |_| ())?, before: Some(before), sealing };

@@ -11,9 +11,10 @@ use crate::{
     peers::Peer,
 };
 
-/// Between two looks at authorities. A machine that comes takes longer until it needs them.
+/// Interval between checks of cluster CAs. A new machine takes longer than this until it needs
+/// them.
 const AUTHORITIES_EVERY: Duration = Duration::from_secs(30);
-/// Between two words on a copied server: a supervisor starts a refused process again and again.
+/// Minimum interval between reports of a copied server, whose supervisor will keep restarting it.
 const COPIES_EVERY: Duration = Duration::from_secs(600);
 /// How often the leader is asked whether a majority answers it.
 const MAJORITY_EVERY: Duration = Duration::from_secs(1);
@@ -24,8 +25,8 @@ const RESEAL_EVERY: Duration = Duration::from_secs(2);
 /// Between two attempts to save a snapshot, which may have failed because of a full disk.
 const SNAPSHOT_EVERY: Duration = Duration::from_secs(30);
 
-/// Has authorities of clusters whose machines are still to come stay valid until then, on the
-/// leader.
+/// On the leader, renews the CA certificates of clusters that have no machines yet, so that they
+/// are valid when needed.
 pub(super) async fn authorities(server: Server) {
     let lead = async |server: Server| {
         loop {
@@ -38,8 +39,8 @@ pub(super) async fn authorities(server: Server) {
     server.ledger.while_leading(|ledger| lead(Server { ledger, ..server.clone() })).await;
 }
 
-/// Tells the log and the fleet of processes that say they are a server which runs already: machines
-/// that were copied, with their disk. They are refused; an operator should know of them.
+/// Logs and records processes that claim to be an already running server, as on a cloned machine.
+/// They are refused, but an operator should know of them.
 pub(super) async fn copies(ledger: Ledger, mut seen: mpsc::Receiver<(u64, Peer)>) {
     while let Some((server, Peer { address })) = seen.recv().await {
         tracing::error!(
@@ -55,9 +56,9 @@ pub(super) async fn copies(ledger: Ledger, mut seen: mpsc::Receiver<(u64, Peer)>
     }
 }
 
-/// Looks whether a majority of the voters answers the leader, so that health and answers to
-/// operators can say when none does. A leader that was cut off does not notice by itself, and a
-/// server that follows it even less.
+/// Checks regularly that a majority of the voters answers the leader, so that health checks and
+/// responses to operators can report when none does. A partitioned leader and its followers do not
+/// notice that by themselves.
 pub(super) async fn majority(server: Server) {
     loop {
         let moment = Instant::now();
@@ -68,11 +69,12 @@ pub(super) async fn majority(server: Server) {
     }
 }
 
-/// Saves a snapshot as soon as another version of the state is in force. The program after the next
-/// need not know the one before, which it would meet in the log otherwise.
+/// Saves a snapshot as soon as the state's version changes. A later program then need not know the
+/// old version, which it would otherwise meet in the log.
 pub(super) async fn version(server: Server) {
     let mut watch = server.ledger.watch(|change| *change == Change::Fleet);
-    // Not what is in force now: this server may have stopped before that was saved.
+    // Start from the default, not the current version: the server may have stopped before that
+    // snapshot was saved.
     let mut saved = Version::default();
     loop {
         let now = server.ledger.read(|state| state.version);
@@ -92,9 +94,8 @@ pub(super) async fn version(server: Server) {
     }
 }
 
-/// After the seal key of this server was changed: puts what the state holds under the one before
-/// under the present one, and says so when it is done. Nothing on a server whose settings name no
-/// key from before.
+/// After this server's seal key has changed, re-wraps its data keys in the state with the new key,
+/// and logs when that is done. Does nothing if the settings name no previous key.
 pub(super) async fn reseal(server: Server) {
     while server.keyring.own().before.is_some() {
         match reseal_secrets::replace_copies(&server).await {

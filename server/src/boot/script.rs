@@ -1,5 +1,5 @@
-//! The iPXE script for a machine that asks. What it asks with stands in the script, so only what
-//! iPXE takes literally is let through.
+//! Renders the iPXE script. Query parameters are copied into it, so only characters that iPXE takes
+//! literally are allowed.
 
 use muster_common::boot::ipxe;
 use serde::Deserialize;
@@ -50,12 +50,13 @@ impl Script {
     }
 }
 
-/// Of a URL, with nothing in it that iPXE would take for more: blanks, `${…}`, `||`, quotes, `#`.
+/// Whether the byte is allowed in a URL. Excludes what iPXE interprets: spaces, `${…}`, `||`,
+/// quotes, `#`.
 fn is_of_url(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || b"-._~:/?[]@!*+,;=%&".contains(&byte)
 }
 
-/// Of a kernel argument.
+/// Whether the byte is allowed in a kernel argument.
 fn is_of_argument(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || b"-._~:/?[]@!*+,;=%".contains(&byte)
 }

@@ -1,4 +1,4 @@
-//! Runs the plan, on the leader only: after every change, and every second for what time brings.
+//! Runs the planner, on the leader only: after every change, and every second for timers.
 
 use std::{
     collections::BTreeSet,
@@ -19,12 +19,13 @@ use crate::{
 
 /// Time passes without changes too: retries and expiries are looked for this often.
 const TICK: Duration = Duration::from_secs(1);
-/// A server that has not answered for so long may be gone, and its streams with it.
+/// A server that has not answered for this long may be gone, and its streams with it.
 const SILENCE_MAX_MS: u64 = 5_000;
-/// Changes come in bursts (a thousand hellos); one look covers those of this long.
+/// The least pause between two plans. Changes come in bursts (a thousand hellos), and one plan
+/// covers them.
 const SETTLE: Duration = Duration::from_millis(5);
-/// A look is at every node, and applying waits for it: with ten thousand it takes milliseconds. It
-/// may have this share of the time, one part in so many.
+/// Planning scans every node and blocks the state machine, for milliseconds with ten thousand
+/// nodes. So the pause after a plan is this many times as long as the planning took.
 const LOOKS_SHARE: u32 = 10;
 
 /// Plans and proposes, in each term in which this server leads.
@@ -49,7 +50,7 @@ async fn conduct_term(server: Server) {
     }
 }
 
-/// Carries out one plan; gives the time that it took to make it.
+/// Makes and carries out one plan. Returns how long the planning took.
 async fn conduct(server: &Server, sweeps: bool) -> Duration {
     let live = live(&server.ledger);
     let (began, now_ms) = (Instant::now(), server.ledger.now_ms());
@@ -58,8 +59,8 @@ async fn conduct(server: &Server, sweeps: bool) -> Duration {
         plan(View { state, now_ms, attached: &attached, sweeps })
     });
     let looked = began.elapsed();
-    // Together, so that the batcher folds them into one entry; each command checks for itself. They
-    // end with the term.
+    // Proposed concurrently, so that the batcher puts them into one log entry. Each command makes
+    // its own checks. The tasks end with the term.
     let mut tasks = JoinSet::new();
     for planned in planned {
         let server = server.clone();
@@ -69,7 +70,7 @@ async fn conduct(server: &Server, sweeps: bool) -> Duration {
     looked
 }
 
-/// Servers whose word on their streams counts: this one, and those that answer it.
+/// The servers whose attachments count: this one, and those that answer it.
 fn live(ledger: &Ledger) -> BTreeSet<u64> {
     let status = ledger.status();
     let answers = |silence_ms: Option<u64>| silence_ms.is_some_and(|silence| silence <= SILENCE_MAX_MS);

@@ -1,5 +1,4 @@
-//! Hosts and addresses as settings have them: what is written down is checked, and what is not is
-//! found.
+//! Validates the hosts and addresses in the settings, and finds defaults for missing ones.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
@@ -11,7 +10,7 @@ pub(super) fn authority(host: &str, port: u16) -> String {
     }
 }
 
-/// A name or address alone: certificates and lists are made from it.
+/// Checks a bare DNS name or IP address, which goes into certificates and address lists.
 pub(super) fn check_host(host: &str) -> Result<(), &'static str> {
     if let Ok(address) = host.parse::<IpAddr>() {
         let nowhere = "must be an address by which others reach this host, which this one is not";

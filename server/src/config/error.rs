@@ -1,4 +1,4 @@
-//! Why settings were refused, told so that the reader can mend them without looking anything up.
+//! Errors in the settings, with messages that say how to fix them.
 
 use std::path::PathBuf;
 

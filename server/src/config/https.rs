@@ -22,7 +22,7 @@ pub struct Https {
 }
 
 impl Https {
-    /// What does not fit, by key.
+    /// Validates the section. An error holds the key and the reason.
     pub(super) fn check(&self) -> Result<(), (&'static str, String)> {
         if let Some(url) = &self.url {
             check_authority(url).map_err(|why| ("url", format!("{url:?} {why}")))?;
@@ -46,7 +46,7 @@ impl Https {
         Some(self.url.clone().unwrap_or_else(|| authority(&server.advertised_host(), port)))
     }
 
-    /// What does not fit where no other certificate will do.
+    /// Like `check`, for a section that requires its own certificate.
     pub(super) fn check_with_certificate(&self) -> Result<(), (&'static str, String)> {
         self.check()?;
         match (self.port, &self.certificate) {

@@ -8,7 +8,7 @@ use toml::de::{DeTable, DeValue};
 
 use super::ConfigError;
 
-/// Every section with its keys. A test holds it against the types.
+/// Every section with its keys. A test compares this with the types.
 pub(super) const KNOWN: [(&str, &[&str]); 7] = [
     (
         "server",
@@ -96,8 +96,7 @@ fn is_known(section: &str, key: &str) -> bool {
     keys_of(section).contains(&key)
 }
 
-/// In the same section first; then a key of that very name in another section, which is how it is
-/// most often misplaced.
+/// Suggests a key: a similar one in the same section, or else the same name in another section.
 fn nearest(section: &str, key: &str) -> Option<String> {
     if let Some(found) = suggestion(key, keys_of(section)) {
         return Some(joined(section, found));

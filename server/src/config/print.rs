@@ -1,4 +1,4 @@
-//! The settings as a file with a word on each.
+//! Renders the settings as a file with a comment on each.
 
 use std::num::NonZeroU64;
 use std::path::PathBuf;

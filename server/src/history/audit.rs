@@ -12,7 +12,7 @@ impl History {
     /// The last record here.
     ///
     /// # Errors
-    /// If the disk refuses: then nobody knows.
+    /// If the disk cannot be read.
     pub async fn last_audit_record(&self) -> io::Result<Option<AuditRecord>> {
         let history = self.clone();
         blocking(move || history.read_last()).await
@@ -41,7 +41,7 @@ impl History {
         Ok(last.and_then(|(_, value)| serde_json::from_slice::<Vec<AuditRecord>>(&value).ok()?.pop()))
     }
 
-    /// As [`History::audit_records_after`], for whoever may block.
+    /// As [`History::audit_records_after`], but blocking.
     ///
     /// # Errors
     /// If the disk refuses.
@@ -50,7 +50,7 @@ impl History {
         Ok(self.with(read)?)
     }
 
-    /// As [`History::add_audit_records`], for whoever may block.
+    /// As [`History::add_audit_records`], but blocking.
     ///
     /// # Errors
     /// If the disk refuses.

@@ -58,7 +58,7 @@ impl IdentityKey {
         Ok(params.serialize_request(&self.pair)?.der().to_vec())
     }
 
-    /// The same, read as whoever signs it reads it.
+    /// The same request, parsed and checked for signing.
     ///
     /// # Errors
     /// As [`IdentityKey::request_der`].
@@ -74,7 +74,7 @@ impl IdentityKey {
         statement::sign_for(statement::Purpose::Server, self.pkcs8(), statement)
     }
 
-    /// What connections show, with the certificates `chain`.
+    /// The TLS identity made of this key and `chain`.
     pub fn with_chain(&self, chain: Vec<CertificateDer<'static>>) -> TlsIdentity {
         TlsIdentity { chain, key: PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(self.pkcs8().to_vec())) }
     }

@@ -1,5 +1,5 @@
-//! A word beside the seal key on which server this host is. It outlives the data directory, so that
-//! a host whose data is gone does not come back as a blank server under its old number.
+//! A file beside the seal key that records which server this host is. It survives the loss of the
+//! data directory, so that such a host does not come back as an empty server under its old id.
 
 use std::{
     fmt, fs,
@@ -11,7 +11,7 @@ use crate::config::Config;
 
 /// Name of the file beside the seal key.
 const FILE: &str = "member";
-/// Longer is not ours.
+/// A longer file is not a marker.
 const BYTES_MAX: usize = 512;
 
 /// Which server of which fleet a host is.
@@ -47,8 +47,8 @@ impl Marker {
         (self.server, &self.fleet) == (membership.server, &membership.fleet)
     }
 
-    /// Reads the marker; `None` if there is none, or none that can be understood: it only ever adds
-    /// a refusal.
+    /// Reads the marker. A missing or unreadable one gives `None`, which is safe: a marker is only
+    /// an extra check.
     pub fn read(path: &Path) -> Option<Self> {
         let bytes = fs::read(path).ok().filter(|bytes| bytes.len() <= BYTES_MAX)?;
         let text = std::str::from_utf8(&bytes).ok()?;

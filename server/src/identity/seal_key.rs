@@ -17,8 +17,8 @@ const PASSPHRASE: &str = "seal-passphrase";
 /// Variable with a passphrase.
 const PASSPHRASE_VARIABLE: &str = "MUSTER_SEAL_PASSPHRASE";
 
-/// Loads the key. Only a `first` start may make a key file, and says so through `made`; what was
-/// sealed must be opened with the key it was sealed with.
+/// Loads the seal key. Only a `first` start may create a key file, and then calls `made`. Later
+/// starts need the original key.
 ///
 /// # Errors
 /// If there is none, others can read it, or it is no key.

@@ -29,16 +29,15 @@ use crate::{
 
 /// Version of the conversation.
 const PROTOCOL: u32 = 2;
-/// Other listeners want a certificate, which a host that joins does not have, and refuse it after
-/// the handshake.
+/// The error for a wrong port: other listeners require a client certificate, and close the
+/// connection after the handshake.
 const HUNG_UP: &str = "it ended the connection at once: is this the port for enrolment, 9443 unless it was changed?";
 /// A server that is up answers within milliseconds, one behind a bad line within seconds.
 const DIAL_WITHIN: Duration = Duration::from_secs(10);
-/// An idle stream is asked for a sign of life, so that a server that died is noticed while an
-/// operator decides.
+/// The keep-alive interval, so that a dead server is noticed while waiting for the operator.
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
 const KEEP_ALIVE_WITHIN: Duration = Duration::from_secs(10);
-/// Hello and proof; nothing else is ever said.
+/// Capacity of the request queue. Only the hello and the proof are ever sent.
 const SAID: usize = 2;
 
 /// Who asks, and what it says of itself.
@@ -83,9 +82,9 @@ pub enum JoinError {
     /// The fleet said no, for good or for now.
     #[error("{message}")]
     Refused {
-        /// A closed word.
+        /// A machine-readable reason from a fixed set.
         reason: String,
-        /// Its sentence.
+        /// The message for people.
         message: String,
         /// Another server, or a later moment, may say yes.
         retryable: bool,
@@ -106,7 +105,7 @@ pub enum JoinError {
         /// The cause, as a sentence.
         why: String,
     },
-    /// The fleet answered what no honest server answers.
+    /// The server violated the protocol.
     #[error("{0}")]
     Protocol(&'static str),
     /// Something is wrong on this host.
@@ -115,7 +114,7 @@ pub enum JoinError {
 }
 
 impl JoinError {
-    /// Another try may end otherwise.
+    /// Whether a retry may succeed.
     pub const fn is_retryable(&self) -> bool {
         match self {
             Self::Refused { retryable, .. } => *retryable,
@@ -194,8 +193,8 @@ impl Applicant<'_> {
         Ok(Proof { statement, signature, token })
     }
 
-    /// What is checked before it is kept: of the fleet that asked, under the pin, and a server's
-    /// certificate for the own key.
+    /// Verifies the response before it is stored: the fleet must be the one from the challenge, its
+    /// root must match the pin, and the certificate must be a server's for this key.
     fn accept(&self, admitted: ServerAdmitted, asked: &str) -> Result<Membership, JoinError> {
         let root = CertificateDer::from(admitted.fleet_root.clone());
         if admitted.fleet != asked || Pin::of_certificate(&root).ok() != Some(self.pin) {
@@ -226,8 +225,8 @@ impl Applicant<'_> {
     }
 
     async fn connect(&self, url: &Uri) -> Result<Channel, JoinError> {
-        // A relay can't sign, and would choose which servers this one knows and what its operator
-        // reads.
+        // Only voters: a relay cannot sign, and must not choose which servers this one learns of or
+        // what its operator reads.
         let verifier = ServerVerifier::new(Anchor::Pin(self.pin)).voters_only();
         let tls = client_config_with(verifier, None).map_err(|err| JoinError::Own(err.into()))?;
         let failed = |error: &(dyn StdError + 'static)| match VerifyError::find(error) {

@@ -1,6 +1,6 @@
-//! What lies in the data directory of a host that asks to join: nothing yet, its own earlier
-//! request, or the data of a server. A second machine that was installed and started like the first
-//! has founded a fleet of its own; whoever types here must learn that, and how to leave it.
+//! Checks the data directory of a host that wants to join. It may be empty, hold an earlier
+//! request, or hold a server's data. A second machine that was installed and started like the first
+//! has founded its own fleet; the operator must be told that, and how to leave it.
 
 use std::{fs, path::Path};
 
@@ -20,7 +20,7 @@ use crate::{
     },
 };
 
-/// A number of a server that founded a fleet.
+/// The id of a fleet's first server.
 const FOUNDER: u64 = 1;
 
 /// Whether `muster serve` would go on here as a server that exists, whatever its fleet.
@@ -31,13 +31,13 @@ pub(super) fn has_server(config: &Config) -> anyhow::Result<bool> {
     let data_dir = &config.server.data_dir;
     let Some(identity) = Identity::read(data_dir)? else { return Ok(false) };
     let marker = Marker::read(&marker::path(config));
-    // One that the marker names has served before, so its log is gone.
+    // If the marker names this server, it has served before, so a missing log means lost data.
     let joined = |membership| !marker.is_some_and(|marker| marker.names(membership));
     Ok(DataDirectory::was_used(data_dir) || identity.membership().is_some_and(joined))
 }
 
-/// Ends well if there is room for a new server, or for one whose request goes on. With `give_up` a
-/// fleet that this machine founded and nobody used is deleted.
+/// Checks that a new server can be created here, or an earlier request continued. With `give_up`,
+/// deletes an unused fleet that this machine founded.
 ///
 /// # Errors
 /// A [`Failure`] that says what is in the way, and what to do.
@@ -61,8 +61,8 @@ pub(super) async fn make(config: &Config, joins: Pin, give_up: bool) -> anyhow::
     Err(Failure::new(Exit::Conflict, why).with_next(config.start_command()).into())
 }
 
-/// This machine is a server: of the fleet that it is to join, of one that it founded, or of another
-/// one.
+/// Handles a machine that is already a server: of the fleet to join, of one that it founded, or of
+/// another.
 async fn leave(config: &Config, identity: &Identity, joins: Pin, give_up: bool) -> anyhow::Result<()> {
     let (data_dir, membership) = (&config.server.data_dir, identity.membership());
     let id = membership.map_or(FOUNDER, |membership| membership.server);
@@ -135,7 +135,7 @@ impl LogSummary {
         }
     }
 
-    /// Nothing is lost with it.
+    /// Whether this server founded the fleet and nothing was ever added to it.
     fn is_unused(&self) -> bool {
         self.id == FOUNDER && (self.clusters, self.machines, self.other_servers) == (0, 0, 0)
     }
@@ -157,7 +157,7 @@ fn clear(data_dir: &Path) -> anyhow::Result<()> {
     let context = || format!("{} can't be emptied", data_dir.display());
     for entry in fs::read_dir(data_dir).with_context(context)? {
         let path = entry.with_context(context)?.path();
-        // Of a file system of its own.
+        // Exists if the directory is the root of its own file system.
         if path.ends_with("lost+found") {
             continue;
         }

@@ -1,5 +1,5 @@
-//! What a cluster's API server answers, cut off before it fills this server's memory: kube reads
-//! answers whole, and errors too.
+//! Limits the size of an API server's responses. kube reads responses, and errors, into memory
+//! whole.
 
 use std::{
     pin::Pin,
@@ -14,11 +14,11 @@ const MIB: usize = 1024 * 1024;
 /// Bytes of one answer. The longest that a healthy cluster gives is a page of a list: 250 Nodes
 /// with 60 KiB each, six times what they usually have.
 pub(super) const ANSWER_BYTES_MAX: usize = 16 * MIB;
-/// Bytes of one object that a watch tells of. An API server itself takes no request of more than 3
-/// MiB; with it, the object gets the names of those who have changed it.
+/// Maximum bytes of one object in a watch. An API server accepts requests of up to 3 MiB, and adds
+/// managed fields to the object.
 pub(super) const OBJECT_BYTES_MAX: usize = 4 * MIB;
 
-/// An API server that says more than it has any reason to.
+/// A response of the API server exceeds the size limit.
 #[derive(Debug, thiserror::Error)]
 #[error("{what} of the API server has more than {} MiB", .bytes_max / MIB)]
 pub(super) struct TooLong {
@@ -26,7 +26,7 @@ pub(super) struct TooLong {
     bytes_max: usize,
 }
 
-/// Calls that give answers of a limited length.
+/// A service wrapper that limits the size of responses.
 #[derive(Clone)]
 pub(super) struct BoundedAnswers<S>(pub(super) S);
 
@@ -48,15 +48,14 @@ where
         let answer = self.0.call(request);
         Box::pin(async move {
             let answer = answer.await?;
-            // A watch that is refused is answered as anything else is.
+            // A refused watch is an ordinary response, so the ordinary limit applies.
             let is_watch = watches && answer.status().is_success();
             Ok(answer.map(|body| Bounded::new(body, is_watch)))
         })
     }
 }
 
-/// A body that ends with an error once it is too long: as a whole, or where it is a watch, in one
-/// of its lines.
+/// A body that fails once it exceeds the limit. For a watch, the limit applies to each line.
 pub(super) struct Bounded<B> {
     body: B,
     is_watch: bool,
@@ -72,7 +71,7 @@ impl<B> Bounded<B> {
         if is_watch { OBJECT_BYTES_MAX } else { ANSWER_BYTES_MAX }
     }
 
-    /// Takes off what has come; `None` if that is too much.
+    /// Subtracts `data` from the remaining bytes; `None` if the limit is exceeded.
     fn count(&mut self, data: &[u8]) -> Option<()> {
         if !self.is_watch {
             self.left = self.left.checked_sub(data.len())?;
@@ -102,7 +101,7 @@ where
     type Error = BoxError;
 
     fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<B::Data>, BoxError>>> {
-        // One that says beforehand how long it is, is not read at all.
+        // If the declared length is already too large, read nothing.
         if !self.is_watch && self.body.size_hint().lower() > self.left as u64 {
             return Poll::Ready(Some(Err(self.too_long())));
         }

@@ -13,7 +13,7 @@ use super::trouble::Trouble;
 /// How long any one answer may take.
 pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(15);
 
-/// An answer of the API server, in time.
+/// Awaits a call to the API server, with a timeout.
 pub(super) async fn answer<T>(what: &str, asked: impl Future<Output = kube::Result<T>>) -> Result<T, Trouble> {
     match tokio::time::timeout(ANSWER_WITHIN, asked).await {
         Ok(answer) => Ok(answer?),
@@ -21,8 +21,8 @@ pub(super) async fn answer<T>(what: &str, asked: impl Future<Output = kube::Resu
     }
 }
 
-/// A call of its own, with a body and what that is, and its answer as it came: either may hold a
-/// secret, so both are wiped, and neither is quoted where it can't be read.
+/// Makes a raw call with an optional content type and body, and returns the response text. Both may
+/// hold secrets, so they are wiped and never quoted in errors.
 pub(super) async fn raw(
     client: &Client,
     method: Method,
@@ -40,7 +40,7 @@ pub(super) async fn raw(
     Ok(Zeroizing::new(answer(&what, client.request_text(request)).await?))
 }
 
-/// The object there, in which nothing is secret.
+/// Gets the object at `path`. Only for objects without secrets.
 pub(super) async fn object(client: &Client, path: &str) -> Result<Value, Trouble> {
     let text = raw(client, Method::GET, path, None).await?;
     serde_json::from_str(&text).map_err(|err| kube::Error::SerdeError(err).into())

@@ -1,6 +1,6 @@
-//! `kubeadm-certs`: uploaded while control planes need it, its life extended while they wait,
-//! deleted when the join window has ended. One key per window: a window ends in the log, with a new
-//! key, before anything is deleted.
+//! Manages the Secret `kubeadm-certs`: uploads it while control planes need it, extends its life
+//! while they wait, and deletes it when the join window ends. Each window has its own key. A window
+//! is ended in the log, with a new key, before anything is deleted.
 
 use std::{convert::Infallible, time::Duration};
 
@@ -24,13 +24,13 @@ use crate::{
     operations::{Server, certificates_object, sealed_secret::Secret},
 };
 
-/// Looked for this often, beside every change: time alone makes an upload old.
+/// The polling interval, in addition to changes: an upload also becomes stale through time alone.
 const TICK: Duration = Duration::from_secs(5);
 
 /// What is to be done now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Due {
-    /// Somebody needs what is not there, or will not be for long.
+    /// The Secret is needed, but is missing or about to expire.
     Upload,
     /// Nobody needs it any more: the next window gets another key.
     EndWindow,
@@ -73,7 +73,7 @@ fn failing(err: &anyhow::Error) -> Trouble {
     Trouble::down(LinkCondition::Failing, format!("{NAME}: {err:#}"))
 }
 
-/// The owner first: without it nothing would end the Secret if Muster never came back.
+/// Creates the owner token first, so that the Secret expires even if Muster never comes back.
 async fn upload(client: &Client, server: &Server, cluster: &Cluster) -> Result<(), Trouble> {
     let owner = certificates_object::owner(&cluster.id, server.ledger.clock_ms()).map_err(|err| failing(&err))?;
     let name = owner.name().to_owned();
@@ -84,7 +84,7 @@ async fn upload(client: &Client, server: &Server, cluster: &Cluster) -> Result<(
     moved(server, &cluster.id, CertificatesStep::Uploaded).await
 }
 
-/// A window that has opened again meanwhile is left as it is.
+/// Ends the join window. A refusal is ignored: the window may have opened again meanwhile.
 async fn end_window(server: &Server, cluster: &Cluster) -> Result<(), Trouble> {
     let command = next_key(server, &cluster.id).map_err(|err| failing(&err))?;
     match server.ledger.propose(command).await {

@@ -1,5 +1,5 @@
-//! A certificate request of a cluster as the rules want to see it: who made it, and what its
-//! PKCS#10 asks for. Nothing here decides.
+//! Converts a cluster's certificate request into the input of the approval rules: who made it, and
+//! what its PKCS#10 asks for. Nothing is decided here.
 
 use k8s_openapi::api::certificates::v1::CertificateSigningRequest;
 use muster_state::{Digest, csr::CsrClaim};

@@ -1,5 +1,5 @@
-//! Whether everybody may read `kube-public/cluster-info`: looked at as everybody would, and closed
-//! where the cluster file says so.
+//! Checks with an anonymous request whether `kube-public/cluster-info` is public, and closes it if
+//! the cluster file says so.
 
 use std::{convert::Infallible, time::Duration};
 
@@ -15,14 +15,14 @@ use muster_state::{
 use super::{call::raw, of_cluster, trouble::Trouble};
 use crate::operations::Server;
 
-/// Somebody may open it again: looked at this often.
+/// The interval of the check, since somebody may make it public again.
 const TICK: Duration = Duration::from_secs(600);
-/// After the binding was deleted it is looked for so many times, so far apart, whether everybody
-/// still may: ten seconds in all. If so, another binding opens it.
+/// After the binding is deleted, public access is checked this many times, `LAG` apart: ten seconds
+/// in all. If it remains, another binding grants it.
 const LAGS: usize = 20;
 const LAG: Duration = Duration::from_millis(500);
 
-/// What everybody asks for.
+/// The API path of `cluster-info`.
 pub(super) fn object() -> String {
     format!("/api/v1/namespaces/{CLUSTER_INFO_NAMESPACE}/configmaps/{CLUSTER_INFO}")
 }
@@ -34,7 +34,8 @@ fn binding() -> String {
     )
 }
 
-/// Looks, closes and tells, until something goes wrong. `everybody` shows no certificate.
+/// Checks, closes and records public access until an error occurs. `everybody` is an anonymous
+/// client.
 pub(super) async fn keep(
     client: &Client,
     everybody: &Client,
@@ -51,8 +52,8 @@ pub(super) async fn keep(
         tell(server, id, public).await?;
         tokio::select! {
             () = tokio::time::sleep(TICK) => {}
-            // What could not be closed, because another binding opens it as well, is not tried
-            // without end.
+            // If closing has just failed, because another binding grants access, wait for the next
+            // tick.
             asked = until_asked(server, id), if public && !closes => asked?,
         }
     }
@@ -80,7 +81,7 @@ async fn is_public(everybody: &Client) -> Result<bool, Trouble> {
     }
 }
 
-/// API servers hear of a binding's end by watching: a busy one is some time behind.
+/// Checks repeatedly: a busy API server takes some time to notice a deleted binding.
 async fn is_still_public(everybody: &Client) -> Result<bool, Trouble> {
     for _ in 0..LAGS {
         if !is_public(everybody).await? {

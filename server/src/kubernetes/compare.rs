@@ -1,6 +1,5 @@
-//! Whether the cluster has the tokens that the records say it has, and has got rid of those that
-//! have ended. No Secret is read for that: whether one is there is what a deletion that is only
-//! tried says.
+//! Checks that the cluster has the bootstrap tokens that the records list, and none that have
+//! ended. No Secret is read: a dry-run deletion shows whether one exists.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -25,15 +24,15 @@ use crate::operations::Server;
 
 /// Between two rounds.
 const ROUND: Duration = Duration::from_secs(10 * 60);
-/// Tokens asked about before the log is told and a pause is made.
+/// Tokens per batch. After each batch the results are recorded, followed by a pause.
 const PART: usize = 50;
-/// So that ten thousand tokens are looked at within four minutes, with 50 calls a second.
+/// The pause between batches. At 50 calls a second, ten thousand tokens take under four minutes.
 const PAUSE: Duration = Duration::from_secs(1);
-/// An ended token is looked for once more after this: what the leader before sent last has arrived
-/// by then, or is given up.
+/// A deleted token is checked once more after this delay. By then the previous leader's last
+/// request has arrived or timed out.
 const SETTLED_MS: u64 = 15 * 1000;
-/// And no later than this, so that each is asked about once or twice. What has run out is deleted
-/// by the cluster itself anyway.
+/// Deleted tokens older than this are not checked, so each is checked only once or twice. The
+/// cluster deletes expired tokens by itself.
 const LATELY_MS: u64 = 60 * 60 * 1000;
 
 /// Compares at once and every ten minutes, until something goes wrong.
@@ -59,7 +58,7 @@ pub(super) async fn keep(client: Client, server: &Server, cluster: &ClusterId) -
     }
 }
 
-/// Tokens that should be there, and those that lately have come to their end.
+/// The tokens to check: those that should exist, and those deleted recently.
 fn asked(
     state: &State,
     cluster: &ClusterId,
@@ -72,27 +71,28 @@ fn asked(
             let since_ms = now_ms.saturating_sub(token.deleted_ms);
             token.deleted_ms != 0 && (SETTLED_MS..LATELY_MS).contains(&since_ms) && !swept.contains(&token.id)
         }
-        // On their way in and out.
+        // These are still being created or deleted.
         BootstrapTokenState::Minted | BootstrapTokenState::Ending => false,
     };
     let tokens = state.bootstrap_tokens.values().filter(|token| token.cluster == *cluster).filter(is_asked);
     tokens.map(|token| (token.id.clone(), token.state)).collect()
 }
 
-/// One that should be there is not touched. One that has ended is deleted if it is there after all.
+/// Checks one token. A live one gets only a dry-run deletion. An ended one is really deleted if it
+/// still exists.
 async fn ask(client: &Client, id: &TokenId, state: BootstrapTokenState) -> Result<Option<TokenDifference>, Trouble> {
     let has_ended = state == BootstrapTokenState::Deleted;
     let path = if has_ended { one(id) } else { format!("{}?dryRun=All", one(id)) };
     match call(client, Method::DELETE, &path, Zeroizing::default()).await {
         Ok(()) => Ok(has_ended.then_some(TokenDifference::LeftOver)),
         Err(Trouble::Absent) => Ok((!has_ended).then_some(TokenDifference::Missing)),
-        // Somebody else's is left alone.
+        // The Secret is not Muster's, so it is left alone.
         Err(Trouble::Rejected(_)) => Ok((!has_ended).then_some(TokenDifference::Foreign)),
         Err(other) => Err(other),
     }
 }
 
-/// Only what is news.
+/// Proposes only the results that differ from the state.
 async fn tell(
     server: &Server,
     cluster: &ClusterId,

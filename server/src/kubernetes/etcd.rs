@@ -1,10 +1,10 @@
-//! The leader's look at the etcd of each linked cluster whose etcd authority's key is here (so not
-//! at an external one).
+//! The leader's monitoring of each linked cluster's etcd. It needs the key of etcd's CA, so it does
+//! not cover an external etcd.
 //!
-//! Over etcd's own API, with a certificate of an hour from that authority (`client`). What is seen
-//! goes into the log first; what is decided there about members is done after, against a look that
-//! is younger than the decision: members have random ids that never come again, so a removal that
-//! is late or done twice finds nothing to remove. This room names no `kube`.
+//! It uses etcd's own API with a one-hour certificate from that CA (`client`). Observations go into
+//! the log first. Removals decided there are carried out afterwards, following an observation that
+//! is newer than the decision. Member ids are random and never reused, so a late or repeated
+//! removal finds nothing to remove. This module does not use `kube`.
 //!
 //! Absent on purpose: adding and promoting members, which kubeadm does; decisions, which are the
 //! state's.
@@ -34,20 +34,21 @@ use crate::{
     operations::{Server, link_identity},
 };
 
-/// Between two looks when nobody waits for one.
+/// Interval between observations when idle.
 const QUIET: Duration = Duration::from_secs(15);
-/// Between two looks when a join or a removal is under way.
+/// Interval between observations during a join or a removal.
 const BUSY: Duration = Duration::from_secs(2);
-/// Between two looks at the least, however much changes.
+/// Minimum interval between observations, however often the cluster changes.
 const LEAST: Duration = Duration::from_secs(1);
-/// An election is over before the second look; only then is it said that etcd can't be seen.
+/// Consecutive failures before etcd is recorded as unreachable. A single one may be just an
+/// election.
 const FAILURES_TOLD: u32 = 2;
-/// A removal that could not be done for so long is decided anew, or not.
+/// A removal that has failed for this long is given up. The state may then decide it again.
 const REMOVAL_PATIENCE_MS: u64 = 5 * 60 * 1000;
 /// Addresses that are tried.
 const TARGETS_MAX: usize = 16;
-/// Addresses of one machine that are tried: it may claim hundreds, and the one it advertises is
-/// among the first.
+/// Maximum addresses tried per machine. It may report hundreds, and its advertised one is among the
+/// first.
 const PER_MACHINE: usize = 3;
 /// Where etcd listens for clients: kubeadm's default.
 const CLIENT_PORT: u16 = 2379;
@@ -73,11 +74,11 @@ pub(super) async fn keep(server: Server, id: ClusterId) {
     }
 }
 
-/// What comes after one look.
+/// What to do after an observation.
 enum Turn {
-    /// The next look, in its time.
+    /// Observe again at the normal interval.
     Look,
-    /// Another look at once: something was done.
+    /// Observe again soon, because a removal was attempted.
     Again,
 }
 
@@ -85,12 +86,12 @@ struct Watcher {
     server: Server,
     id: ClusterId,
     client: Option<(Client, Instant)>,
-    /// Looks in a row that showed nothing.
+    /// Consecutive observations that failed.
     failures: u32,
 }
 
 impl Watcher {
-    /// Looks, says so in the log, and does what is decided there.
+    /// Observes etcd, records the result in the log, and carries out the removals decided there.
     async fn turn(&mut self) -> anyhow::Result<Turn> {
         let cluster = self.server.ledger.read(|state| state.clusters.get(&self.id).cloned());
         let cluster = cluster.filter(link_identity::has_etcd_key);
@@ -117,7 +118,7 @@ impl Watcher {
         }
     }
 
-    /// The client of this hour.
+    /// The current client. It is replaced before its one-hour certificate expires.
     fn client(&mut self, cluster: &Cluster) -> anyhow::Result<&Client> {
         if self.client.as_ref().is_some_and(|(_, since)| since.elapsed() >= RENEW_AFTER) {
             self.client = None;
@@ -137,7 +138,7 @@ impl Watcher {
         Ok(())
     }
 
-    /// Takes out who is to be taken out by what the log says now that it knows this look.
+    /// Removes the members that the state, after the latest observation, wants removed.
     async fn carry_out(&self) -> anyhow::Result<Turn> {
         let removals = self.removals();
         let mut turn = Turn::Look;
@@ -156,7 +157,7 @@ impl Watcher {
         Ok(turn)
     }
 
-    /// Ends decisions that nobody could carry out for too long: by then they may be wrong.
+    /// Gives up removals that have been pending for too long: the decision may be wrong by now.
     async fn give_up(&self) -> Result<(), ProposeError> {
         for removal in self.removals().into_iter().filter(|removal| self.is_old(removal)) {
             self.end(removal, "etcd could not be asked for minutes".into()).await?;
@@ -176,14 +177,15 @@ impl Watcher {
         self.server.ledger.propose(command).await
     }
 
-    /// Until the next look: a while, or until something about the cluster has changed.
+    /// Waits for the next observation: until the interval has passed or the cluster's record
+    /// changes.
     async fn rest(&self, watch: &mut Watch) {
         tokio::time::sleep(LEAST).await;
         let pause = if self.server.ledger.read(|state| is_busy(state, &self.id)) { BUSY } else { QUIET };
         tokio::select! {
             () = tokio::time::sleep(pause - LEAST) => {}
-            // One that says no more is as good as silence: the leader's term ends with it, and this
-            // with the term.
+            // A closed watch is ignored: it means that the term is ending, which ends this task
+            // too.
             Ok(()) = watch.changed() => {}
         }
     }
@@ -193,7 +195,7 @@ impl Watcher {
     }
 }
 
-/// Somebody joins etcd or waits to, or is to be taken out.
+/// Whether a node is joining etcd or waiting to, or a removal is pending.
 fn is_busy(state: &State, id: &ClusterId) -> bool {
     let Some(cluster) = state.clusters.get(id) else { return false };
     let decided = cluster.etcd.as_ref().is_some_and(|view| !view.removals.is_empty());
@@ -210,9 +212,9 @@ fn connect(server: &Server, cluster: &Cluster) -> anyhow::Result<Client> {
     client.ok_or_else(|| anyhow::anyhow!("etcd's authority or the certificate can't be used"))
 }
 
-/// Members as they were last seen, healthy ones first; then the machines of control planes that
-/// have joined, the server of its kubeconfig, and whoever holds the endpoint. All of it only says
-/// where to look: who answers there must show a certificate of etcd's authority for that address.
+/// The addresses to try for etcd: the last seen members, healthy ones first; then joined control
+/// planes, the kubeconfig's server, and the endpoint. None is trusted: the server must present a
+/// certificate from etcd's CA for that address.
 fn targets(state: &State, cluster: &Cluster) -> Vec<Target> {
     let mut members: Vec<_> = cluster.etcd.iter().flat_map(|view| &view.members).collect();
     members.sort_by_key(|watched| !watched.healthy);

@@ -1,5 +1,5 @@
-//! Everything of one kind, and then every change of it: list, watch, and list again when the API
-//! server has forgotten.
+//! List and watch for one kind of object. Lists again when the watch's resource version has
+//! expired.
 
 use std::{
     convert::Infallible,
@@ -26,16 +26,16 @@ use super::{call::answer, pace::Pace, trouble::Trouble};
 const PAGE: u32 = 250;
 /// Objects of one kind: four times the Nodes that Kubernetes is made for.
 pub(super) const LISTED_MAX: usize = 20_000;
-/// Bytes of all of them, as they came: so many Nodes of a usual length.
+/// Maximum total bytes of a list: enough for that many Nodes of normal size.
 const LISTED_BYTES_MAX: usize = 200 * 1024 * 1024;
 /// The API server ends a watch after this; it is resumed where it was.
 const WATCH_SECONDS: u32 = 240;
-/// It may be late with that, but not by more.
+/// How late the API server may be in ending a watch before it counts as silent.
 const WATCH_GRACE: Duration = Duration::from_secs(20);
 
-/// What is there, or has become of it.
+/// The result of a list, or one change.
 pub(super) enum ObjectEvent<K> {
-    /// All there is.
+    /// The complete list.
     All(Vec<K>),
     /// This one is new or different.
     Changed(K),
@@ -45,22 +45,21 @@ pub(super) enum ObjectEvent<K> {
 
 /// Receives the objects of a list and the changes after it.
 pub(super) trait Follower<K> {
-    /// Does what is to be done about it before the next is told.
+    /// Handles one event. The next is delivered only after this returns.
     fn told(&mut self, told: ObjectEvent<K>) -> impl Future<Output = Result<(), Trouble>> + Send;
 
-    /// How long after the last look at what time brings the next one is due; `None` while time
-    /// brings nothing.
+    /// The interval of periodic calls to `look`; `None` while none are needed.
     fn looks_after(&self) -> Option<Duration> {
         None
     }
 
-    /// Looks at what time has brought.
+    /// Does periodic work.
     fn look(&mut self) -> impl Future<Output = Result<(), Trouble>> + Send {
         std::future::ready(Ok(()))
     }
 }
 
-/// What is told of has been listed once: then a link is up.
+/// Counts the kinds of objects whose first list is complete. A link is up once all are.
 #[derive(Default)]
 pub(super) struct InitialLists {
     kinds: AtomicUsize,
@@ -74,7 +73,7 @@ impl InitialLists {
         self.up.notify_one();
     }
 
-    /// Waits until so many kinds were.
+    /// Waits until this many kinds have been listed.
     pub(super) async fn wait(&self, kinds: usize) {
         while self.kinds.load(Ordering::Relaxed) < kinds {
             self.up.notified().await;
@@ -82,7 +81,7 @@ impl InitialLists {
     }
 }
 
-/// Tells of all objects and of every change, until something goes wrong.
+/// Passes the list and then every change to `follower`, until an error occurs.
 pub(super) async fn follow<K>(
     api: &Api<K>,
     listed: &InitialLists,
@@ -99,7 +98,7 @@ where
             listed.note();
         }
         match watch(api, version, &mut follower).await {
-            // An API server that forgets at once must not be listed without end.
+            // Back off, in case every watch expires at once.
             Err(Trouble::Expired) => pace.wait(None).await,
             Err(other) => return Err(other),
             Ok(never) => match never {},
@@ -122,7 +121,7 @@ where
                 bytes += length;
                 list
             }
-            // The rest of the list is too old: from the beginning.
+            // The continue token has expired: start again.
             Err(Trouble::Expired) => {
                 pace.wait(None).await;
                 all.clear();
@@ -133,7 +132,7 @@ where
             Err(other) => return Err(other),
         };
         all.extend(list.items);
-        // Empty pages cost time, and may be as endless as full ones.
+        // Count pages too: a server could send empty pages forever.
         pages += 1;
         if all.len().max(pages) > LISTED_MAX || bytes > LISTED_BYTES_MAX {
             return Err(too_many(api));
@@ -155,7 +154,7 @@ async fn one_page<K: Resource + DeserializeOwned + Clone>(
     Ok((serde_json::from_str(&text).map_err(kube::Error::SerdeError)?, text.len()))
 }
 
-/// More is there than a cluster has any reason to have.
+/// The error for a list that exceeds the limits.
 pub(super) fn too_many<K: Resource>(api: &Api<K>) -> Trouble {
     let (what, mib) = (api.resource_url(), LISTED_BYTES_MAX / (1024 * 1024));
     let message =
@@ -197,8 +196,8 @@ where
                 WatchEvent::Error(status) => return Err(kube::Error::Api(status).into()),
             }
         }
-        // It has ended in good order, which it does every few minutes; one that always ends at once
-        // is not asked at once.
+        // The watch ended normally, as it does every few minutes. Back off, in case it always ends
+        // at once.
         pace.wait(None).await;
     }
 }

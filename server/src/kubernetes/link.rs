@@ -1,4 +1,5 @@
-//! One link: connect, look, and go on until something goes wrong; say so; wait; again.
+//! The life cycle of one link: connect, work until an error occurs, record the error, back off, and
+//! retry.
 
 use std::{convert::Infallible, time::Duration};
 
@@ -22,11 +23,9 @@ use super::{
 };
 use crate::operations::{Server, link_identity};
 
-/// Who shows a certificate of an hour connects anew with a fresh one after this: two thirds of its
-/// life.
+/// A client with a one-hour certificate reconnects with a new one after two thirds of its lifetime.
 pub(super) const RENEW_AFTER: Duration = Duration::from_millis(muster_secrets::pki::LINK_LIFETIME_MS / 3 * 2);
-/// How often the API server is asked whether it is there; a connection that is silently dead is
-/// noticed by this.
+/// How often the API server is pinged, to detect a connection that has died silently.
 const HEARTBEAT: Duration = Duration::from_secs(10);
 /// Addresses that are tried besides the endpoint.
 const OTHERS_MAX: usize = 8;
@@ -43,7 +42,7 @@ pub(super) async fn keep(server: Server, id: ClusterId) {
                 record(&server, &id, condition, message).await;
                 wait
             }
-            // Where there must be something, there is nothing, or it is other than it must be.
+            // A required object is missing or not as expected.
             Trouble::Absent | Trouble::Conflict | Trouble::Expired | Trouble::Rejected(_) => {
                 record(&server, &id, LinkCondition::Failing, trouble.to_string()).await;
                 None
@@ -57,7 +56,7 @@ pub(super) async fn keep(server: Server, id: ClusterId) {
     }
 }
 
-/// What is not recorded now is recorded by the next try.
+/// Records the link's condition. A failure is ignored: the next attempt records it again.
 async fn record(server: &Server, id: &ClusterId, condition: LinkCondition, message: String) {
     if let Err(err) =
         server.ledger.propose(RecordLink { cluster: id.clone(), condition, message, cluster_info_public: None }).await
@@ -102,7 +101,7 @@ async fn session(server: &Server, id: &ClusterId) -> Result<Infallible, Trouble>
     }
 }
 
-/// Until an operator has brought other credentials, or another endpoint.
+/// Waits until the cluster's credentials or endpoint change.
 async fn replaced(server: &Server, id: &ClusterId, cluster: &Cluster) {
     let mut watch = server.ledger.watch(of_cluster(id));
     let revision = |cluster: &Cluster| cluster.credentials.as_ref().map(|given| given.secret.revision);
@@ -112,7 +111,7 @@ async fn replaced(server: &Server, id: &ClusterId, cluster: &Cluster) {
     let is_same = |state: &State| state.clusters.get(id).is_some_and(is_as_it_was);
     while server.ledger.read(is_same) {
         if watch.changed().await.is_err() {
-            // The server stops, and this with it.
+            // The server is stopping, which will drop this future.
             std::future::pending::<()>().await;
         }
     }
@@ -144,9 +143,9 @@ fn connect(server: &Server, cluster: &Cluster) -> Result<(Client, Client), Troub
     Ok((transport::client(targets, authority, Some(identity))?, everybody))
 }
 
-/// The endpoint, then the server of its kubeconfig, then the control planes that have joined. What
-/// a machine claims of its addresses only says where to look: who answers there must show a
-/// certificate of the cluster's authority for that address.
+/// The addresses to try for the API server: the endpoint, the kubeconfig's server, then joined
+/// control planes. Addresses reported by machines are not trusted: the server must present a
+/// certificate from the cluster's CA for that address.
 fn targets(state: &State, cluster: &Cluster) -> Vec<Target> {
     let target = |text: &String| text.parse().ok().map(|endpoint: Endpoint| Target::of(&endpoint));
     let endpoint = target(&cluster.spec.kubernetes.endpoint);
@@ -172,7 +171,7 @@ pub(super) fn own_addresses(cluster: &Cluster, node: &Node) -> Vec<String> {
     declared.chain(node.facts.addresses.iter().cloned()).collect()
 }
 
-/// It has joined as a control plane, and nothing is held against it.
+/// Whether the node has joined as a control plane and is not locked.
 pub(super) fn is_joined_plane(node: &Node) -> bool {
     node.locked.is_none() && node.has_joined() && node.placement().is_some_and(|place| place.role == Role::ControlPlane)
 }

@@ -28,7 +28,7 @@ const RELABEL_TICK: Duration = Duration::from_secs(2);
 
 type ApiNodes = BTreeMap<NodeName, Option<ApiNode>>;
 
-/// Passes on what Nodes say until something goes wrong.
+/// Watches Nodes and records their status until an error occurs.
 pub(super) async fn watch(
     client: Client,
     ledger: &Ledger,
@@ -70,12 +70,12 @@ impl Follower<Node> for Nodes<'_> {
 }
 
 impl Nodes<'_> {
-    /// Labels that a Node of Muster's should have, does not, and can't set itself.
+    /// The pool labels that this Node lacks and that its kubelet may not set.
     fn lacks(&self, node: &Node) -> Option<(String, BTreeMap<String, String>)> {
         let name = name(node)?;
         let wanted = self.ledger.read(|state| {
-            // One that has not been told to join is not the machine that has this name in the
-            // cluster.
+            // If Muster's node has not been told to join yet, the Node of this name is another
+            // machine.
             let record = state.node_named(self.cluster, &name).filter(|record| !record.steps.is_empty())?;
             let cluster = state.clusters.get(self.cluster)?;
             Some(cluster.spec.pool(&record.placement()?.pool)?.labels.clone())
@@ -129,10 +129,9 @@ async fn patch(api: &Api<Node>, name: &str, change: serde_json::Value) -> Result
     }
 }
 
-/// Looks whether the cluster has a Node of the name of a machine that is about to join: the watch
-/// tells of those that were there before the machine was known only when something about them
-/// changes. An answer may be older than what the watch has told meanwhile, so that whoever found a
-/// name taken has to look again.
+/// Checks whether the cluster already has a Node with the name of a machine that is about to join.
+/// The watch reports an existing Node only when it changes. The response may be older than what the
+/// watch has reported meanwhile, so a caller that finds the name taken must check again.
 pub(super) async fn look(client: &Client, ledger: &Ledger, cluster: &ClusterId, id: &NodeId) -> Result<(), Trouble> {
     let name = ledger.read(|state| state.nodes.get(id)?.placement().map(|place| place.name.clone()));
     let Some(name) = name else { return Ok(()) };
@@ -149,7 +148,8 @@ pub(super) async fn find(api: &Api<Node>, name: &NodeName) -> Result<Option<ApiN
     }
 }
 
-/// Proposes what differs from what is known. `all`: a node that is not among them is gone.
+/// Proposes the observations that differ from the state. If `all` is true, Nodes missing from
+/// `seen` are recorded as gone.
 async fn note(ledger: &Ledger, cluster: &ClusterId, mut seen: ApiNodes, all: bool) -> Result<(), Trouble> {
     let news: Vec<(NodeName, Option<ApiNode>)> = ledger.read(|state| {
         if all {
@@ -173,7 +173,7 @@ async fn note(ledger: &Ledger, cluster: &ClusterId, mut seen: ApiNodes, all: boo
     Ok(())
 }
 
-/// A name that Kubernetes allows and Muster does not is none of a node of Muster's.
+/// The Node's name, or `None` if it is not valid in Muster. Such a Node cannot be one of Muster's.
 fn name(node: &Node) -> Option<NodeName> {
     NodeName::parse(&node.name_any()).ok()
 }
@@ -194,7 +194,7 @@ fn read(node: &Node) -> ApiNode {
     let clip = |text: &str| limits::clip_to(text, limits::CLAIM_MAX);
     let kubelet_version = status.and_then(|status| status.node_info.as_ref()).map(|info| clip(&info.kubelet_version));
     ApiNode {
-        // As the state keeps it, so that the same again is no news.
+        // Clipped as in the state, so that an unchanged Node compares equal.
         uid: clip(&node.uid().unwrap_or_default()),
         ready: ready.is_some_and(|condition| condition.status == "True"),
         message: limits::clip(&message),

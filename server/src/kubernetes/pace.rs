@@ -1,5 +1,5 @@
-//! How long to wait before the next try: half a second, doubling up to half a minute, each with
-//! chance in it, so that the links to a hundred clusters do not come back all at once.
+//! Back-off between retries: half a second, doubling up to half a minute. Jitter keeps the links to
+//! many clusters from reconnecting all at once.
 
 use std::time::{Duration, Instant};
 
@@ -7,11 +7,11 @@ use backon::{BackoffBuilder as _, ExponentialBackoff, ExponentialBuilder};
 
 /// The first pause.
 const FIRST: Duration = Duration::from_millis(500);
-/// The longest pause, without what chance adds.
+/// The longest pause, before jitter.
 const LONGEST: Duration = Duration::from_secs(30);
-/// What has gone well for so long begins anew with the first pause.
+/// The back-off is reset after this long without a failure.
 const GOOD_AFTER: Duration = Duration::from_secs(60);
-/// An API server may ask for patience, but not for ever.
+/// The longest `Retry-After` that is honoured.
 const ASKED_MAX: Duration = Duration::from_secs(120);
 
 /// The pauses of one piece of work.

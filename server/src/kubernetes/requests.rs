@@ -1,5 +1,5 @@
-//! Certificate requests: each is decided upon in the log, and then approved or denied at the
-//! version that was looked at.
+//! Handles certificate requests: each is decided in the log, then approved or denied at the
+//! resource version that was examined.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -34,15 +34,15 @@ use crate::{
     ledger::{Ledger, ProposeError},
 };
 
-/// Requests that wait for a person, remembered so that each is told once per link; more are told
-/// again.
+/// Maximum remembered requests that wait for a person. A remembered one is proposed only once per
+/// link; others are proposed again.
 const WAITING_MAX: usize = 1_000;
 
-/// Held requests are looked at this often: they wait for time, for their machines and for their
-/// tokens.
+/// How often held requests are checked. They wait for time to pass, for their machines and for
+/// their tokens.
 const HELD_LOOK: Duration = Duration::from_millis(500);
 
-/// A token that has been known to be gone for so long is forgotten by all API servers.
+/// After a token has been gone for this long, no API server still has it cached.
 const FORGOTTEN: Duration = Duration::from_millis(limits::TOKEN_FORGOTTEN_MS);
 
 /// Decides upon requests until something goes wrong.
@@ -66,8 +66,8 @@ struct Requests<'a> {
     waiting: BTreeSet<String>,
     /// Requests that are held, by uid: one for each machine that joins, and each printed line.
     held: BTreeMap<String, HeldRequest>,
-    /// Since when it is known here that their tokens are gone, by uid and by a clock that nobody
-    /// sets: servers may differ in what time it is.
+    /// Since when each request's token is known to be gone, by uid. Uses the monotonic clock,
+    /// because the servers' wall clocks may differ.
     fading: BTreeMap<String, Instant>,
 }
 
@@ -82,7 +82,7 @@ impl Follower<CertificateSigningRequest> for Requests<'_> {
     async fn told(&mut self, told: ObjectEvent<CertificateSigningRequest>) -> Result<(), Trouble> {
         match told {
             ObjectEvent::All(requests) => {
-                // What is not there any more is held no more.
+                // Requests that are missing from the new list are no longer held.
                 self.held.clear();
                 for request in requests {
                     self.settle(request, Round::Any).await?;
@@ -132,13 +132,13 @@ impl Follower<CertificateSigningRequest> for Requests<'_> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Round {
     Any,
-    /// After all others that are there: nobody could have made another one since.
+    /// After all other existing requests, once nobody can have made another with the same token.
     Last,
 }
 
 impl Requests<'_> {
-    /// What has been held for long enough is approved only after everything that is there by now
-    /// was decided upon: a watch may be late with the second request of a token.
+    /// Decides requests that have been held long enough. It first lists and decides all others,
+    /// because the watch may not yet have delivered a second request with the same token.
     async fn settle_ripe(&mut self, ripe: BTreeSet<String>) -> Result<(), Trouble> {
         let (all, _) = list(self.api).await?;
         let is_ripe = |request: &CertificateSigningRequest| request.uid().is_some_and(|uid| ripe.contains(&uid));
@@ -153,7 +153,8 @@ impl Requests<'_> {
         Ok(())
     }
 
-    /// A watch tells of one after the other, and so of more than a list may have.
+    /// Holds a request. The limit is checked here too, because a watch can deliver more than a list
+    /// may have.
     fn hold(&mut self, uid: String, held: HeldRequest) -> Result<(), Trouble> {
         self.held.insert(uid, held);
         if self.held.len() > LISTED_MAX { Err(too_many(self.api)) } else { Ok(()) }
@@ -188,14 +189,14 @@ impl Requests<'_> {
         }
         self.held.remove(&uid);
         let first_look = self.ledger.read(|state| state.judge_csr(self.cluster, &uid, &claim));
-        // What is nobody's business of ours does not go through the log.
+        // Requests that are ignored or already waiting do not go through the log.
         if self.waiting.contains(&uid) || first_look == CsrDecision::Ignore {
             return Ok(());
         }
         let (cluster, name, digest) = (self.cluster.clone(), request.name_any(), claim::digest(&request));
         let decide = DecideCsr { cluster, uid: uid.clone(), name, digest, claim: claim.clone() };
         let decided = self.ledger.propose(decide).await;
-        // One that the state does not take must not hold up all others.
+        // A request that the state refuses must not block the others.
         if let Err(ProposeError::Refused(why)) = &decided {
             tracing::warn!(request = ?request.name_any(), err = %why, "a certificate request is left alone");
             return Ok(());
@@ -217,7 +218,7 @@ impl Requests<'_> {
     }
 }
 
-/// Somebody has decided, or the signer has given up.
+/// Whether the request was already approved or denied, or its signer has failed.
 fn is_settled(request: &CertificateSigningRequest) -> bool {
     let status = request.status.as_ref();
     status.is_some_and(|status| {
@@ -225,8 +226,8 @@ fn is_settled(request: &CertificateSigningRequest) -> bool {
     })
 }
 
-/// Says so to the cluster, unless the request is another by now: then a change follows, and is
-/// looked at anew.
+/// Writes the verdict to the cluster. A conflict is ignored: the request has changed, and the watch
+/// will deliver it again.
 async fn conclude(
     api: &Api<CertificateSigningRequest>,
     mut request: CertificateSigningRequest,

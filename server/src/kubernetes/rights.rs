@@ -1,6 +1,6 @@
-//! The rights of Muster's bootstrap groups in a cluster that was brought in. In one that Muster
-//! made, the first control plane has installed them. Nothing else is installed: what the link
-//! itself may do, its kubeconfig brings.
+//! Installs the RBAC for Muster's bootstrap groups in an imported cluster. In a cluster that Muster
+//! created, the first control plane does that. The link's own rights are not installed: they come
+//! with its kubeconfig.
 
 use http::Method;
 use kube::Client;
@@ -14,7 +14,7 @@ use super::{
     trouble::Trouble,
 };
 
-/// Who owns these fields, for the API server.
+/// The field manager for server-side apply.
 const OWNER: &str = "fieldManager=muster&force=true";
 
 /// The bindings of such a cluster's groups.
@@ -30,12 +30,11 @@ fn wanted(cluster: &Cluster) -> Result<Vec<Value>, Trouble> {
         .map_err(|err| Trouble::down(LinkCondition::Failing, err.to_string()))
 }
 
-/// Makes those bindings that are not there, or not as they must be. Nothing is written where all
-/// are.
+/// Applies the bindings that are missing or differ. Writes nothing if all are correct.
 pub(super) async fn install(client: &Client, cluster: &Cluster) -> Result<(), Trouble> {
     for binding in wanted(cluster)? {
         let path = path(&binding);
-        // Who may not look may still be allowed to write.
+        // A user who may not read the binding may still be allowed to write it.
         let is_there = match object(client, &path).await {
             Ok(found) => ["roleRef", "subjects", "rules"].iter().all(|field| found[*field] == binding[*field]),
             Err(Trouble::Absent) => false,
@@ -46,8 +45,8 @@ pub(super) async fn install(client: &Client, cluster: &Cluster) -> Result<(), Tr
             continue;
         }
         match put(client, &path, &binding).await {
-            // kubeadm makes that Role too, with its own upload of kubeadm-certs: who may neither
-            // look nor write can't know, and need not.
+            // kubeadm also creates this Role when it uploads kubeadm-certs, so a refusal is not an
+            // error.
             Err(trouble) if trouble.is_forbidden() && binding["kind"] == "Role" => {}
             outcome => outcome.map_err(|trouble| explained(trouble, cluster, &binding))?,
         }
@@ -71,7 +70,7 @@ async fn put(client: &Client, path: &str, binding: &Value) -> Result<(), Trouble
     raw(client, Method::PATCH, &format!("{path}?{OWNER}"), Some(("application/apply-patch+yaml", body))).await.map(drop)
 }
 
-/// What a person can do about it.
+/// Adds advice for the operator to an error.
 fn explained(trouble: Trouble, cluster: &Cluster, binding: &Value) -> Trouble {
     let (object, name) = (binding["metadata"]["name"].as_str().unwrap_or_default(), &cluster.spec.name);
     let apply = format!("have an administrator apply what `muster cluster rbac {name}` prints");

@@ -1,4 +1,5 @@
-//! Secrets by name: put and deleted, and never read but for the uid of what was just made.
+//! Creates, replaces and deletes Secrets by name. Nothing is read from them except the uid of one
+//! just written.
 
 use http::Method;
 use kube::Client;
@@ -26,7 +27,7 @@ pub(super) async fn put(client: &Client, name: &str, body: Zeroizing<Vec<u8>>) -
         other => other,
     };
     let made: Result<CreatedObject, _> = serde_json::from_str(&made?);
-    // Not the error itself: it may quote what could not be read.
+    // Do not pass the parse error on: it may quote the response.
     made.map(|made| made.metadata.uid)
         .map_err(|_| Trouble::down(LinkCondition::Failing, format!("the answer on Secret {name} can't be read")))
 }
@@ -49,7 +50,7 @@ pub(super) fn one(name: &str) -> String {
     format!("{}/{name}", all())
 }
 
-/// Asks about Secrets; the answer may hold one.
+/// Makes a call on Secrets. The response may contain one.
 pub(super) async fn call(
     client: &Client,
     method: Method,

@@ -1,6 +1,6 @@
-//! Whether tokens that are to be discovered with are signed: a kubeadm that finds no signature of
-//! its token in `cluster-info` says nothing for five minutes. The controller manager's bootstrap
-//! signer signs; here is only looked.
+//! Checks that discovery tokens are signed in `cluster-info`. Without its token's signature,
+//! kubeadm waits silently for five minutes. The controller manager's bootstrap signer does the
+//! signing; this module only checks.
 
 use std::{
     collections::BTreeMap,
@@ -24,11 +24,11 @@ use muster_state::{
 use super::{call::answer, trouble::Trouble};
 use crate::operations::Server;
 
-/// The signer takes a fraction of a second; this much later something is wrong with it.
+/// A signature is overdue after this long. The signer normally takes a fraction of a second.
 const SIGNED_WITHIN: Duration = Duration::from_secs(5);
-/// Between two looks while a signature may come at any moment. One look is for all tokens.
+/// The polling interval while a signature is expected. One read covers all tokens.
 const LOOK: Duration = Duration::from_millis(300);
-/// Between two looks for those that are overdue.
+/// The polling interval when all signatures are overdue.
 const LOOK_AGAIN: Duration = Duration::from_secs(5);
 
 /// Tokens whose Secret was made and whose signature has not been seen. No more than the state has
@@ -55,7 +55,7 @@ enum ClusterInfoData {
 }
 
 impl Unsigned {
-    /// Its Secret has been made.
+    /// Adds a token whose Secret has been created.
     pub(super) fn add(&mut self, id: TokenId, token: BootstrapToken) {
         if self.waiting.is_empty() {
             self.looked = Some(Instant::now());
@@ -63,7 +63,7 @@ impl Unsigned {
         self.waiting.insert(id, Waiting { token, made: Instant::now() });
     }
 
-    /// Its Secret has been made, and is not to be made again.
+    /// Whether the token's Secret was already created and awaits its signature.
     pub(super) fn has(&self, id: &TokenId) -> bool {
         self.waiting.contains_key(id)
     }
@@ -75,16 +75,16 @@ impl Unsigned {
         Some(self.looked.map_or(Duration::ZERO, |looked| pause.saturating_sub(looked.elapsed())))
     }
 
-    /// Looks, if it is time to: gives the tokens that are signed, and has the log say which are
-    /// overdue.
+    /// Reads `cluster-info` if a check is due. Returns the tokens that are signed, and records
+    /// overdue ones in the log.
     pub(super) async fn look(
         &mut self,
         client: &Client,
         server: &Server,
         cluster: &ClusterId,
     ) -> Result<Vec<TokenId>, Trouble> {
-        // One that was ended meanwhile is deleted; one that ran out, and its Secret with it, is
-        // made again.
+        // Forget tokens that were ended (they get deleted) or have expired (they get created
+        // again).
         let now_ms = server.ledger.now_ms();
         server.ledger.read(|state| {
             self.waiting.retain(|id, _| {
@@ -131,7 +131,8 @@ impl ClusterInfoData {
     }
 }
 
-/// A link whose rights were installed before it had to read this goes on with all else.
+/// Reads `cluster-info`. Forbidden is not an error: the link's rights may have been installed
+/// before it needed this one.
 async fn read(client: &Client) -> Result<ClusterInfoData, Trouble> {
     let all: Api<ConfigMap> = Api::namespaced(client.clone(), CLUSTER_INFO_NAMESPACE);
     match answer(CLUSTER_INFO, all.get(CLUSTER_INFO)).await {

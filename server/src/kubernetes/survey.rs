@@ -1,5 +1,5 @@
-//! A look at a cluster that is about to be brought in: does its API let the kubeconfig's user in,
-//! and what does it say of itself.
+//! Inspects a cluster before it is imported: whether its API accepts the kubeconfig's user, and its
+//! `ClusterConfiguration`.
 
 use kube::Client;
 use muster_kubeadm::{
@@ -35,7 +35,7 @@ pub async fn survey(kubeconfig: &Kubeconfig) -> Result<Option<ClusterConfigurati
     }
 }
 
-/// Whether a linked cluster itself names an endpoint as its own, asked there.
+/// Connects to `endpoint` and checks that the cluster's own configuration names it as the endpoint.
 ///
 /// # Errors
 /// A sentence: what it says instead, or why it could not be asked.

@@ -1,5 +1,5 @@
-//! Holds a link to each linked cluster, on the leader only and for its term only, as the conductor
-//! plans.
+//! Runs a link to each linked cluster. Like the conductor, it runs only on the leader and only
+//! during its term.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -9,7 +9,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use super::{etcd, link};
 use crate::operations::Server;
 
-/// Looked at this often, beside every change: a server may get its keys after it began to lead.
+/// The polling interval, in addition to changes: a server may get its keys after it became leader.
 const TICK: Duration = Duration::from_secs(5);
 
 /// Keeps links, in each term in which this server leads.
@@ -17,7 +17,7 @@ pub async fn run(server: Server) {
     server.ledger.while_leading(|ledger| keep_links(Server { ledger, ..server.clone() })).await;
 }
 
-/// Dropped with the term, and all links with it.
+/// Runs the links. It is dropped at the end of the term, and all links with it.
 async fn keep_links(server: Server) {
     let mut watch = server.ledger.watch(|change| matches!(change, Change::Cluster(_)));
     let (mut tasks, mut links) = (JoinSet::new(), BTreeMap::<ClusterId, AbortHandle>::new());
@@ -42,14 +42,13 @@ async fn keep_links(server: Server) {
     }
 }
 
-/// Both ends only with the term.
+/// Runs the link and the etcd monitor. Neither returns.
 async fn hold(server: Server, id: ClusterId) {
     tokio::join!(link::keep(server.clone(), id.clone()), etcd::keep(server, id));
 }
 
-/// Clusters that are linked and have an API server that knows the link's group, or the user of
-/// their kubeconfig: until the first control plane of one that Muster makes has joined, and
-/// installed its rights, there is nothing to reach.
+/// The linked clusters whose API server can accept the link. For a cluster that Muster creates,
+/// that is only after its first control plane has joined and installed the link's rights.
 fn linked(state: &State) -> Vec<ClusterId> {
     let is_up = |cluster: &&Cluster| {
         cluster.link.is_some() || cluster.is_linked_from_outside() || state.custodian(&cluster.id).is_some()

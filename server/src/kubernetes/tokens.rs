@@ -1,5 +1,5 @@
-//! Bootstrap tokens as Secrets: made when a node is ready for its own, deleted when it has joined.
-//! Muster sees no Secret; it knows the names of its own.
+//! Manages the Secrets of bootstrap tokens: creates one when its node is ready for it, and deletes
+//! it when the node has joined. Muster never reads a Secret; it knows its own by name.
 
 use std::{
     convert::Infallible,
@@ -23,9 +23,9 @@ use crate::operations::{
     token_object::{self, TokenObject},
 };
 
-/// Tokens of one round: the first nodes are told to go on while the rest is made.
+/// Maximum tokens per round, so that the first nodes can proceed while more are created.
 const ROUND: usize = 64;
-/// Looked for this often, beside every change.
+/// The polling interval, in addition to changes.
 const TICK: Duration = Duration::from_secs(5);
 
 /// Makes and deletes tokens until something goes wrong.
@@ -59,7 +59,7 @@ fn to_make(state: &State, cluster: &ClusterId, now_ms: u64, also: impl Fn(&Token
     tokens.filter(|id| also(id)).take(ROUND).cloned().collect()
 }
 
-/// Whether names that were taken still are.
+/// Checks again whether Node names that were taken are still taken.
 async fn look_again(client: &Client, server: &Server, cluster: &ClusterId) -> Result<(), Trouble> {
     let now_ms = server.ledger.now_ms();
     let taken = |state: &State| {
@@ -88,14 +88,14 @@ async fn note(server: &Server, cluster: &ClusterId, tokens: &[TokenId], to: Toke
     Ok(())
 }
 
-/// Has the log say in what one of them differs.
+/// Records in the log how a token's Secret differs from its record.
 async fn differ(server: &Server, cluster: &ClusterId, id: &TokenId, word: TokenDifference) -> Result<(), Trouble> {
     let tokens = [(id.clone(), Some(word))].into();
     Ok(server.ledger.propose(CompareTokens { cluster: cluster.clone(), tokens }).await?)
 }
 
-/// Makes some Secrets. Those that need no signature are there then; the others are once they are
-/// signed.
+/// Creates one round of Secrets. A token is recorded as present at once, or after its signature if
+/// it needs one.
 async fn make(
     client: &Client,
     server: &Server,
@@ -111,7 +111,7 @@ async fn make(
     for id in server.ledger.read(|state| holders(state, &tokens)) {
         nodes::look(client, &server.ledger, cluster, &id).await?;
     }
-    // Of those whose name turned out to be taken none is made.
+    // Read again, to skip nodes whose name turned out to be taken.
     let tokens = server.ledger.read(minted);
     note(server, cluster, &tokens, TokenStep::Offered).await?;
     let (mut made, mut present) = (0, Vec::new());
@@ -122,7 +122,7 @@ async fn make(
         let Some(object) = object else { continue };
         outcome = put(client, id, object.secret.to_body()).await;
         if outcome == Err(Trouble::Conflict) {
-            // What is in its place is none of Muster's, and stays.
+            // A Secret of that name exists and is not Muster's, so it is left alone.
             outcome = differ(server, cluster, id, TokenDifference::Foreign).await;
             continue;
         }
@@ -136,12 +136,12 @@ async fn make(
             present.push(id.clone());
         }
     }
-    // What was made is noted, whatever happened after.
+    // Record the created Secrets even if a later one failed.
     note(server, cluster, &present, TokenStep::Present).await?;
     outcome.map(|()| made)
 }
 
-/// Gives a later end to Secrets whose nodes are not through yet.
+/// Extends the expiry of Secrets whose nodes have not finished joining.
 async fn renew(client: &Client, server: &Server, cluster: &ClusterId) -> Result<usize, Trouble> {
     let (is_there, now_ms) = (|node: &Node| node.attached.is_some(), server.ledger.now_ms());
     let due = |state: &State| -> Vec<TokenId> {
@@ -182,8 +182,8 @@ fn object(
     object.map_err(|err| Trouble::down(LinkCondition::Failing, format!("bootstrap token {id}: {err:#}")))
 }
 
-/// Creates the Secret; one of that name that is there already is an earlier try of the same, and is
-/// replaced. If the cluster does not let the link replace it, it is somebody else's: a conflict.
+/// Creates the Secret. An existing one is assumed to be from an earlier attempt, and is replaced.
+/// If the cluster refuses that, it is not Muster's, and the result is a conflict.
 async fn put(client: &Client, id: &TokenId, body: Zeroizing<Vec<u8>>) -> Result<(), Trouble> {
     match call(client, Method::POST, &secrets::all(), body.clone()).await {
         Err(Trouble::Conflict) => match call(client, Method::PUT, &one(id), body).await {
@@ -204,7 +204,7 @@ async fn delete(client: &Client, server: &Server, cluster: &ClusterId) -> Result
     let mut outcome = Ok(());
     for id in &tokens {
         outcome = match call(client, Method::DELETE, &one(id), Zeroizing::default()).await {
-            // Or what is there is somebody else's.
+            // Already gone, or the Secret of that name is not Muster's.
             Err(Trouble::Absent | Trouble::Rejected(_)) => Ok(()),
             other => other,
         };
@@ -222,7 +222,7 @@ pub(super) fn one(id: &TokenId) -> String {
     secrets::one(&object_name(id.as_str()))
 }
 
-/// Asks without looking at what is answered: it holds the token.
+/// Makes a call and discards the response, which contains the token.
 pub(super) async fn call(client: &Client, method: Method, path: &str, body: Zeroizing<Vec<u8>>) -> Result<(), Trouble> {
     secrets::call(client, method, path, body).await.map(drop)
 }

@@ -74,8 +74,8 @@ impl Target {
     }
 }
 
-/// A client for the API server at the first of these targets that answers as one of the cluster.
-/// Without an identity it asks as anybody may.
+/// A client for the first of `targets` that presents a certificate of the cluster. Without
+/// credentials it is anonymous.
 ///
 /// # Errors
 /// If what is known of the cluster can't be used; nothing is connected yet.
@@ -105,7 +105,7 @@ pub(super) fn client(targets: Vec<Target>, authority: &str, shown: Option<LinkCr
     Ok(Client::new(BaseUriLayer::new(base).layer(service), "kube-system"))
 }
 
-/// The header of a token; it is shown to nobody but who has proved to be the cluster.
+/// The `Authorization` header for a token. It is sent only to a server that TLS has verified.
 fn bearer(shown: Option<&LinkCredential>) -> Result<Option<HeaderValue>, InvalidHeaderValue> {
     let Some(LinkCredential::Token(token)) = shown else { return Ok(None) };
     let text = Zeroizing::new(format!("Bearer {}", token.expose()));
@@ -179,7 +179,7 @@ impl Connector {
                 Err(err) => failures.push((target, err)),
             }
         }
-        // A wrong authority is worth more words than an address that is silent.
+        // Report certificate errors in preference to unreachable addresses.
         let untrusted = failures.iter().any(|(_, err)| err.untrusted);
         let texts = failures.iter().filter(|(_, err)| err.untrusted == untrusted);
         let texts: Vec<String> =
@@ -191,7 +191,7 @@ impl Connector {
 /// Connects to one target.
 ///
 /// # Errors
-/// In a sentence, and whether what answered is not the cluster.
+/// A message, and whether the server's certificate was rejected.
 pub(super) async fn reach(tls: &TlsConnector, target: &Target) -> Result<TlsStream<TcpStream>, ConnectError> {
     let plain = |message: String| ConnectError { untrusted: false, message };
     let name = ServerName::try_from(target.host.clone()).map_err(|err| plain(err.to_string()))?;

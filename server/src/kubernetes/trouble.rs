@@ -1,5 +1,4 @@
-//! What goes wrong with a link, in words of a closed list, and whether it may be tried again at
-//! once.
+//! The errors of a link, and whether it may be retried at once.
 
 use std::{error::Error, time::Duration};
 
@@ -11,17 +10,17 @@ use crate::ledger::ProposeError;
 /// Why a link has ended.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Trouble {
-    /// The cluster's record is to say so.
+    /// The link is down. This is recorded in the cluster's record.
     #[error("{condition:?}: {message}")]
     Down {
-        /// In a word.
+        /// The kind of failure.
         condition: LinkCondition,
-        /// In a sentence.
+        /// The details.
         message: String,
-        /// How long the API server asks to be left alone.
+        /// The API server's `Retry-After`, if any.
         wait: Option<Duration>,
     },
-    /// What was listed is too old to go on from (410): list again.
+    /// The resource version has expired (410): list again.
     #[error("the API server has forgotten where the watch was")]
     Expired,
     /// Somebody else has changed the object meanwhile (409).
@@ -30,14 +29,13 @@ pub(super) enum Trouble {
     /// There is no such object (404).
     #[error("there is no such object")]
     Absent,
-    /// The API server finds fault with what was sent (400, 422).
+    /// The API server rejected the request as invalid (400, 422).
     #[error("the API server finds fault with what was sent: {0}")]
     Rejected(String),
     /// The certificate runs out soon: connect anew.
     #[error("the link is renewed")]
     Renewal,
-    /// The log did not take what had to be decided: this server does not lead any more, or there is
-    /// no majority.
+    /// A command could not be committed: this server no longer leads, or there is no majority.
     #[error("the log did not take a decision: {0}")]
     Undecided(String),
 }
@@ -46,15 +44,15 @@ pub(super) enum Trouble {
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
 pub(super) struct ConnectError {
-    /// What answered is not the cluster.
+    /// The server's certificate was rejected.
     pub(super) untrusted: bool,
-    /// In a sentence.
+    /// The details.
     pub(super) message: String,
 }
 
 impl Trouble {
-    /// Of that condition. The message may be the cluster's own words: it says no more than a record
-    /// holds.
+    /// A `Down` error. The message may come from the cluster, so it is clipped to the length that a
+    /// record holds.
     pub(super) fn down(condition: LinkCondition, message: impl AsRef<str>) -> Self {
         Self::Down { condition, message: limits::clip(message.as_ref()), wait: None }
     }
@@ -83,7 +81,7 @@ impl From<kube::Error> for Trouble {
             kube::Error::Service(source) => of_connection(source.as_ref()),
             kube::Error::HyperError(source) => of_connection(source),
             kube::Error::ReadEvents(source) => of_connection(source),
-            // Not the error itself: it may quote what could not be read.
+            // Do not pass the parse error on: it may quote the response.
             kube::Error::SerdeError(_) | kube::Error::FromUtf8(_) | kube::Error::LinesCodecMaxLineLengthExceeded => {
                 Self::down(LinkCondition::Failing, "an answer can't be read")
             }

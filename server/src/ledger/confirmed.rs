@@ -1,5 +1,5 @@
-//! How old the state here may be: when a majority was last known to stand behind the leader that
-//! this server follows.
+//! How stale the local state may be: the last time that a majority was known to follow this
+//! server's leader.
 
 use std::{
     sync::{Arc, Mutex, PoisonError},
@@ -8,7 +8,7 @@ use std::{
 
 use super::{Ledger, READ_WITHIN, ReadError};
 
-/// How long a confirmation is waited for while a majority has been silent for a while.
+/// The shorter timeout for a confirmation, used when no majority has been heard for a while.
 const GLANCE: Duration = Duration::from_secs(1);
 
 /// The last such moment; nothing before the first.
@@ -22,17 +22,16 @@ impl Ledger {
         *last = last.max(Some(moment));
     }
 
-    /// How old the state here may be, if that is worth a word: how long no majority has been heard
-    /// of, once that is longer than a fail-over takes. [`Duration::MAX`] if there never was one
-    /// since this server started.
+    /// How long no majority has been heard, if that is longer than a fail-over takes; otherwise
+    /// `None`. [`Duration::MAX`] if none was heard since this server started.
     #[must_use]
     pub fn unconfirmed_for(&self) -> Option<Duration> {
         let last = *self.confirmed.0.lock().unwrap_or_else(PoisonError::into_inner);
         Some(last.map_or(Duration::MAX, |last| last.elapsed())).filter(|age| *age > READ_WITHIN)
     }
 
-    /// Has a majority confirm that the state here is up to date. One that has been silent for a
-    /// while is not waited for long.
+    /// Asks a majority to confirm that the local state is up to date. The timeout is short if no
+    /// majority has been heard for a while.
     ///
     /// # Errors
     /// [`ReadError`].

@@ -1,6 +1,6 @@
-//! Wakes exactly those who wait for a node, or for a change of the fleet's own records: ten
-//! thousand streams must not wake because one node got further, so nobody who waits for so little
-//! hears of each change himself.
+//! Wakes only the watchers of the node that changed, or of the fleet's own records. Ten thousand
+//! streams must not wake because one node made progress, so one task receives all changes and
+//! dispatches them.
 
 use std::{
     collections::BTreeMap,
@@ -116,8 +116,8 @@ impl NodeWatch {
     /// # Errors
     /// [`Stopped`].
     pub async fn changed(&mut self) -> Result<(), Stopped> {
-        // A stopping server says so before it wakes everybody, and whoever begins to wait after
-        // that looks here first.
+        // A stopping server sets `stopped` before it wakes everybody. So check it first, in case
+        // that wake-up is already over.
         if !self.watches.lock().stopped {
             self.woken.notified().await;
         }

@@ -5,20 +5,19 @@ use std::time::Duration;
 
 use crate::{ledger::Status, operations::remove_server::ANSWERS_WITHIN_MS};
 
-/// Entries that a server which keeps up may be behind: what is on its way while a busy leader
-/// looks.
+/// A server counts as keeping up if it lags by at most this many entries, as may be in flight on a
+/// busy leader.
 const LAG_MAX: u64 = 256;
 
-/// Since when each server that does not vote has kept up. Of one leader's term: the next one begins
-/// to look anew.
+/// Since when each server has kept up. It starts empty in each leader's term.
 #[derive(Debug, Default)]
 pub struct Pace {
     since: BTreeMap<u64, Duration>,
 }
 
 impl Pace {
-    /// Takes in how the group is doing at `now`, which is any clock that never goes back. One look
-    /// that finds a server behind, or silent, makes it begin again.
+    /// Records the group's status at `now`, which is read from any monotonic clock. A server that
+    /// lags or is silent even once starts again from zero.
     pub fn observe(&mut self, status: &Status, now: Duration) {
         let keeps_up = |id: &u64| {
             status.members.get(id).is_some_and(|member| {

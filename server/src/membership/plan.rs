@@ -30,7 +30,7 @@ pub enum Step {
         /// `host:port` of its peer listener.
         address: String,
     },
-    /// Say where a member is reached now.
+    /// Update a member's address.
     SetAddress {
         /// Id of the server.
         server: u64,
@@ -43,9 +43,9 @@ pub enum Step {
     RemoveMember(u64),
     /// Give a server the data keys of all epochs.
     HandDataKeys(u64),
-    /// Start a data key epoch that those who left do not know.
+    /// Start a new data key epoch, whose key removed servers do not have.
     StartEpoch,
-    /// Seal what older data keys seal with the present one.
+    /// Re-encrypt secrets of older epochs with the current data key.
     ResealSecrets,
     /// Forget an older data key, with which nothing is sealed any more.
     EndEpoch(u32),
@@ -60,8 +60,8 @@ pub struct View<'a> {
     pub status: &'a Status,
     /// Learners that have kept up for as long as it takes to be trusted with a vote.
     pub kept_up: &'a BTreeSet<u64>,
-    /// Servers that were seen to show a voter's certificate: without it, whoever lags behind would
-    /// not take them for one.
+    /// Servers that were seen to present a voter's certificate. Without one, lagging servers would
+    /// not accept them as voters.
     pub certified: &'a BTreeSet<u64>,
     /// This server has the data keys.
     pub has_keys: bool,
@@ -77,8 +77,8 @@ pub fn plan(view: View<'_>) -> Vec<Step> {
     keys.into_iter().chain(view.change()).chain(epoch.or_else(|| view.rotation())).collect()
 }
 
-/// Servers that lack nothing for their vote but to be seen with a voter's certificate, and where
-/// they are reached.
+/// Learners that are ready for promotion but have not been seen with a voter's certificate yet,
+/// with their addresses.
 #[must_use]
 pub fn unseen(view: View<'_>) -> Vec<(u64, String)> {
     let address = |id: &u64| view.status.members.get(id).map(|member| member.peer.address.clone());
@@ -87,8 +87,8 @@ pub fn unseen(view: View<'_>) -> Vec<(u64, String)> {
 }
 
 impl View<'_> {
-    /// The one change of the group that comes next. Leaving goes before joining: who was removed
-    /// should not see more than it must.
+    /// The next membership change. Removals come before additions, so that a removed server stops
+    /// receiving the log as early as possible.
     fn change(self) -> Option<Step> {
         if self.status.joint {
             return Some(Step::FinishJoint);
@@ -99,7 +99,7 @@ impl View<'_> {
     fn departure(self) -> Option<Step> {
         let leaving: Vec<u64> = self.status.members.keys().copied().filter(|id| self.is_leaving(*id)).collect();
         if leaving.contains(&self.status.id) {
-            // Whoever leads next takes this server out; it can't do that to itself.
+            // A leader cannot remove itself, so it hands over and the next leader removes it.
             return self.successor().map(|to| Step::HandOver { to });
         }
         leaving.into_iter().find_map(|id| self.depart(id))
@@ -118,7 +118,7 @@ impl View<'_> {
         transfer_leader::best(self.status, |id| !self.is_leaving(id))
     }
 
-    /// A member says at its start where it is reached.
+    /// Updates the address of a member that registered a new one at its start.
     fn move_house(self) -> Option<Step> {
         self.members().find_map(|(record, member)| {
             let member = member.filter(|member| member.peer.address != record.address)?;
@@ -132,9 +132,9 @@ impl View<'_> {
         missing.next().map(|(record, _)| Step::AddLearner { server: record.id, address: record.address.clone() })
     }
 
-    /// First the keys and the certificate that a server makes with them, then the vote: a voter
-    /// that could open nothing might be the only one left. All that are ready at once, so that one
-    /// voter becomes three without being two on the way.
+    /// Promotes learners that have the data keys and a voter's certificate. The keys must come
+    /// first, because a new voter might become the only one left. All ready learners are promoted
+    /// together, so that a group grows from one voter to three without passing through two.
     fn promotion(self) -> Option<Step> {
         let ready: Vec<u64> = self.trusted().filter(|id| self.certified.contains(id)).collect();
         let voters: BTreeSet<u64> = self.status.voters().chain(ready.iter().copied()).collect();
@@ -153,16 +153,16 @@ impl View<'_> {
         if self.has_keys { lacking.next() } else { None }
     }
 
-    /// Only after everybody who has to leave has left, and never by a leader that has to leave: it
-    /// would know the new key.
+    /// Whether to start a new epoch now. All removed servers must have left first, including this
+    /// leader if it was removed: they must not learn the new key.
     fn is_epoch_next(self) -> bool {
         let is_full = self.state.fleet.as_ref().is_none_or(|fleet| fleet.epochs.len() >= limits::EPOCHS_MAX);
         let have_left = !self.status.members.keys().any(|id| self.is_leaving(*id));
         self.has_keys && have_left && !is_full && self.state.is_epoch_due() && !self.state.epoch_holders().is_empty()
     }
 
-    /// What an older data key still needs, oldest first. One by one, so that a new key that is due
-    /// goes before.
+    /// The next step in retiring the oldest data key. One step at a time, so that a new epoch that
+    /// is due can go first.
     fn rotation(self) -> Option<Step> {
         let fleet = self.state.fleet.as_ref().filter(|_| self.has_keys)?;
         let oldest = fleet.epochs.keys().next().copied().filter(|oldest| *oldest < fleet.epoch)?;
@@ -173,7 +173,8 @@ impl View<'_> {
         Some(Step::EndEpoch(oldest))
     }
 
-    /// Servers that are to be members, by id, with what they are in the group.
+    /// The servers that should be members, in order of id, each with its Raft membership if it has
+    /// one.
     fn members(&self) -> impl Iterator<Item = (&ServerRecord, Option<&Member>)> {
         let records = self.state.servers.values().filter(|record| record.standing.is_member());
         records.map(|record| (record, self.status.members.get(&record.id)))
@@ -194,8 +195,8 @@ impl View<'_> {
         self.status.members.get(&id).is_some_and(|member| member.voter)
     }
 
-    /// It was removed, so recently that it is remembered or not. A member that has no record may be
-    /// the founder, which has a data key and has not registered yet.
+    /// Whether the server was removed; its record may already be gone. The founder also has no
+    /// record until it registers, but it has a data key.
     fn is_leaving(self, id: u64) -> bool {
         match self.state.servers.get(&id) {
             Some(record) => record.standing.is_removed(),

@@ -1,5 +1,5 @@
-//! Runs the plan, in each term in which this server leads: after every change of a server, and
-//! several times a second for what Raft alone knows.
+//! Runs the membership plan on the leader: after every change to a server's record, and several
+//! times a second for changes that only Raft knows of.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -15,7 +15,7 @@ use crate::{
     operations::{OperationError, Server, hand_data_keys, reseal_secrets, start_epoch},
 };
 
-/// How often the group is looked at: who lags and who is silent changes no record.
+/// The polling interval. Lag and silence of servers do not show up as changes in the state.
 const TICK: Duration = Duration::from_millis(250);
 /// Pause after a step that failed: a change that is under way, a peer that does not answer.
 const AFTER_FAILURE: Duration = Duration::from_secs(3);
@@ -39,7 +39,7 @@ async fn lead(server: Server, promote_after: Duration) {
         let waiting =
             server.ledger.read(|state| unseen(View { state, status, kept_up, certified: &certified, has_keys }));
         for (id, address) in waiting {
-            // Not if it does not answer.
+            // A server that does not answer stays uncertified.
             let shown = server.peers.certificate(id, &Peer { address }).await;
             if shown.is_ok_and(|shown| shown.votes) {
                 certified.insert(id);
@@ -54,8 +54,8 @@ async fn lead(server: Server, promote_after: Duration) {
     }
 }
 
-/// Whether all was done. What goes wrong is said when it is not what was `told` last: it may go
-/// wrong every few seconds for days.
+/// Runs the steps and returns whether all succeeded. An error is logged only if it differs from
+/// `told`, the last one logged: it may repeat every few seconds for days.
 async fn carry_out(server: &Server, steps: Vec<Step>, told: &mut String) -> bool {
     for step in steps {
         if let Err(error) = take(server, &step).await {

@@ -1,9 +1,9 @@
 //! `muster storage lead-alone`: after a majority is lost for good, the survivor becomes the only
 //! server of its fleet.
 //!
-//! The fleet stays the same one: its id, its keys and all certificates go on being valid. The
-//! others are removed as by `muster server remove --force`, so whoever of them comes back is
-//! refused, and a new data key is made that they never get.
+//! The fleet keeps its id, its keys and all certificates. The other servers are removed as by
+//! `muster server remove --force`, so they are refused if they come back, and a new data key is
+//! created that they never get.
 
 use std::fmt::Write as _;
 
@@ -17,7 +17,7 @@ use muster_state::{CommandEnvelope, Stamp, State, command::RemoveServer, record:
 use super::survivor::Survivor;
 use crate::clock::now_ms;
 
-/// Says what would be lost, and does it if that was confirmed.
+/// Prints what would be lost, and proceeds if `--yes` was given.
 ///
 /// # Errors
 /// Those of [`Survivor::open`]; a [`Failure`] if it was not confirmed, and then nothing is changed.
@@ -48,7 +48,7 @@ async fn lead_alone(survivor: &Survivor, confirmed: bool) -> anyhow::Result<()> 
     Ok(())
 }
 
-/// Servers that the fleet counts on, or that wait to be one of them, but for this one.
+/// All member servers other than this one.
 fn others(state: &State, id: u64) -> Vec<ServerRecord> {
     state.servers.values().filter(|server| server.id != id && server.standing.is_member()).cloned().collect()
 }
@@ -74,8 +74,8 @@ fn describe(state: &State, id: u64, last: u64, others: &[ServerRecord]) -> Strin
     text
 }
 
-/// The commands that remove them; tried on a copy of the state first, for in the log a refusal
-/// would be too late.
+/// The commands that remove the other servers. They are tried on a copy of the state first, because
+/// a refusal in the log would come too late.
 fn removals(state: &State, id: u64, others: &[ServerRecord]) -> anyhow::Result<Vec<CommandEnvelope>> {
     let mut trial = state.clone();
     let reason = format!("lost with the majority; server {id} goes on alone");

@@ -1,5 +1,5 @@
-//! `muster restore`: an empty data directory is filled so that `muster serve` goes on with what was
-//! backed up.
+//! `muster restore`: fills an empty data directory from a backup, so that `muster serve` continues
+//! from it.
 
 use std::path::Path;
 
@@ -64,7 +64,7 @@ async fn fill(config: &Config, contents: Contents) -> anyhow::Result<Restored> {
     Consensus::<State>::bootstrap_from(options, peer, &restored.state).await?;
     let history = History::open(&history::directory(directory, restored.fleet.as_str()));
     history.keep_audit_records(&audit).context("the audit log")?;
-    // Last: without it no server starts on a directory that was filled half-way.
+    // The identity is written last, so that no server starts on a half-filled directory.
     let _owned = DataDirectory::open(directory)?;
     Identity::create(directory, key, MembershipStatus::Founder)?;
     Ok(restored)

@@ -15,7 +15,7 @@ use crate::{
     operations::keyring::{self, Keys},
 };
 
-/// The server, its log read to the end and its secrets within reach.
+/// A stopped server with its whole log applied and its keys unlocked.
 pub(super) struct Survivor {
     pub(super) id: u64,
     pub(super) keys: Keys,
@@ -69,7 +69,8 @@ impl Survivor {
     }
 }
 
-/// What root writes into another user's directory, that user's server can't open.
+/// Refuses to run as root on another user's directory: that user's server could not open the files
+/// that root writes.
 fn check_user(directory: &Path) -> anyhow::Result<()> {
     let Ok(found) = fs::metadata(directory) else { bail!("{} can't be opened", directory.display()) };
     if rustix::process::geteuid().is_root() && found.uid() != 0 {

@@ -1,5 +1,5 @@
-//! A server asks to become one of the fleet's: what it proved is checked, its request is put to the
-//! ledger, and once an operator has approved it, it gets its certificate.
+//! Admits a new server: verifies its proof, proposes its request, and issues its certificate once
+//! an operator has approved it.
 
 use muster_secrets::pki::{CertificateRequest, LeafTerms};
 use muster_state::{
@@ -37,8 +37,8 @@ pub struct Claims {
     pub knows: Version,
 }
 
-/// Takes the request of a host that answers the nonce of this very stream. A relay has a voter do
-/// it.
+/// Handles a host's request to join. Its statement must contain this stream's nonce. A relay
+/// forwards it to a voter.
 ///
 /// # Errors
 /// [`SignError`].
@@ -88,9 +88,9 @@ pub async fn admit(server: &Server, claims: Claims, proof: ProofAsk) -> Result<S
     requested
 }
 
-/// The certificate of an admitted server. The first one is decided by the log, so that two servers
-/// that sign give one answer. One that is past two thirds of its life is followed by another for
-/// the same key, which nobody needs to remember.
+/// The certificate of an admitted server. The first one goes through the log, so that two servers
+/// signing at once return the same. After two thirds of its lifetime a new one is issued for the
+/// same key, without being recorded.
 ///
 /// # Errors
 /// [`SignError`]; [`SignError::Unavailable`] if this server can't sign.

@@ -46,11 +46,11 @@ pub struct ApplyOrder {
     pub spec: ClusterSpec,
     /// Tokens for nodes that it names.
     pub tokens: NodeTokens,
-    /// Check all that is checked otherwise, and change nothing.
+    /// Run all checks, but change nothing.
     pub dry_run: bool,
-    /// Even if a pool goes that has live tokens.
+    /// Apply even if that removes a pool with live tokens.
     pub force: bool,
-    /// The cluster, which is up, names the text's endpoint as its own.
+    /// The running cluster has confirmed the spec's endpoint as its own.
     pub endpoint_confirmed: bool,
 }
 
@@ -96,7 +96,7 @@ pub async fn run(server: &Server, request: Request, order: ApplyOrder) -> Result
     Ok(Applied { cluster: Some(cluster.id), outcome, changes, notes })
 }
 
-/// Says that join lines name an endpoint which is about to change.
+/// A note if printed join lines name an endpoint that is about to change.
 fn lines_that_are_out(state: &State, cluster: &ClusterId) -> Option<String> {
     let tokens = state.bootstrap_tokens.values().filter(|token| token.cluster == *cluster && token.state.is_wanted());
     let lines = tokens.filter(|token| token.purpose.line_name().is_some());
@@ -106,7 +106,7 @@ fn lines_that_are_out(state: &State, cluster: &ClusterId) -> Option<String> {
     })
 }
 
-/// Two clusters at one endpoint are one that was renamed in its file, most often.
+/// A note if another cluster has the same endpoint. Usually the cluster was renamed in its file.
 fn others_there(state: &State, endpoint: &str) -> Option<String> {
     let mut there = state.clusters.values().filter(|cluster| cluster.spec.kubernetes.endpoint == endpoint);
     let other = &there.next()?.spec.name;
@@ -115,10 +115,10 @@ fn others_there(state: &State, endpoint: &str) -> Option<String> {
     ))
 }
 
-/// What a cluster that was brought in said of itself, or is by its kubeconfig, need not be written
-/// again.
+/// Fills in what the spec leaves out: the existing pools and, for an imported cluster, the settings
+/// found at import.
 fn inherit(spec: &mut ClusterSpec, cluster: &Cluster) {
-    // A file without pools is one that leaves them as they are.
+    // A file without pools leaves the pools unchanged.
     if spec.pools.is_empty() {
         spec.pools.clone_from(&cluster.spec.pools);
     }
@@ -153,7 +153,7 @@ async fn create(
 ) -> Result<Applied, OperationError> {
     let notes = server.ledger.read(|state| others_there(state, &spec.kubernetes.endpoint)).into_iter().collect();
     let changes = Vec::new();
-    // Keys are made only for a cluster that will not be refused: it takes seconds.
+    // Check first, because generating the keys takes seconds.
     server.ledger.read(|state| CreateCluster::check(&spec, state)).map_err(ProposeError::Refused)?;
     if dry_run {
         return Ok(Applied { cluster: None, outcome: Outcome::Created, changes, notes });

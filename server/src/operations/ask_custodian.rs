@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use super::Server;
 
-/// Two short looks of kubectl, and the way there and back.
+/// The timeout: enough for two short kubectl calls and the round trip.
 const ANSWER_WITHIN: Duration = Duration::from_secs(25);
 
 /// Returns once the task is done.

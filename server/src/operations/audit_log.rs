@@ -1,5 +1,5 @@
-//! The audit log of this server: what the state has of it goes to the disk, and what this server
-//! has missed comes from the others.
+//! Maintains this server's audit log: copies records from the state to disk, and fetches missed
+//! ones from other servers.
 
 use std::{io, time::Duration};
 
@@ -10,10 +10,10 @@ use muster_state::{Digest, State, record::AuditRecord};
 use super::{OperationError, Server};
 use crate::history::History;
 
-/// Between two looks at what is new. The state holds the latest sixteen thousand records, which are
-/// written with no second of delay.
+/// The polling interval. The state holds the latest sixteen thousand records, so they are written
+/// to disk within about a second.
 const LOOK: Duration = Duration::from_secs(1);
-/// Records that are read at once: applying waits for readers of the state.
+/// Records per read. A reader of the state blocks the applying of entries.
 const PAGE: usize = 512;
 
 /// Writes new records down until it is dropped.
@@ -32,8 +32,8 @@ pub async fn keep(server: Server) {
     }
 }
 
-/// The records after that one, oldest first, at most a page: from the disk, and what has not got
-/// there yet from the state.
+/// Up to a page of records after `sequence`, oldest first. They come from disk, or from the state
+/// if the disk has none yet.
 ///
 /// # Errors
 /// If the disk refuses.
@@ -54,10 +54,10 @@ pub fn all(state: &State, history: &History) -> io::Result<String> {
     Ok(records.iter().map(|record| record.line() + "\n").collect())
 }
 
-/// Signs where the log ends after those records.
+/// Signs the head of the log, given its last record.
 ///
 /// # Errors
-/// [`OperationError::NotAVoter`]: nobody takes a relay's word for it.
+/// [`OperationError::NotAVoter`]: a relay's signature would not be accepted.
 pub fn sign_head(server: &Server, last: Option<&AuditRecord>) -> Result<SignedHead, OperationError> {
     server.keys()?;
     let end = last.map_or((0, Digest([0; 32])), |last| (last.sequence, last.digest()));
@@ -90,23 +90,23 @@ fn page(state: &State, after: u64) -> Vec<AuditRecord> {
     state.audit.latest.range(first..).take(PAGE).cloned().collect()
 }
 
-/// The state has another record of that number, or does not reach so far: the disk was filled by
-/// another fleet's server, or by a group that has lost its majority since.
+/// Whether the state has a different record with the same sequence number. The disk was then
+/// written by another fleet's server, or by a group that has since lost its majority.
 fn is_of_another_log(state: &State, last: Option<&AuditRecord>) -> bool {
     let Some(last) = last else { return false };
     let at = state.audit.latest.binary_search_by_key(&last.sequence, |record| record.sequence);
     at.is_ok_and(|at| state.audit.latest.get(at) != Some(last))
 }
 
-/// Each record names the one before it, the first one that end.
+/// Whether `records` form an unbroken hash chain that continues from `end`.
 fn follows(end: (u64, Digest), records: &[AuditRecord]) -> bool {
     let ends = records.iter().map(|record| (record.sequence, record.digest()));
     let before = std::iter::once(end).chain(ends);
     before.zip(records).all(|((sequence, head), next)| (next.sequence, next.previous) == (sequence + 1, head))
 }
 
-/// Records that this server has missed, from whoever has them. If all other servers say that they
-/// have none, the log goes on with a gap, which `muster audit verify` finds.
+/// Fetches missed records from any server that has them. If all others answer that they have none,
+/// the log continues with a gap, which `muster audit verify` reports.
 async fn missing(server: &Server, end: (u64, Digest), new: Vec<AuditRecord>) -> io::Result<Vec<AuditRecord>> {
     let status = server.ledger.status();
     let mut silent = None;

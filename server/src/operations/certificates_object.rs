@@ -1,5 +1,5 @@
-//! `kubeadm-certs` as the leader uploads it: the PKI under the certificate key of the join window,
-//! and the token that ends it.
+//! The objects that the leader uploads: `kubeadm-certs`, with the PKI encrypted under the join
+//! window's certificate key, and the token whose expiry deletes it.
 
 use anyhow::{Context as _, anyhow};
 use jiff::Timestamp;
@@ -17,14 +17,14 @@ use zeroize::Zeroizing;
 
 use super::{Server, payload::open_certificate_key, sealed_secret::Secret};
 
-/// Life of an upload, as kubeadm has it (`DefaultCertTokenDuration`): whatever becomes of Muster,
-/// it ends by itself.
+/// Lifetime of an upload, as in kubeadm (`DefaultCertTokenDuration`). It expires even if Muster is
+/// gone.
 const LIFETIME_MS: u64 = 2 * 60 * 60 * 1000;
 /// Symbols of a token's public part.
 const SYMBOLS: &[u8; 36] = b"0123456789abcdefghijklmnopqrstuvwxyz";
 
-/// Public part of the token that owns the Secret. It follows from the cluster, so that each upload
-/// extends the same one and nobody has to remember it; the token is good for nothing.
+/// The id of the token that owns the Secret. It is derived from the cluster's id, so every upload
+/// extends the same token and nothing has to be stored. The token has no usages.
 #[must_use]
 pub fn owner_id(cluster: &ClusterId) -> String {
     let hash = Sha256::digest(format!("kubeadm-certs of {cluster}"));

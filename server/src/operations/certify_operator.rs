@@ -1,4 +1,4 @@
-//! Certifies operators: one that is added, or one that goes on before its certificate runs out.
+//! Issues operator certificates: for a new operator, or as a renewal.
 
 use muster_secrets::pki::{CertificateRequest, Certified, LeafTerms};
 use muster_state::{
@@ -9,7 +9,7 @@ use muster_state::{
 
 use super::{OperationError, Server};
 
-/// Lets somebody command the fleet. A retry gets another certificate for the same key.
+/// Adds an operator and issues its certificate. A retry gets another certificate for the same key.
 ///
 /// # Errors
 /// [`OperationError::Invalid`] for a request that names somebody else,
@@ -25,8 +25,8 @@ pub async fn add(
     Ok(certified)
 }
 
-/// Certifies an operator anew, for the key that it has. Who calls has shown its certificate, so no
-/// other name is signed.
+/// Renews the caller's own certificate, for the same key. The name comes from the certificate that
+/// it presented.
 ///
 /// # Errors
 /// As [`add`].
@@ -36,8 +36,8 @@ pub async fn renew(server: &Server, request: Request, name: String, csr: &[u8]) 
     Ok(certified)
 }
 
-/// Signed before it is decided, so that what can't be signed is not told as done. The certificate
-/// leaves this file only after.
+/// Signs before the command is proposed, so that a signing failure is never recorded as success.
+/// The certificate is returned to the caller only after the commit.
 fn sign(server: &Server, name: &str, csr: &[u8]) -> Result<(Digest, Certified), OperationError> {
     let keys = server.keys()?;
     let invalid = |error: &dyn std::fmt::Display| OperationError::invalid("csr_der", error);

@@ -1,4 +1,4 @@
-//! A cluster's spec between the operator and the state.
+//! Validates a cluster's spec, and derives warnings for operators.
 
 use muster_kubeadm::{
     cluster_spec::faults,
@@ -27,9 +27,9 @@ pub fn check(spec: &mut ClusterSpec) -> Result<(), OperationError> {
     Ok(())
 }
 
-/// Whether a custodian makes the Secrets of a linked cluster: where its API server, when it came
-/// up, could not hold the link to its own. One that was brought in brings its rights with its
-/// kubeconfig.
+/// Whether a custodian, not the link, creates a linked cluster's Secrets. That is so if its API
+/// server had no admission policies when the cluster was created. An imported cluster gets its
+/// rights from its kubeconfig.
 pub fn needs_custodian_for_secrets(spec: &ClusterSpec, known: Option<&Cluster>) -> bool {
     match known.filter(|cluster| cluster.initialised) {
         Some(cluster) => cluster.custodian_secrets,
@@ -86,8 +86,7 @@ pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
     warnings
 }
 
-/// A kubeconfig's certificate is warned of in good time: this long before its end, or where it
-/// lives for less than that, always.
+/// How long before its expiry a kubeconfig's certificate causes a warning.
 const CREDENTIALS_SOON_MS: u64 = 30 * 86_400_000;
 
 fn credentials_warning(cluster: &Cluster, now_ms: u64) -> Option<String> {

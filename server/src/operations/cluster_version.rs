@@ -1,6 +1,6 @@
-//! The Kubernetes version of a cluster that is up. Its file says what control planes run, and with
-//! that which machines may join; Muster upgrades nothing. Pure: from what the state knows of its
-//! machines to what the file may say.
+//! Rules for changing the Kubernetes version of a running cluster. The cluster file states what the
+//! control planes run, and so which machines may join; Muster upgrades nothing. Pure functions of
+//! the state.
 
 use muster_kubeadm::version::KubernetesVersion;
 use muster_state::{
@@ -18,8 +18,8 @@ const MEANING: &str = "Muster upgrades no machine: the new version is what machi
 /// Names in a sentence: enough to see where to look.
 const NAMES_SHOWN: usize = 5;
 
-/// A node that has joined, and the version of its kubelet: by the cluster's API where there is a
-/// link, else by its agent's last start.
+/// A joined node and its kubelet's version: from the cluster's API if linked, else as its agent
+/// reported at its last start.
 struct Running<'a> {
     node: &'a Node,
     role: Role,
@@ -39,11 +39,11 @@ fn control_planes<'a>(state: &'a State, cluster: &'a Cluster) -> impl Iterator<I
     running(state, cluster).filter(|one| one.role == Role::ControlPlane)
 }
 
-/// Whether the file of a cluster may say another version now; what follows from it for its
-/// operator. Only minor versions count, as in Kubernetes' own policy.
+/// Checks that the cluster's version may change to `to`, and returns notes for the operator. Only
+/// minor versions count, as in Kubernetes' own policy.
 ///
 /// # Errors
-/// [`OperationError::Invalid`] where machines could join that Kubernetes does not support there.
+/// [`OperationError::Invalid`] if machines could then join with an unsupported version skew.
 pub fn change(state: &State, cluster: &Cluster, to: &str) -> Result<Vec<String>, OperationError> {
     let from = &cluster.spec.kubernetes.version;
     if from == to || !cluster.initialised {
@@ -63,7 +63,7 @@ pub fn change(state: &State, cluster: &Cluster, to: &str) -> Result<Vec<String>,
         Some(oldest) if is.minor() < oldest.version.minor() => {
             Some(format!("its control planes run {}, and Kubernetes is not downgraded", oldest.version))
         }
-        // What they run is what the file is to say, whatever it said.
+        // The version that the control planes run is always allowed.
         Some(_) => None,
         None if is.minor() > was.minor() + 1 => Some(format!(
             "is {was}, and Kubernetes is upgraded one minor version at a time: v1.{}.x is next",
@@ -78,7 +78,7 @@ pub fn change(state: &State, cluster: &Cluster, to: &str) -> Result<Vec<String>,
     }
 }
 
-/// Which nodes run another minor version than the file is to say.
+/// A note on the nodes that run a minor version other than `is`.
 fn others(state: &State, cluster: &Cluster, is: &KubernetesVersion) -> Option<String> {
     let others = running(state, cluster).filter(|one| one.version.minor() != is.minor());
     let others: Vec<String> = others.map(|one| format!("{} ({})", one.node.label(), one.version)).collect();

@@ -45,8 +45,8 @@ impl Drop for PkiFiles {
     }
 }
 
-/// Creates the record, with a PKI, a certificate key and a first token. A retried request is
-/// answered with the first one's cluster: what was minted for the retry is dropped.
+/// Creates the cluster's record, with a PKI, a certificate key and a first token. A retry returns
+/// the cluster of the first request; its newly generated secrets are dropped.
 pub async fn run(
     server: &Server,
     request: Request,

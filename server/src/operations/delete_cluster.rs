@@ -1,13 +1,13 @@
-//! Muster leaves a cluster, and the cluster stays well.
+//! Deletes a cluster from Muster and leaves the cluster itself working.
 
 use muster_state::{Refusal, Request, command::DeleteCluster, record::Task};
 
 use super::{Server, ask_custodian};
 use crate::ledger::ProposeError;
 
-/// Forgets a cluster. Before that, a custodian gives it back its own approval of renewals, where
-/// Muster had taken that away. Returns whether one did; if none could, the cluster is forgotten all
-/// the same.
+/// Deletes a cluster's record. If Muster had disabled the cluster's automatic approval of kubelet
+/// renewals, a custodian first restores it. Returns whether that happened; the record is deleted
+/// either way.
 ///
 /// # Errors
 /// [`ProposeError`].

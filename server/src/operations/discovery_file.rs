@@ -1,6 +1,5 @@
-//! The discovery file of a cluster, for whoever fetches it: in itself it says no more than the
-//! public `cluster-info`; with a token of a join line it has that token, which whoever fetches it
-//! has to show.
+//! Serves a cluster's discovery file. Without a token it contains no more than the public
+//! `cluster-info`. A caller that presents the token of a join line gets a file with that token.
 
 use std::{
     collections::BTreeMap,
@@ -23,19 +22,18 @@ use tokio::time::Instant;
 use super::{NotAVoter, Server, payload::open_token};
 use crate::ledger::ProposeError;
 
-/// A file that was recorded as given goes to the same address with the same token again without
-/// another record for so long: who holds a token must not be able to drive all else out of the
-/// events.
+/// For this long, a repeated download with the same token from the same network is not recorded
+/// again. Otherwise a token's holder could flood the events.
 const RECORDED_FOR: Duration = Duration::from_secs(60);
 /// How many such records are remembered: machines that join in the same minute. About a megabyte.
 const RECORDED_MAX: usize = 16_384;
 /// How many of them may be of one token: a line that is pasted on a rack of machines.
 const RECORDED_OF_ONE_MAX: usize = 128;
 
-/// Why there is no file. Whoever asks is a stranger: it says nothing of what there is.
+/// Why no file is served. The caller is unauthenticated, so the error does not reveal what exists.
 #[derive(Debug, thiserror::Error)]
 pub enum NoFile {
-    /// No such cluster; or no live token of a join line of that cluster is the one that was shown.
+    /// The cluster does not exist, or the token is not a live join-line token of that cluster.
     #[error("no such cluster, or no such token of it")]
     Unknown,
     /// This server can't open the token.
@@ -44,10 +42,10 @@ pub enum NoFile {
     /// More machines ask at a time than are remembered.
     #[error("too many machines ask in the same minute; try again in a minute")]
     Busy,
-    /// The record of who gets it was not taken.
+    /// The release of the file could not be committed.
     #[error("who gets the file can't be recorded now: {0}")]
     Record(ProposeError),
-    /// What is stored is damaged, which is in the log.
+    /// Stored data is damaged. The details are in the server's log output.
     #[error("internal error")]
     Internal,
 }
@@ -55,7 +53,7 @@ pub enum NoFile {
 /// Gives discovery files.
 pub struct DiscoveryFiles {
     server: Server,
-    // Held for a map operation, never over an await.
+    // Locked only for a map operation, never across an await.
     recorded: Mutex<BTreeMap<(TokenId, IpAddr), Instant>>,
 }
 
@@ -103,11 +101,11 @@ impl DiscoveryFiles {
         })
     }
 
-    /// The live token of a join line of that cluster, if it is the one that was shown. It is opened
-    /// to be compared: nothing of it leaves, and strangers must not be able to write into the log
+    /// Checks that `shown` is a live join-line token of that cluster. The stored token is decrypted
+    /// only for the comparison, without a command: strangers must not be able to write to the log
     /// by guessing.
     fn held(&self, cluster: &ClusterId, shown: &BootstrapToken) -> Result<(TokenId, Role), NoFile> {
-        // Before anything is looked up, so that a server without keys says the same to everybody.
+        // Check this first, so that a server without keys gives everybody the same answer.
         self.server.keys()?;
         let id = TokenId(shown.id().to_owned());
         let now_ms = self.server.ledger.now_ms();
@@ -122,7 +120,7 @@ impl DiscoveryFiles {
         Ok((id, role))
     }
 
-    /// Trust rule 6: the log says first where it goes.
+    /// Commits a record of the recipient before the secret is released.
     async fn record(&self, token: TokenId, role: Role, from: IpAddr) -> Result<(), NoFile> {
         let key = (token, network(from));
         if self.is_recorded(&key)? {
@@ -155,7 +153,7 @@ impl DiscoveryFiles {
     }
 }
 
-/// The first of all addresses in their order.
+/// The smallest address, as the start of a range.
 const LOWEST: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 
 fn damaged(err: &anyhow::Error) -> NoFile {

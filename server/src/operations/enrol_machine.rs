@@ -42,8 +42,8 @@ pub fn nonce() -> anyhow::Result<[u8; 32]> {
     Ok(nonce)
 }
 
-/// Lets a machine in that answers the nonce of this very stream, or puts it into the queue. A relay
-/// has a voter do it.
+/// Admits or queues a machine. Its statement must contain this stream's nonce. A relay forwards it
+/// to a voter.
 ///
 /// # Errors
 /// [`SignError`].
@@ -57,9 +57,9 @@ pub async fn run(server: &Server, nonce: &[u8; 32], claims: Claims, proof: Proof
     Ok(answer)
 }
 
-/// Verifies a proof, then redeems and binds in one command. What was stated in answer to another
-/// server's nonce is taken too: the same machine gets the same answer, and nobody else holds its
-/// key.
+/// Verifies a proof, then redeems the token and binds the key in one command. The nonce is not
+/// checked here, since it may be a relay's. A replay is harmless: it gets the same answer, which
+/// only the key's holder can use.
 ///
 /// # Errors
 /// [`SignError`].
@@ -88,20 +88,19 @@ pub async fn admit(server: &Server, claims: Claims, proof: ProofAsk) -> Result<E
     enrolled
 }
 
-/// Refuses a token that the fleet has never made before anything is written: anybody can make one
-/// up.
+/// Refuses an unknown token before anything is written to the log, since anybody can invent one.
 async fn check_token_is_known(server: &Server, proved: &proof::ProvenIdentity) -> Result<(), SignError> {
     let Some((id, key_sha256)) = &proved.token else { return Ok(()) };
     let is_for_log = |state: &State| {
-        // Of a machine that was decided upon, no token is looked at.
+        // The token does not matter for a machine that was already admitted or denied.
         state.node_of_key(&proved.key).is_some_and(|node| node.waits_from().is_none())
             || state.enrolment_tokens.get(id).is_some_and(|token| token.key_sha256 == *key_sha256)
     };
     proof::check_known(server, is_for_log, Refusal::TokenUnknown).await
 }
 
-/// Records it if the fleet has certified the machine's key and does not remember that. The
-/// certificate may have run out since.
+/// Records a rollback if the machine holds a certificate of this fleet that the state does not
+/// know. The certificate may have expired.
 async fn notice_rollback(server: &Server, key: Digest, certificate: Vec<u8>) -> Result<(), SignError> {
     let leaf = CertificateDer::from(certificate);
     let Ok(shown) = Peer::of_certificate(&leaf) else { return Ok(()) };

@@ -1,14 +1,14 @@
-//! The group of servers: what any server asks the leader for an operator, since only it knows who
-//! keeps up and only it can step down.
+//! Operations on the group of servers. Any server forwards them to the leader, which alone knows
+//! the members' progress and can step down.
 
 use std::time::Duration;
 
 use super::{NotHere, OperationError, Server};
 use crate::ledger::{MembershipError, Peer, ReadError, Role, Status};
 
-/// The leader knows it without asking anybody.
+/// Timeout for the group's progress, which the leader knows without asking anybody.
 const PROGRESS_WITHIN: Duration = Duration::from_secs(2);
-/// Stepping down takes an election and what the library waits for before it.
+/// Timeout for a handover, which takes the followers' lease and an election.
 const HAND_OVER_WITHIN: Duration = Duration::from_secs(15);
 
 /// The group as its leader sees it.
@@ -31,8 +31,8 @@ pub async fn view(server: &Server) -> Result<Status, NotHere> {
     }
 }
 
-/// The group as its leader sees it, or else as this server does, which is no lie but less; and
-/// whether a majority has confirmed that the state here is up to date.
+/// Returns the leader's view of the group, or else this server's more limited one. Also returns
+/// whether a majority confirmed that the local state is current.
 pub async fn look(server: &Server) -> (Status, Result<(), ReadError>) {
     let (seen, confirmed) = tokio::join!(view(server), server.ledger.confirm());
     (seen.unwrap_or_else(|_| server.ledger.status()), confirmed)
@@ -50,8 +50,7 @@ pub async fn hand_over(server: &Server, to: u64) -> Result<(), OperationError> {
     let (leader, peer) = other_leader(&own)?;
     match server.peers.hand_over(leader, &peer, to, HAND_OVER_WITHIN).await {
         Ok(outcome) => Ok(outcome?),
-        // It may have happened all the same: the leader hangs up on those it does not lead any
-        // more.
+        // The handover may have succeeded even though the response was lost.
         Err(_) if server.ledger.status().leader == Some(to) => Ok(()),
         Err(_) => Err(MembershipError::TimedOut.into()),
     }
@@ -64,9 +63,9 @@ fn other_leader(own: &Status) -> Result<(u64, Peer), NotHere> {
     Ok((leader, peer.ok_or(NotHere { leader: Some(leader) })?))
 }
 
-/// Megabytes are written and synchronised within a second; a busy disk takes longer.
+/// Timeout for a snapshot. Megabytes normally take under a second, but a busy disk takes longer.
 const WITHIN: Duration = Duration::from_secs(20);
-/// How often it is looked at.
+/// The polling interval while waiting for a snapshot.
 const LOOK: Duration = Duration::from_millis(20);
 
 /// Makes a snapshot and gives the index of the last entry in it. Done at once if nothing was

@@ -1,5 +1,5 @@
-//! Takes over a cluster that exists: with its PKI, with a kubeconfig, or with both. What the
-//! cluster says of itself counts; what an operator says otherwise is refused.
+//! Imports an existing cluster from its PKI, a kubeconfig, or both. The cluster's own configuration
+//! is authoritative; a spec that contradicts it is refused.
 
 use muster_kubeadm::{
     cluster_configuration::ClusterConfiguration, config::has_feature_gate, version::KubernetesVersion,
@@ -49,7 +49,7 @@ pub async fn run(server: &Server, request: Request, import: Import) -> Result<Cl
     create_cluster::run(server, request, spec, NodeTokens::default(), Pki::Imported(brought)).await
 }
 
-/// Takes from the cluster what is not written, and refuses what is written otherwise.
+/// Fills in missing fields from the cluster's configuration, and refuses fields that contradict it.
 fn settle(
     spec: &mut ClusterSpec,
     kubeconfig: &Kubeconfig,
@@ -89,8 +89,8 @@ fn settle(
     Ok(())
 }
 
-/// They decide how its control planes join. One that its version does not know any more is of an
-/// earlier one, and means nothing.
+/// Copies the cluster's kubeadm feature gates, which decide how its control planes join. Gates that
+/// its version no longer knows are ignored.
 fn feature_gates(spec: &mut ClusterSpec, found: &ClusterConfiguration) {
     let Ok(version) = KubernetesVersion::parse(&spec.kubernetes.version) else { return };
     for (name, is_on) in found.feature_gates.iter().filter(|(name, _)| has_feature_gate(&version, name)) {
@@ -115,7 +115,8 @@ fn why_workers_only(files: &PkiFiles, found: Option<&ClusterConfiguration>) -> S
     }
 }
 
-/// The kubeconfig's authority is the cluster's: in the PKI, or in place of one.
+/// Checks that the kubeconfig's CA is in the PKI's `ca.crt`. Without that file, the kubeconfig's CA
+/// is used.
 fn authority(files: &mut PkiFiles, kubeconfig: &Kubeconfig) -> Result<(), OperationError> {
     let known = files.0.entry(file::CA_CRT.to_owned()).or_insert_with(|| kubeconfig.authority.clone().into_bytes());
     if kubeconfig.is_of(&String::from_utf8_lossy(known)) {
@@ -125,8 +126,8 @@ fn authority(files: &mut PkiFiles, kubeconfig: &Kubeconfig) -> Result<(), Operat
     Err(OperationError::invalid("kubeconfig", problem))
 }
 
-/// Every machine of either is approved by an operator. Control planes get the PKI over their
-/// stream: the cluster is not given another copy of its keys.
+/// The default pools of an imported cluster. An operator approves every machine. Control planes get
+/// the PKI over their stream, so that no further copy of the keys is stored in the cluster.
 fn pools(control_planes: bool) -> Vec<Pool> {
     let pool = |role: Role| Pool {
         certificates: if role == Role::ControlPlane { Certificates::Direct } else { Certificates::default() },

@@ -1,5 +1,5 @@
-//! A plain `kubeadm join` line that works now or waits for its cluster, or a refusal that says why
-//! none can be had.
+//! Prints a plain `kubeadm join` line, which works now or waits for its cluster. Otherwise says why
+//! there can be none.
 
 mod configured;
 mod token;
@@ -68,8 +68,8 @@ impl Discovery {
 pub struct PrintedJoinCommand {
     /// The line.
     pub text: SecretText,
-    /// End of the token's life, milliseconds since the Unix epoch; `None` if that begins with the
-    /// cluster's first control plane.
+    /// When the token expires, in milliseconds since the Unix epoch. `None` if its lifetime starts
+    /// only with the cluster's first control plane.
     pub expires_ms: Option<u64>,
     /// How long the token lives, milliseconds.
     pub ttl_ms: u64,
@@ -86,7 +86,7 @@ pub struct PrintedJoinCommand {
 pub enum Approval {
     /// Muster, the first one for the name that the line is for.
     Muster,
-    /// Somebody with kubectl: the line stands for no machine that Muster knows.
+    /// A person with kubectl, because the line names no node.
     Person,
     /// The cluster itself, for any name.
     Cluster,
@@ -134,8 +134,8 @@ pub async fn run(
     } else {
         token::coming_token(server, id, purpose, order.ttl_ms).await?
     };
-    // Trust rule 6: the log says who gets it before anything is unsealed; without a quorum no
-    // secret moves.
+    // Commit a record of the recipient before anything is unsealed. Without a quorum, no secret is
+    // released.
     server.ledger.propose(ReleaseJoinCommand { token: token.clone(), role, caller: order.caller }).await?;
     // Read again: the certificate key may have been replaced while the token was waited for.
     let cluster = self::cluster(server, id)?;
@@ -151,7 +151,7 @@ pub async fn run(
     Ok(PrintedJoinCommand { replaced, ..printed })
 }
 
-/// A machine with an agent joins under that name with a token of its own.
+/// Refuses a name that belongs to a machine with an agent, which joins with its own token.
 fn refuse_taken(state: &State, cluster: &ClusterId, name: Option<&NodeName>) -> Result<(), Refusal> {
     match name.and_then(|name| Some((name, state.node_named(cluster, name)?))) {
         Some((name, holder)) => Err(Refusal::NameTaken { name: name.clone(), holder: holder.id.to_string() }),
@@ -159,8 +159,8 @@ fn refuse_taken(state: &State, cluster: &ClusterId, name: Option<&NodeName>) -> 
     }
 }
 
-/// As asked for, if the cluster file does not say otherwise of that node; as it says, if nothing
-/// was asked for.
+/// The requested role, which must agree with the cluster file. Defaults to the node's role in the
+/// file, or else to worker.
 fn role(cluster: &Cluster, order: &JoinCommandOrder) -> Result<Role, OperationError> {
     let named = order.node_name.as_ref().and_then(|name| cluster.spec.named_node(name));
     match (order.role, named) {
@@ -176,7 +176,7 @@ fn cluster(server: &Server, id: &ClusterId) -> Result<Cluster, OperationError> {
     Ok(server.ledger.read(|state| state.cluster(id).cloned()).map_err(crate::ledger::ProposeError::Refused)?)
 }
 
-/// What no token can help with.
+/// Refuses a line that could not work with any token.
 fn check(cluster: &Cluster, role: Role, order: &JoinCommandOrder) -> Result<(), OperationError> {
     let name = &cluster.spec.name;
     let why = if !cluster.initialised {
@@ -194,8 +194,8 @@ fn check(cluster: &Cluster, role: Role, order: &JoinCommandOrder) -> Result<(), 
     Err(OperationError::NotNow(why))
 }
 
-/// `cluster-info` is not public, as far as can be known: nobody looks in a detached cluster, where
-/// it is closed with the first control plane or by hand.
+/// Whether `cluster-info` is known not to be public. A detached cluster is not inspected, so its
+/// spec decides.
 fn is_closed(cluster: &Cluster) -> bool {
     match cluster.link.as_ref().and_then(|link| link.cluster_info_public) {
         Some(public) => !public,

@@ -1,5 +1,5 @@
-//! What a machine's own preflight can't see: whether its versions go with its cluster's, and its
-//! clock with ours.
+//! The preflight checks that a machine cannot do itself: version skew with its cluster, and clock
+//! offset from the server.
 
 use muster_kubeadm::version::{KubernetesVersion, SkewError, check_skew};
 use muster_state::{facts::Preflight, record::ClusterSpec};

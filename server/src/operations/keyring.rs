@@ -1,6 +1,5 @@
-//! The keys of a voter: the fleet's data keys and authorities. A server that is no voter has none
-//! and relays; when the state gives it some, or the fleet begins a new epoch, they are replaced as
-//! a whole and without a restart.
+//! A voter's keys: the fleet's data keys and CA keys. A relay has none. When the state gives this
+//! server keys, or a new epoch begins, they are replaced as a whole, without a restart.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,14 +15,16 @@ use tokio::sync::watch;
 
 use super::sealed_secret::Secret;
 
-/// What a voter opens, seals and signs with. Of one moment: hold it for one operation, not longer.
+/// The keys that a voter decrypts, seals and signs with. They may be replaced, so hold them for one
+/// operation only.
 #[derive(Debug)]
 pub struct Keys {
     /// Opens and seals secrets.
     pub sealer: Sealer,
     /// Signs certificates.
     pub pki: FleetPki,
-    /// The root that the state had, and since when another one counts beside it.
+    /// The root for which these keys were loaded, and the start of the CA rotation if one was in
+    /// progress.
     of: (Bytes, Option<u64>),
 }
 
@@ -56,9 +57,9 @@ impl Keyring {
         self.keys.subscribe()
     }
 
-    /// Opens what the fleet holds for this server, if that is more or other than what is open, or
-    /// its authorities want to be certified anew. Whether it has keys now. With a passphrase it may
-    /// occupy a thread for a third of a second.
+    /// Reloads the keys from the state if they have changed, or if the CA certificates need
+    /// renewal. Returns whether this server has keys. With a passphrase it may block for a third of
+    /// a second.
     ///
     /// # Errors
     /// If the server's own keys do not open them; nothing is changed then.
@@ -74,8 +75,8 @@ impl Keyring {
 }
 
 impl Keys {
-    /// Data keys never change, they only become more: a new epoch. Those of the authorities are
-    /// exchanged with the root.
+    /// Whether these keys are current. Data keys are identified by their epochs, and CA keys by the
+    /// root.
     fn is_of(&self, fleet: &Fleet) -> bool {
         let same_authorities = self.of == authorities_of(fleet);
         self.sealer.epochs().eq(fleet.epochs.keys().copied())
@@ -88,12 +89,11 @@ fn authorities_of(fleet: &Fleet) -> (Bytes, Option<u64>) {
     (fleet.root.clone(), fleet.former.as_ref().map(|former| former.since_ms))
 }
 
-/// Opens the fleet with a server's own keys; `None` unless a data key of every epoch is there for
-/// it.
+/// Decrypts the fleet's keys with a server's own keys. Returns `None` unless it has a data key for
+/// every epoch.
 ///
-/// The state has the certificates with which the authorities were founded. Where these are not
-/// valid at `now_ms`, or end soon, each voter makes others for itself: they differ in nothing that
-/// anybody looks at.
+/// The state holds the CAs' original certificates. If these are not valid at `now_ms`, or expire
+/// soon, each voter reissues them for itself. The copies differ in nothing that verifiers check.
 ///
 /// # Errors
 /// If they are the wrong ones, or a record is damaged.

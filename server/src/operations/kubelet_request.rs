@@ -1,5 +1,5 @@
-//! What the PKCS#10 of a cluster's certificate request asks for, as the rules want to see it.
-//! Nothing here decides.
+//! Parses the PKCS#10 of a cluster's certificate request for the approval rules. Nothing is decided
+//! here.
 
 use muster_state::{Digest, csr::CsrContent};
 use rustls_pki_types::{CertificateSigningRequestDer, pem::PemObject};

@@ -1,6 +1,6 @@
-//! What the leader shows to a linked cluster's API server: a certificate of the cluster's
-//! authority, whose key is opened for this and wiped after, or, to a cluster that was brought in,
-//! what its kubeconfig holds. And what it shows to its etcd.
+//! The leader's credentials for a linked cluster's API server and etcd. They are a certificate from
+//! the cluster's CA, whose key is decrypted only for this and then wiped, or the credentials in an
+//! imported cluster's kubeconfig.
 
 use anyhow::Context as _;
 use muster_kubeadm::link_rbac::GROUP;
@@ -15,7 +15,7 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 
 use super::{Server, sealed_secret::Secret};
 
-/// Who calls, in memory only.
+/// Credentials for an API server, held in memory only.
 #[derive(Debug)]
 pub enum LinkCredential {
     /// By a client certificate.
@@ -24,7 +24,7 @@ pub enum LinkCredential {
     Token(SecretText),
 }
 
-/// What to show; `None` if there is neither a kubeconfig nor the authority's key.
+/// The credentials for the API server; `None` if there is neither a kubeconfig nor the CA's key.
 ///
 /// # Errors
 /// If this server has no keys, or what is stored of the cluster does not fit together.
@@ -35,8 +35,8 @@ pub fn issue(server: &Server, cluster: &Cluster) -> anyhow::Result<Option<LinkCr
     Ok(certified_by(server, cluster, file::CA_CRT, file::CA_KEY)?.map(LinkCredential::Certificate))
 }
 
-/// What is shown to its etcd, which lets in whoever its own authority has certified: an identity
-/// for an hour, in memory only; `None` if that authority's key is not here.
+/// A one-hour client certificate for the cluster's etcd, which accepts any certificate from its CA.
+/// Held in memory only. `None` if Muster does not have that CA's key.
 ///
 /// # Errors
 /// If this server has no keys, or what is stored of the authority does not fit together.
@@ -58,10 +58,10 @@ fn open(server: &Server, cluster: &Cluster, credentials: &Credentials) -> anyhow
     Ok(Kubeconfig::parse(&text)?)
 }
 
-/// What a kubeconfig shows.
+/// The credentials in a kubeconfig.
 ///
 /// # Errors
-/// If its certificate or key can't be read, which was checked when it was.
+/// If its certificate or key cannot be parsed. Both were checked when the kubeconfig was read.
 pub fn shown(login: &Login) -> anyhow::Result<LinkCredential> {
     match login {
         Login::Token(token) => Ok(LinkCredential::Token(token.clone())),

@@ -1,11 +1,11 @@
-//! No operator locks itself out by a slip.
+//! Keeps operators from locking themselves out by mistake.
 
 use muster_state::State;
 
 use super::OperationError;
 
-/// Refuses a change that revokes the operator `revoked`, if that is the caller. The state itself
-/// keeps the last administrator.
+/// Refuses a change that revokes the caller's own access. The last administrator is left to the
+/// state, which refuses that itself.
 ///
 /// # Errors
 /// [`OperationError::NotNow`] with the way out.

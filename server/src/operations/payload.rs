@@ -19,13 +19,13 @@ pub(super) use node_inputs::NodeSettings;
 
 use super::{Server, sealed_secret::Secret};
 
-/// Where Muster's own files of a join lie on the machine: memory on every system with /run.
+/// The directory for Muster's own files during a join. /run is kept in memory.
 const RUN_DIR: &str = "/run/muster";
 
 /// What a step needs. Secret as a whole.
 #[derive(Default)]
 pub struct Payload {
-    /// Files to lay down.
+    /// Files to write.
     pub files: Vec<File>,
     /// Which of them is kubeadm's configuration.
     pub config_path: String,

@@ -1,6 +1,5 @@
-//! What somebody proves who asks to be let in: that it holds the key of its certificate request,
-//! and perhaps a token. Only a voter's word for that counts: a relay passes on what it was shown,
-//! and gains nothing by it.
+//! Verifies an applicant's proof that it holds the key of its certificate request, and optionally a
+//! token. Only a voter verifies it; a relay just forwards the proof and gains nothing from it.
 
 use muster_secrets::pki::CertificateRequest;
 use muster_state::{Digest, Refusal, State, TokenId, command::RecordTokenMisuse};
@@ -30,7 +29,7 @@ pub(super) struct ProvenIdentity {
     pub(super) token: Option<(TokenId, Digest)>,
 }
 
-/// Refuses what answers another challenge than that of this very stream.
+/// Refuses a statement that does not contain this stream's nonce.
 pub(super) fn check_nonce(answered: &[u8], nonce: &[u8; 32]) -> Result<(), SignError> {
     if answered == nonce {
         return Ok(());
@@ -91,8 +90,8 @@ pub(super) async fn check_known(
     }
 }
 
-/// A refusal leaves no trace of its own. That somebody holds a token which was used, has ended or
-/// was taken back is what an operator must hear of, whatever becomes of whoever showed it.
+/// Records that somebody presented a spent, expired or revoked token. Operators must learn of that,
+/// and the refusal itself leaves no record.
 pub(super) async fn tell_of_misuse(server: &Server, ProvenIdentity { key, token }: ProvenIdentity, from: String) {
     let Some((token, key_sha256)) = token else { return };
     let misuse = RecordTokenMisuse { token: token.clone(), key_sha256, key, from };

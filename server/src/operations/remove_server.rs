@@ -1,4 +1,4 @@
-//! Takes a server out of the fleet, after a look at whether those that remain can go on.
+//! Removes a server from the fleet, after checking that the remaining voters have a quorum.
 
 use std::collections::BTreeSet;
 
@@ -14,12 +14,12 @@ use crate::ledger::Status;
 /// A voter that has not answered for this long is not counted on: ten times a slow heartbeat.
 pub const ANSWERS_WITHIN_MS: u64 = 3_000;
 
-/// Removes a server for a caller whose retries are done once. `seen` is the group as its leader
-/// sees it; nobody else knows who answers.
+/// Removes a server; a retry of the same request has no further effect. `seen` is the leader's view
+/// of the group, since only the leader knows who answers.
 ///
 /// # Errors
-/// [`OperationError::NotNow`] if too few would remain, or `operator`, who asks, would go with it,
-/// unless it is done by force.
+/// [`OperationError::NotNow`] if too few voters would remain or the calling `operator` would lose
+/// access, unless forced.
 pub async fn run(
     server: &Server,
     seen: &Status,
@@ -28,14 +28,14 @@ pub async fn run(
 ) -> Result<(), OperationError> {
     if !command.force {
         server.ledger.read(|state| check_remaining(state, seen, command.server))?;
-        // Second: who is told of `--force` here has passed the other check, which that skips too.
+        // Checked second: its message suggests `--force`, which would also skip the quorum check.
         server.ledger.read(|state| own_access::check(state, operator, &operator_of_host(command.server)))?;
     }
     server.ledger.propose_for(request, command).await?;
     Ok(())
 }
 
-/// The voters that remain are enough to go on, now.
+/// Checks that enough of the remaining voters answer for a quorum.
 ///
 /// # Errors
 /// [`OperationError::NotNow`] with the figures.
@@ -44,7 +44,7 @@ pub fn check_remaining(state: &State, status: &Status, leaving: u64) -> Result<(
     let remaining: BTreeSet<u64> = status.voters().filter(|id| *id != leaving && !is_removed(id)).collect();
     let votes = status.members.get(&leaving).is_some_and(|member| member.voter);
     let is_gone = state.servers.get(&leaving).is_some_and(|server| match server.standing {
-        // Refusing one that asks, or repeating a removal, takes nothing away.
+        // Rejecting a pending server, or repeating a removal, cannot cost the quorum.
         ServerStanding::Pending | ServerStanding::Removed { .. } => true,
         ServerStanding::Learner | ServerStanding::Voter => false,
     });

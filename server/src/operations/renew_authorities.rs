@@ -1,5 +1,5 @@
-//! What was made ahead for clusters whose machines are still to come is valid when they do come: a
-//! wrong clock may have made it.
+//! Keeps the CA certificates of clusters without machines valid until their machines arrive. They
+//! may have been issued with a wrong clock.
 
 use anyhow::Context as _;
 use muster_secrets::pki::{ClusterAuthority, ClusterPki};
@@ -27,7 +27,7 @@ pub async fn run(server: &Server) -> Result<(), OperationError> {
             continue;
         }
         match server.ledger.propose(RenewAuthorities { cluster: cluster.id, certificates }).await {
-            // A machine was quicker, or the cluster is gone.
+            // A machine has joined meanwhile, or the cluster is gone.
             Ok(()) | Err(ProposeError::Refused(_)) => {}
             Err(err) => return Err(err.into()),
         }

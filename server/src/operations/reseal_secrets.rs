@@ -1,5 +1,5 @@
-//! Seals what older data keys seal with the present one. The plain text lives for one secret's
-//! time, in this process alone.
+//! Re-encrypts secrets from older data keys to the current one. Each plaintext exists only briefly,
+//! in this process's memory.
 
 use anyhow::Context as _;
 use muster_secrets::seal::{StoredDataKey, WrapContext};
@@ -13,8 +13,8 @@ use sha2::{Digest as _, Sha256};
 
 use super::{OperationError, Server, sealed_secret::Secret};
 
-/// Goes on until nothing is sealed with an older data key. What changes meanwhile is left as it is,
-/// and looked at again.
+/// Runs until no secret is sealed with an older data key. A secret that changes meanwhile is
+/// skipped and checked again.
 ///
 /// # Errors
 /// [`OperationError::NotAVoter`] on a server without data keys, [`OperationError::NotNow`] on one
@@ -41,14 +41,15 @@ pub async fn run(server: &Server) -> Result<(), OperationError> {
     }
 }
 
-/// Some that are sealed with an older data key.
+/// One batch of secrets that are sealed with an older data key.
 fn old(state: &State) -> Vec<(SecretName, SealedSecret)> {
     let present = state.fleet.as_ref().map_or(0, |fleet| fleet.epoch);
     let old = state.secrets().filter(|(_, secret)| secret.sealed.epoch < present);
     old.take(limits::RESEALED_MAX).map(|(name, secret)| (name, secret.clone())).collect()
 }
 
-/// Replaces the copies, if one of them needs the seal key from before. `true`: none does any more.
+/// Re-wraps this server's copies of the data keys if any still needs the previous seal key. Returns
+/// `true` once none does.
 ///
 /// # Errors
 /// If the log does not take them. The epochs may have changed meanwhile; it may be tried again.

@@ -1,5 +1,5 @@
-//! The state with which a fleet goes on from a backup: under a new id, with a new data key, below
-//! the same root.
+//! Builds the state of a restored fleet from a backup: a new id and a new data key, under the same
+//! root.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +34,7 @@ pub struct Restored {
 pub fn make(contents: Contents, seal_key: &SealKey, server: u64, now_ms: u64) -> anyhow::Result<Restored> {
     let Contents { head, keys, state, audit: _ } = contents;
     let fleet = FleetId(uuid::Uuid::new_v4().to_string());
-    // Above every epoch of the old fleet: a key of the one never passes for a key of the other.
+    // Higher than every epoch of the old fleet, so that their keys cannot be confused.
     let epoch = keys.iter().map(DataKey::epoch).max().context("the backup has no data key")? + 1;
     let old = Sealer::new(&head.fleet, keys)?;
     let data_key = DataKey::generate(epoch)?;
@@ -58,7 +58,7 @@ pub fn make(contents: Contents, seal_key: &SealKey, server: u64, now_ms: u64) ->
     Ok(Restored { state, fleet, old_fleet: head.fleet, pin: authorities.pin })
 }
 
-/// The root of old, and what is new below it.
+/// The old root with new intermediates.
 struct Authorities {
     intermediates: BTreeMap<String, Bytes>,
     keys: BTreeMap<String, SealedSecret>,

@@ -1,5 +1,5 @@
-//! The fleet's own root and intermediates are exchanged: after a voter was removed that somebody
-//! had broken into, for it knew their keys.
+//! Rotates the fleet's root and intermediates. This is needed after a compromised voter was
+//! removed, because it knew their keys.
 
 use std::collections::BTreeMap;
 
@@ -18,20 +18,20 @@ use super::{OperationError, Server, sealed_secret::Secret};
 /// Nodes that are named; further ones are counted.
 const NAMED_MAX: usize = 20;
 
-/// How far an exchange has come.
+/// The progress of a CA rotation.
 #[derive(Debug, Default)]
 pub struct RotationStatus {
     /// Since when there are two sets of authorities; `None`: there is one.
     pub since_ms: Option<u64>,
     /// Pin of the root before.
     pub former_pin: String,
-    /// Servers that show nothing of the new ones yet, or do not answer.
+    /// Servers that do not present a certificate from the new CAs yet, or do not answer.
     pub servers_behind: Vec<u64>,
     /// Machines whose certificate is of the old ones: how many, and the first of them by name.
     pub nodes_behind: (usize, Vec<String>),
 }
 
-/// Makes other authorities, which count from now on beside the present ones.
+/// Starts a rotation: creates new CAs, which are trusted alongside the current ones.
 ///
 /// # Errors
 /// [`OperationError::NotAVoter`]; a refusal if they are being exchanged already.
@@ -55,7 +55,7 @@ pub async fn run(server: &Server, request: Request) -> Result<(), OperationError
     Ok(())
 }
 
-/// Ends what the former authorities have issued.
+/// Finishes a rotation: certificates from the former CAs are no longer accepted.
 ///
 /// # Errors
 /// [`OperationError::NotNow`] while a server or a machine would be cut off by it, unless it is done

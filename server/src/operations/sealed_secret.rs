@@ -1,4 +1,4 @@
-//! Secrets as records hold them: which associated data each kind is bound to, in one place.
+//! Seals and opens the secrets in records. Defines the associated data for each kind of secret.
 
 use anyhow::Context as _;
 use muster_state::{ClusterId, SecretName, TokenId, record::SealedSecret};

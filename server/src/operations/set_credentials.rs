@@ -1,5 +1,4 @@
-//! Puts another kubeconfig in place of the one by which a cluster was brought in: credentials run
-//! out.
+//! Replaces the kubeconfig of an imported cluster, as needed when its credentials expire.
 
 use muster_secrets::pki::kubeconfig::Kubeconfig;
 use muster_secrets::seal::Sealer;

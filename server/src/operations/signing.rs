@@ -1,6 +1,5 @@
-//! What takes a voter for a node: its certificate, payloads that are sealed to it, and its
-//! instruction as a whole. A server that has the fleet's keys does it itself, a relay asks the
-//! voters.
+//! A node's operations that need a voter: its certificate, its sealed payloads, and its signed
+//! instruction. A server with the fleet's keys does them itself; a relay asks the voters.
 
 use std::time::Duration;
 
@@ -53,8 +52,8 @@ impl From<NotAVoter> for SignError {
     }
 }
 
-/// The generation of a node's key, and its certificate. The first one is decided by the log, so
-/// that two servers that sign give one answer.
+/// Issues a node's certificate, and returns it with the generation of its key. The log keeps the
+/// first one, so that two servers signing at once return the same.
 ///
 /// # Errors
 /// [`SignError`].
@@ -87,14 +86,13 @@ async fn bind_next(server: &Server, node: &NodeId, renewal: Renewal) -> Result<(
     let Renewal { key, generation, csr, signature } = renewal;
     let request = CertificateRequest::parse(&csr.0).map_err(wrong)?;
     let present = server.ledger.read(|state| Ok::<_, Refusal>(state.node(node)?.identity.request_of(&key).cloned()))?;
-    // A key that is none of the node's is told so below.
+    // If the key is not the node's, the command below refuses it.
     if let Some(present) = present {
         let present = CertificateRequest::parse(&present.0).map_err(wrong)?;
         let signed = statement::verify_for(Purpose::Renewal, present.spki_der(), &csr.0, &signature.0);
         signed.map_err(|_| SignError::Statement("the renewal is not signed by the node's present key".to_owned()))?;
     }
-    // Before the key is bound: a key whose certificate can't be signed would stand in the way of
-    // every other.
+    // Check before binding the key: a bound key that cannot be certified would block all others.
     let identity = SpiffeId::new(server.fleet.as_str(), Role::Node, node.as_str()).map_err(wrong)?;
     request.check_names(&identity).map_err(wrong)?;
     let new_key = Digest(*request.pin().as_bytes());
@@ -105,8 +103,8 @@ async fn bind_next(server: &Server, node: &NodeId, renewal: Renewal) -> Result<(
     }
 }
 
-/// What an open step needs, sealed to its node. Its release has committed. `None` if it can't be
-/// made: then the step has failed, and the node's record says why.
+/// A step's payload, sealed to its node. Call it only after the release has committed. Returns
+/// `None` if the payload cannot be built; the step is then recorded as failed, with the reason.
 ///
 /// # Errors
 /// [`SignError::Unavailable`] if this server has no keys, or the failure could not be recorded.
@@ -122,7 +120,7 @@ pub async fn payload(
         Err(err) => format!("what this step needs can't be made: {err:#}"),
     };
     tracing::error!(%node, step = %step.id, %why, "a step has failed");
-    // The machine has got nothing, and is as its earlier steps have left it.
+    // The machine has received nothing, so it is as its earlier steps left it.
     let clean = !matches!(step.kind, JobKind::JoinEtcd | JobKind::JoinFinish);
     let outcome = JobOutcome::Failed { cause: Cause::InvalidConfiguration.to_string(), message: why, clean };
     server.ledger.propose(Report { attempt, ..Report::new(node.clone(), step.id.clone(), outcome) }).await?;
@@ -177,8 +175,8 @@ pub async fn instruction(server: &Server, ask: InstructionAsk) -> Result<SignedI
     ask_voters(server, MemberAsk::Instruct(ask)).await
 }
 
-/// Asks the leader, then the other voters, until one does it or knows why not. `T` is what the
-/// question's method of [`Backend`](crate::peers::backend::Backend) gives.
+/// Asks the leader, then the other voters, until one succeeds or gives a final error. `T` is the
+/// result type of the matching [`Backend`](crate::peers::backend::Backend) method.
 pub(super) async fn ask_voters<T: DeserializeOwned>(server: &Server, ask: MemberAsk) -> Result<T, SignError> {
     let status = server.ledger.status();
     let voters = status.members.iter().filter(|(id, member)| member.voter && **id != status.id);
@@ -195,7 +193,7 @@ pub(super) async fn ask_voters<T: DeserializeOwned>(server: &Server, ask: Member
     Err(SignError::Unavailable(format!("no voter could do it; {last}")))
 }
 
-/// Waits until this server's own state holds what a voter has just answered.
+/// Waits until the local state contains what the voter has just committed.
 pub(super) async fn catch_up(server: &Server) -> Result<(), SignError> {
     server.ledger.confirm().await.map_err(|error| SignError::Unavailable(error.to_string()))
 }

@@ -1,5 +1,5 @@
-//! Starts a new data key epoch: after a server was removed, or by an operator's word. What was
-//! sealed before is sealed anew elsewhere; from here on the new key is used.
+//! Starts a new data key epoch, after a server was removed or at an operator's request. New secrets
+//! use the new key; existing ones are re-encrypted separately.
 
 use std::collections::BTreeMap;
 
@@ -11,9 +11,9 @@ use super::{
     hand_data_keys::{Recipient, recipient},
 };
 
-/// Makes a data key, seals it to every voter that has the present one, and puts it to the ledger.
-/// Gives the new epoch. If the voters change meanwhile the ledger refuses it, and it may be tried
-/// again. With a `request`, a retry of it starts none.
+/// Generates a data key, seals it to every voter that has the current one, and proposes it. Returns
+/// the new epoch. If the voters change meanwhile, the command is refused and may be retried. With a
+/// `request`, a retry does not start a second epoch.
 ///
 /// # Errors
 /// [`OperationError::NotAVoter`] on a server that has no data keys, [`OperationError::NotNow`] on
@@ -22,8 +22,8 @@ pub async fn run(server: &Server, request: Option<Request>) -> Result<u32, Opera
     server.keys()?;
     let (present, holders) =
         server.ledger.read(|state| (state.fleet.as_ref().map_or(0, |fleet| fleet.epoch), state.epoch_holders()));
-    // Whoever makes a key knows it. If this server is removed after this look, the ledger refuses:
-    // the holders are others then.
+    // The server that generates a key knows it. If this server is removed after this check, the
+    // command is refused because the holders have changed.
     if !holders.contains(&server.ledger.status().id) {
         let why =
             "this server is not one of those that hold data keys from now on; another voter has to start the epoch";
@@ -39,6 +39,6 @@ pub async fn run(server: &Server, request: Option<Request>) -> Result<u32, Opera
         Some(request) => server.ledger.propose_for(request, start).await?,
         None => server.ledger.propose(start).await?,
     }
-    // After a retry it may be an earlier one than was just made.
+    // After a retry, the current epoch may be lower than the one just generated.
     Ok(server.ledger.read(|state| state.fleet.as_ref().map_or(epoch, |fleet| fleet.epoch)))
 }

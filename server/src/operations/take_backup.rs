@@ -1,4 +1,4 @@
-//! Puts a backup together, after the log has decided that everything may go to that operator's key.
+//! Builds a backup, after its release to the operator's key has been committed.
 
 use anyhow::Context as _;
 use muster_secrets::backup::{Archive, Head};
@@ -10,10 +10,10 @@ use sha2::{Digest as _, Sha256};
 use super::{OperationError, Server, audit_log};
 use crate::history::History;
 
-/// All that was acknowledged before the call is in it, and nothing half: it is one moment of the
-/// state, at or after the decision itself.
+/// Builds a backup from one consistent copy of the state, taken at or after the release. It
+/// contains everything that was acknowledged before the call.
 pub async fn run(server: &Server, request: Request, public: &SealingPublicKey) -> Result<Archive, OperationError> {
-    // Asked first: a server without keys decides nothing that it can't carry out.
+    // Check first, so that no release is recorded that this server cannot carry out.
     server.keys()?;
     let (key, caller) = (Digest(Sha256::digest(public.as_bytes()).into()), request.caller.clone());
     let release = ReleaseBackup { key, caller, server: server.spiffe.clone() };

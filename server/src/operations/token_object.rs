@@ -18,7 +18,7 @@ pub struct TokenObject {
     pub secret: SecretManifest,
     /// The token that is in it.
     pub token: token::BootstrapToken,
-    /// `cluster-info` is discovered with it: it is of no use before it is signed there.
+    /// The token is used for discovery, so it works only once `cluster-info` is signed with it.
     pub signing: bool,
 }
 
@@ -32,7 +32,7 @@ pub fn render(server: &Server, spec: &ClusterSpec, record: &BootstrapToken) -> a
         Purpose::Node(node) => (node_usages(server, spec, node), format!("Muster: join of node {node}")),
         Purpose::JoinCommand(_) => (Usages::BOTH, "Muster: join-command".to_owned()),
         Purpose::NamedJoinCommand(_, name) => (Usages::BOTH, format!("Muster: join-command for {name}")),
-        // Nothing is discovered with it, so it need not be able to forge a signature.
+        // It is not used for discovery, so it gets no signing usage.
         Purpose::FileJoinCommand(_, name) => {
             let name = name.as_ref().map(|name| format!(" for {name}")).unwrap_or_default();
             (Usages::AUTHENTICATION, format!("Muster: join-command by file{name}"))
@@ -61,8 +61,7 @@ fn token_role(server: &Server, record: &BootstrapToken) -> group::Role {
     }
 }
 
-/// A node that discovers by token needs its token signed; all others get one that can't forge a
-/// signature.
+/// Only a node that discovers by token gets the signing usage.
 fn node_usages(server: &Server, spec: &ClusterSpec, node: &muster_state::NodeId) -> Usages {
     let by_token = server.ledger.read(|state| {
         let place = state.nodes.get(node)?.placement()?;

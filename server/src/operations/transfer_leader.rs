@@ -5,8 +5,8 @@ use muster_state::State;
 use super::{OperationError, remove_server::ANSWERS_WITHIN_MS};
 use crate::ledger::Status;
 
-/// Nothing is left to do: another than `from` leads by now, so that a retry after a lost answer
-/// hands nothing back, or `to` does.
+/// Whether the transfer is already done: `to` leads, or a server other than `from` does. So a retry
+/// after a lost response does not transfer again.
 pub fn is_done(status: &Status, from: Option<u64>, to: Option<u64>) -> bool {
     let has_moved = from.is_some() && status.leader.is_some() && status.leader != from;
     has_moved || (to.is_some() && status.leader == to)
@@ -29,7 +29,7 @@ fn is_staying(state: &State, id: u64) -> bool {
     state.servers.get(&id).is_none_or(|server| !server.standing.is_removed())
 }
 
-/// The voter that is least behind among those that answer and may lead; of equal ones the first.
+/// The voter with the least lag among those that answer and may lead. The lowest id breaks ties.
 pub fn best(status: &Status, may_lead: impl Fn(u64) -> bool) -> Option<u64> {
     let is_other = |id: u64| id != status.id && may_lead(id);
     let others = status.members.iter().filter(|(id, member)| is_other(**id) && member.voter);

@@ -1,5 +1,5 @@
-//! Where machines, agents and operators reach the fleet: what the settings write out, or what its
-//! servers say of themselves.
+//! The addresses at which machines, agents and operators reach the fleet: from the settings, or as
+//! the servers have registered them.
 
 use muster_state::{
     State,
@@ -9,7 +9,7 @@ use muster_state::{
 /// What stands before a cluster's name in the URL of its discovery file.
 pub const DISCOVERY_PATH: &str = "/discovery/v1/clusters/";
 
-/// URLs of one relay that machines are told: one for each address family. They go into kernel
+/// Maximum URLs per relay that machines are given: one per address family. They go into kernel
 /// command lines, which hold 2 KiB.
 const RELAY_URLS_MAX: usize = 2;
 
@@ -27,7 +27,8 @@ pub struct Urls {
 /// What one server knows of it from its own settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UrlSettings {
-    /// Lists that stand over everything else; empty: the servers' own.
+    /// Lists from the settings, which override all others. If one is empty, the servers' own URLs
+    /// are used.
     pub written: Urls,
     /// This server's own listeners.
     pub own: Urls,
@@ -75,9 +76,9 @@ impl DiscoveryPlace {
 }
 
 impl UrlSettings {
-    /// The lists in force: those written out, else those of all members by number, else this
-    /// server's. Of this one, `id`, its settings are the truth: what it said at its last start may
-    /// be another address.
+    /// The effective lists: from the settings, or else those of all members in order of id, or else
+    /// this server's. For this server, `id`, its current settings are used, since its registered
+    /// addresses may be outdated.
     pub fn urls(&self, state: &State, id: u64) -> Urls {
         let list = |written: &Vec<String>, own: &Vec<String>, of: fn(&ServerUrls) -> &Vec<String>, per_relay| {
             if !written.is_empty() {
@@ -112,13 +113,13 @@ impl UrlSettings {
         if relays.is_empty() {
             return self.boot.urls(&self.urls(state, id).enrolment);
         }
-        // Any address where machines enrol may lead to a relay, also one that the settings write
-        // out.
+        // Use the voters' own hosts: any enrolment address, even a configured one, may lead to a
+        // relay.
         self.boot.urls(&voters.iter().map(|voter| format!("https://{}", voter.address)).collect::<Vec<_>>())
     }
 }
 
-/// One that is to vote is a relay until it was given keys.
+/// Whether the server is a voter. One that is being promoted counts as a relay until it has keys.
 fn is_voter(state: &State, server: &ServerRecord) -> bool {
     server.standing == ServerStanding::Voter && state.holds_any_data_key(server.id)
 }

@@ -1,8 +1,8 @@
-//! Where other servers are while the log does not say it yet.
+//! Addresses of servers that have moved, until the log has their new address.
 //!
-//! One that moved can't tell the log before the others reach it. So it announces its start from
-//! where it is now, and they call it there; the certificate that it shows is what counts, on each
-//! connection, and no address. Others pass on where they reach it.
+//! A server that moved cannot update the log before the others can reach it. So it announces its
+//! start with its new address, and they call it there. That is safe because every connection
+//! verifies the certificate, not the address. Servers also tell each other where they reach it.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -21,12 +21,13 @@ pub struct PeerAddresses(Arc<Mutex<AddressBook>>);
 #[derive(Debug, Default)]
 struct AddressBook {
     moved: BTreeMap<ServerId, AddressChange>,
-    /// Used for announcements of a start, and for nothing else before one is answered.
+    /// Unconfirmed addresses. They are used only to announce a start, until the server answers
+    /// there.
     hints: BTreeMap<ServerId, Vec<Peer>>,
 }
 
-/// A server that is reached elsewhere than the log has it. When the log has another address, that
-/// is newer.
+/// A server's actual address, which overrides `logged`. It no longer applies once the log has a
+/// different address.
 #[derive(Debug)]
 struct AddressChange {
     logged: Option<Peer>,
@@ -34,7 +35,7 @@ struct AddressChange {
 }
 
 impl PeerAddresses {
-    // Held for a map operation, never over an await.
+    // Locked only for a map operation, never across an await.
     fn heard(&self) -> MutexGuard<'_, AddressBook> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -57,7 +58,7 @@ impl PeerAddresses {
         }
     }
 
-    /// Somebody says that the server may be there.
+    /// Records an unconfirmed address of the server.
     pub fn hint(&self, server: ServerId, at: Peer) {
         let mut heard = self.heard();
         let is_full = heard.hints.len() >= SERVERS_MAX && !heard.hints.contains_key(&server);
@@ -67,7 +68,8 @@ impl PeerAddresses {
         }
     }
 
-    /// Where a server may be that the log has at `logged`: the likeliest first.
+    /// The addresses to try for a server, the most likely first. `logged` is its address in the
+    /// log.
     #[must_use]
     pub fn to_try(&self, server: ServerId, logged: Option<&Peer>) -> Vec<Peer> {
         let heard = self.heard();

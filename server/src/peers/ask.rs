@@ -1,5 +1,5 @@
-//! What one server asks another, and its only form on the wire: JSON, and beside it what is stored
-//! as bytes.
+//! The requests between servers and their wire format: JSON, with binary attachments for stored
+//! data.
 
 use muster_consensus::types::{Entry, LogId, SnapshotMeta, TypeConfig, Vote};
 use muster_consensus::{Machine, Peer, Proposal, ServerId, codec};
@@ -14,60 +14,59 @@ use super::logs::LogAsk;
 use super::start_check::{Announcement, Start};
 use crate::web::metrics::PeerCall;
 
-/// A question. Who may ask it depends on its kind.
+/// A request. Who may send it depends on its kind.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Ask {
-    /// Raft's, between servers that have accepted each other's start.
+    /// A Raft request, between servers that have accepted each other's start.
     Raft(RaftAsk),
-    /// A member's.
+    /// A request from any member of the group.
     Member(MemberAsk),
     /// What the server's clock shows: the fleet's time is what a majority of the voters' clocks
     /// say.
     ReadClock,
-    /// A server that has just started says what it remembers; who has seen it acknowledge more says
-    /// so.
+    /// A server that has just started reports its log position and vote. A peer that saw it
+    /// acknowledge more refuses it.
     AnnounceStart(Announcement),
-    /// Whether a start is that of the process that is asked, and where that start is reached. Asked
-    /// before another one is taken for that server: one of the two runs on a copy of the other's
-    /// data.
+    /// Asks whether the called process is the given start, whose address is also given. Sent before
+    /// a new process is accepted as that server: if both run, one has a copy of the other's data.
     ConfirmStart(Start, Peer),
 }
 
-/// A question of Raft's.
+/// A Raft request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RaftAsk {
-    /// The entries beside it follow `previous`; without any it is a heartbeat.
+    /// `AppendEntries`. The attached entries follow `previous`; without entries it is a heartbeat.
     Append {
-        /// The leader's.
+        /// The leader's vote.
         vote: Vote,
-        /// The place just before the entries.
+        /// The id of the entry just before these entries.
         previous: Option<LogId>,
-        /// The last place that a majority holds.
+        /// The id of the last committed entry.
         committed: Option<LogId>,
     },
     /// A candidate asks for a vote.
     Vote(VoteRequest<ServerId>),
-    /// A piece of a snapshot: beside it what is known of the snapshot, and the piece.
+    /// A snapshot chunk. The attachments are the snapshot's metadata and the chunk.
     InstallSnapshot {
-        /// The leader's.
+        /// The leader's vote.
         vote: Vote,
         /// Where the piece begins, in bytes.
         offset: u64,
         /// It is the last one.
         done: bool,
-        /// Of all of it: TLS keeps a piece whole on its way, and this is for what happens before
-        /// and after.
+        /// Checksum of the offset, `done` and both attachments. TLS protects them in transit; this
+        /// detects corruption before and after.
         sha256: Digest,
     },
-    /// The commands beside it are for the leader alone. They are never forwarded again.
+    /// Forwards the attached commands to the leader. They are never forwarded a second time.
     Forward,
-    /// How far a state must have got to hold all that was acknowledged before.
+    /// Asks the leader for the index that a linearizable read must wait for.
     ReadIndex,
-    /// The leader hands over: stand for election now.
+    /// The leader is handing over and tells the receiver to start an election.
     Campaign,
 }
 
-/// A question of any server that belongs to the group.
+/// A request that any member of the group may send.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MemberAsk {
     /// A machine asks to be let in.
@@ -82,16 +81,17 @@ pub enum MemberAsk {
     Instruct(InstructionAsk),
     /// How the group is doing, as the leader alone knows.
     Progress,
-    /// The leader is to step down for this voter, by an operator's word that another voter took.
+    /// Asks the leader to hand over to this voter, on behalf of an operator who called another
+    /// voter.
     HandOver(ServerId),
-    /// Lines of a node's agent, for an operator who called another server.
+    /// Log lines of a node's agent, for an operator who called another server.
     ReadLog(LogAsk),
-    /// Records of the audit log after that one, for a server that was off.
+    /// Audit records after this sequence number, for a server that was down.
     ReadAudit(u64),
 }
 
 impl Ask {
-    /// What it is counted as.
+    /// The request's label in metrics.
     pub(super) fn call(&self) -> PeerCall {
         match self {
             Self::Raft(RaftAsk::Append { .. }) => PeerCall::Append,
@@ -116,13 +116,13 @@ impl Ask {
 
     /// The question as it is sent.
     pub(super) fn question(&self, envelope: Envelope, attachments: Vec<Vec<u8>>) -> Question {
-        // All that is asked is numbers and text.
+        // Cannot fail: requests contain only numbers and text.
         let json = serde_json::to_vec(self).unwrap_or_default();
         Question { envelope: Some(envelope), json, attachments }
     }
 }
 
-/// A message of a peer that has no meaning. Never quotes it: what it holds may be secret.
+/// An invalid message from a peer. The error never quotes it: it may contain secrets.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{what} of a peer's message {problem}")]
 pub struct Malformed {
@@ -147,11 +147,10 @@ pub fn render_append<M: Machine>(rpc: &AppendEntriesRequest<TypeConfig<M>>) -> (
     (Ask::Raft(RaftAsk::Append { vote, previous, committed }), rpc.entries.iter().map(codec::render_entry).collect())
 }
 
-/// Reads the entries beside [`RaftAsk::Append`].
+/// Parses the entries attached to [`RaftAsk::Append`].
 ///
 /// # Errors
-/// If one is not known to this program, or of an earlier term than the one before it: openraft
-/// takes that on trust.
+/// If this program cannot read an entry, or a term goes backwards, which openraft does not check.
 pub fn parse_entries<M: Machine>(previous: Option<LogId>, stored: &[Vec<u8>]) -> Result<Vec<Entry<M>>, Malformed> {
     let (mut before, mut entries) = (previous, Vec::with_capacity(stored.len()));
     for bytes in stored {
@@ -174,10 +173,10 @@ pub fn render_piece<M: Machine>(piece: InstallSnapshotRequest<TypeConfig<M>>) ->
     (Ask::Raft(RaftAsk::InstallSnapshot { vote, offset, done, sha256 }), vec![meta, data])
 }
 
-/// Reads what is beside [`RaftAsk::InstallSnapshot`]: what is known of the snapshot, and the piece.
+/// Parses the attachments of [`RaftAsk::InstallSnapshot`]: the snapshot's metadata and the chunk.
 ///
 /// # Errors
-/// If it is not what was sent.
+/// If the checksum is wrong or the metadata cannot be read.
 pub fn parse_piece(
     (offset, done, sha256): (u64, bool, Digest),
     attachments: Vec<Vec<u8>>,
@@ -201,7 +200,7 @@ fn checksum(offset: u64, done: bool, meta: &[u8], data: &[u8]) -> Digest {
     Digest(hash.finalize().into())
 }
 
-/// Reads the commands beside [`RaftAsk::Forward`].
+/// Parses the proposal attached to [`RaftAsk::Forward`].
 ///
 /// # Errors
 /// If there are none, or one that this program does not know.

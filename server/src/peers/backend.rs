@@ -1,8 +1,8 @@
-//! What the service for peers has this server do: look servers up, answer for the group, and do the
-//! work that needs the fleet's keys, which a relay does not hold.
+//! What the peer service needs from this server: looking up servers, reporting on the group, and
+//! work that needs the fleet's keys, which relays do not have.
 //!
-//! A relay only relays. What a machine does is signed by a voter and its secrets are sealed to the
-//! node's key; what a machine says of who it is and where it is attached, it has signed itself.
+//! A relay only passes messages on. A voter signs a machine's instructions and seals its secrets to
+//! the node's key. The machine itself signs its identity and where it is attached.
 
 use std::io;
 
@@ -26,13 +26,13 @@ pub struct ServerInfo {
     pub votes: bool,
     /// It was taken out for good.
     pub removed: bool,
-    /// The newest start that it has told of; 0: none.
+    /// The latest generation (start count) that it has registered; 0 if none.
     pub generation: u64,
     /// The version of the fleet's state, which its program has to know.
     pub state_version: Version,
 }
 
-/// What somebody proved who asks to be let in: a machine, or a host that is to become a server.
+/// The signed request of a machine that enrols, or of a host that wants to become a server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProofAsk {
     /// The signed bytes, as they came.
@@ -54,7 +54,7 @@ pub struct CertificateAsk {
     pub renewal: Option<Renewal>,
 }
 
-/// A key that is to succeed the present one.
+/// A node's request to have a new key certified in place of its current one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Renewal {
     /// Fingerprint of the identity key that the node showed.
@@ -63,16 +63,16 @@ pub struct Renewal {
     pub generation: u64,
     /// PKCS#10, DER, of the new key.
     pub csr: Bytes,
-    /// Over that request, by the present key.
+    /// The current key's signature over `csr`.
     pub signature: Bytes,
 }
 
 /// Says that a machine has attached to the relay that asks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttachmentAsk {
-    /// What its agent said first.
+    /// The first message of its agent.
     pub hello: RecordHello,
-    /// Of the machine, over [`muster_trust::signed::attachment`].
+    /// The machine's signature over [`muster_trust::signed::attachment`].
     pub signature: Bytes,
 }
 
@@ -85,7 +85,7 @@ pub struct InstructionAsk {
     pub key: Digest,
 }
 
-/// An instruction for one node, which a relay can neither read as a whole nor change.
+/// A signed instruction for one node. A relay cannot change it or read its secrets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignedInstruction {
     /// The message for the node, as bytes.
@@ -100,16 +100,16 @@ pub enum SignError {
     /// The state refused.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// What was stated does not hold; a sentence.
+    /// The signed statement is invalid. Holds the reason.
     #[error("{0}")]
     Statement(String),
-    /// The token is none, or whoever named it does not hold it; a sentence.
+    /// The token is invalid, or the sender did not prove that it holds it. Holds the reason.
     #[error("{0}")]
     Token(String),
     /// The certificate request asks for more than its owner's identity; a sentence.
     #[error("{0}")]
     Request(String),
-    /// Not now; another voter, or a moment later, may do it. A sentence.
+    /// A temporary failure: retry later or on another voter. Holds the reason.
     #[error("{0}")]
     Unavailable(String),
     /// The state has moved on: there is nothing to release to that node.

@@ -1,4 +1,4 @@
-//! The calling side: messages to other servers, each over the connection it belongs on.
+//! The client for calls to other servers. It picks a connection for each kind of message.
 
 mod members;
 mod raft;
@@ -27,13 +27,13 @@ use super::start_check::Memory;
 use super::{MESSAGE_BYTES_MAX, START_IS_OVER};
 use crate::web::metrics::{PeerCall, PeerFailure};
 
-/// A connection that nobody has used for so long is hung up: its server may have left.
+/// A connection is closed after being unused for this long: its server may have left.
 const IDLE_MAX: Duration = Duration::from_secs(300);
 
 /// Calls other servers. Cheap to clone; all clones share their connections.
 ///
-/// It reaches nobody until it has been told who this server is ([`Client::present`]), and carries
-/// nothing of Raft's that the [`RaftAccess`] does not allow.
+/// It cannot connect until [`Client::present`] has given it this server's credentials. It sends
+/// Raft messages only where [`RaftAccess`] allows them.
 #[derive(Clone)]
 pub struct Client {
     inner: Arc<Inner>,
@@ -43,14 +43,14 @@ struct Inner {
     access: RaftAccess,
     memory: Memory,
     addresses: PeerAddresses,
-    /// Set once other servers say that this start is over.
+    /// Set once another server reports that a different process has replaced this one.
     over: watch::Sender<Over>,
     // Both held for a map operation, never over an await.
     credentials: RwLock<Option<Arc<Credentials>>>,
     connections: Mutex<BTreeMap<(ServerId, Lane, String), CachedConnection>>,
 }
 
-/// Who says that this start is over.
+/// Which kinds of server have reported that this process was replaced.
 #[derive(Clone, Copy, Debug, Default)]
 struct Over {
     voter: bool,
@@ -63,9 +63,9 @@ struct CachedConnection {
     used: Instant,
 }
 
-/// Bulk has a connection of its own, so that no heartbeat waits behind it; and so have relays'
-/// questions, so that a rack of machines that renew at once delays nobody's commands, and
-/// connections of agents, whose readers wait for more of them.
+/// Which connection to a server a message uses. Separate connections keep bulk transfers from
+/// delaying heartbeats, and keep bursts of relayed requests or waiting log readers from delaying
+/// commands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Lane {
     Steady,
@@ -86,7 +86,7 @@ const fn lane(call: PeerCall) -> Lane {
 }
 
 impl Client {
-    /// A client that knows nobody yet. What it sees peers acknowledge goes into `memory`.
+    /// A client without credentials. It records in `memory` what peers acknowledge.
     #[must_use]
     pub fn new(access: RaftAccess, memory: Memory) -> Self {
         let (addresses, over) = (PeerAddresses::default(), watch::Sender::default());
@@ -100,17 +100,17 @@ impl Client {
         &self.inner.addresses
     }
 
-    /// Waits until another server says that this start is over: another process has taken this
-    /// server's place. A relay's word counts only where no others vote, who would know it too: it
-    /// must not be able to end one voter after the other.
+    /// Waits until another server reports that a different process has replaced this one. A relay's
+    /// report counts only if there are no other voters, who would know it too. Otherwise a
+    /// compromised relay could stop one voter after another.
     pub async fn until_over(&self, others_vote: impl Fn() -> bool + Send) {
         let counts = |over: &Over| over.voter || (over.relay && !others_vote());
-        // This value holds a sender, so the wait ends with the word only.
+        // `self` holds a sender, so the channel cannot close during the wait.
         let _ = self.inner.over.subscribe().wait_for(counts).await;
     }
 
-    /// Shows these credentials from now on. Connections that stand are replaced one by one, as they
-    /// are used.
+    /// Uses these credentials from now on. Existing connections are replaced when they are next
+    /// used.
     pub fn present(&self, credentials: Credentials) {
         *self.inner.credentials.write().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(credentials));
     }
@@ -119,8 +119,8 @@ impl Client {
         self.inner.credentials.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// The certificate that a server shows at this moment. Lines that stand may have seen an
-    /// earlier one.
+    /// Fetches the certificate that a server presents now. Existing connections may have seen an
+    /// older one.
     ///
     /// # Errors
     /// [`TransportError::Unreachable`], also if another server answers at that address.
@@ -131,10 +131,10 @@ impl Client {
         self.certificate_under(to, peer, known).await
     }
 
-    /// The same, if `verifier` takes it.
+    /// Like `certificate`, but verifies with `verifier`.
     ///
     /// # Errors
-    /// [`TransportError::Unreachable`], also if it does not.
+    /// [`TransportError::Unreachable`], also if verification fails.
     pub async fn certificate_under(
         &self,
         to: ServerId,
@@ -169,7 +169,7 @@ impl Client {
             Err(error) => Err(failure(error)),
         };
         connection.figures().record(call, sent_bytes, outcome);
-        // An answer that has no meaning: the peer is of another release, or broken.
+        // If the response cannot be parsed, the peer runs another release or is broken.
         let unknown = |_| TransportError::Unreachable("its answer is not one this program knows".to_owned());
         serde_json::from_slice(&answered?.json).map_err(unknown)
     }
@@ -183,7 +183,8 @@ impl Client {
         if credentials.id == to && !matches!(ask, Ask::ConfirmStart(..)) {
             return Err(TransportError::Refused("a server does not call itself".to_owned()));
         }
-        // What is asked about a start goes to the very address that is given.
+        // Requests about a start go to exactly the given address, even if the server is known to
+        // have moved.
         let is_of_start = matches!(ask, Ask::AnnounceStart(_) | Ask::ConfirmStart(..));
         let peer = if is_of_start { peer.clone() } else { self.inner.addresses.of(to, peer) };
         let Credentials { fleet, id: from, start, place, .. } = credentials.as_ref();
@@ -210,7 +211,7 @@ impl Client {
     ) -> Result<Answer, TransportError> {
         let up = connection.up().await.map_err(|why| TransportError::Unreachable(why.to_string()))?;
         let answered = match call {
-            // Many follow each other.
+            // These are frequent, so they reuse a stream.
             PeerCall::Append | PeerCall::Forward => {
                 up.streams.send(question, |questions| async { up.client().converse(questions).await }).await
             }
@@ -226,10 +227,10 @@ impl Client {
                 Ok(response.into_inner())
             }
             Err(status) => match status.source() {
-                // The deadline that travels with the call has a clock of its own, which may strike
-                // first.
+                // The gRPC deadline has its own timer, which may fire before ours.
                 Some(cause) if ran_out(cause) => Err(TransportError::TimedOut),
-                // Not the server's word: the connection broke, or was never accepted.
+                // A transport error, not a status from the server: the connection broke or was
+                // never accepted.
                 Some(cause) => {
                     let why = chain(cause);
                     connection.broke(&up, &why);
@@ -253,7 +254,7 @@ fn ran_out(cause: &(dyn StdError + 'static)) -> bool {
     cause.is::<TimeoutExpired>() || cause.source().is_some_and(ran_out)
 }
 
-/// What the other end meant by a status of its own.
+/// Converts a status that the other server returned.
 fn refusal(status: &Status) -> TransportError {
     let words = status.message().to_owned();
     match status.code() {

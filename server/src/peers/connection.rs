@@ -1,9 +1,8 @@
-//! One connection to one server, made when it is needed and made anew when it broke.
+//! One connection to one server. It is made on demand, and again after it breaks.
 //!
-//! Dialling happens in a task of its own: a caller whose time is up gives its message up, not the
-//! connection that others, or its own next message, wait for. A connection that has grown old
-//! carries on until the next one stands. After a failure the connection rests a little, so that a
-//! server that is down is not hammered.
+//! Dialling runs in its own task, so a caller's timeout does not cancel the connection that later
+//! messages need. An old connection stays in use until its replacement is ready. After a failure
+//! there is a short back-off, so that a server that is down is not flooded with attempts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,12 +18,11 @@ use super::dial::{self, Dialled, Target};
 use super::exchange::Idle;
 use crate::web::metrics::PeerFigures;
 
-/// The first rest after a failure.
+/// The back-off after the first failure.
 const REST_MIN: Duration = Duration::from_millis(50);
-/// The longest rest. It is part of how long a server that comes back waits for its first heartbeat.
+/// The longest back-off. It adds to how long a returning server waits for its first heartbeat.
 const REST_MAX: Duration = Duration::from_millis(500);
-/// After so long a connection is replaced. Each new one checks the certificate that is current
-/// then.
+/// A connection is replaced at this age, so that the peer's current certificate is checked again.
 const AGE_MAX: Duration = Duration::from_secs(3600);
 /// Between two attempts to replace one; longer than an attempt takes.
 const RELIEF_PAUSE: Duration = Duration::from_secs(10);
@@ -43,18 +41,18 @@ enum State {
     Established(Established),
 }
 
-/// A connection that stands, or stood a moment ago.
+/// An established connection. It may have broken since.
 #[derive(Clone)]
 pub(super) struct Established {
     channel: Channel,
     /// Streams over it.
     pub(super) streams: Idle<Question, Answer>,
     pub(super) since: Instant,
-    /// When to begin with the next one.
+    /// When to dial its replacement.
     relief: Instant,
     /// Failures before it.
     failures: u32,
-    /// The certificate that this server showed, or shows the next one.
+    /// The certificate that this server presented on it, or is presenting on its replacement.
     shown: Fingerprint,
     /// The other end showed a voter's certificate.
     pub(super) to_voter: bool,
@@ -120,8 +118,9 @@ impl Connection {
         });
     }
 
-    /// Whether to dial now, and after how many failures. The other end must see a certificate that
-    /// was replaced, or it would not know that this server votes by now.
+    /// If it is time to dial, returns the number of failures so far. Also dials after this server's
+    /// certificate has changed: otherwise the peer would not learn that this server has become a
+    /// voter.
     fn begin(&self) -> Option<u32> {
         let (now, shown) = (Instant::now(), self.target.credentials.identity.fingerprint());
         let mut begun = None;
@@ -143,8 +142,7 @@ impl Connection {
         begun
     }
 
-    /// Whether the server at the other end of the connection that stands showed a voter's
-    /// certificate.
+    /// Whether the server on the current connection presented a voter's certificate.
     pub(super) fn is_to_voter(&self) -> bool {
         matches!(&*self.state.borrow(), State::Established(up) if up.to_voter)
     }
@@ -177,8 +175,7 @@ impl Connection {
 }
 
 impl State {
-    /// What was dialled takes the place of what there is. If there is nothing new, a connection
-    /// that stands is kept.
+    /// Applies the result of dialling. If dialling failed, an established connection is kept.
     fn take_over(&mut self, dialled: Result<Dialled, String>, shown: Fingerprint, failures: u32) {
         let now = Instant::now();
         match dialled {
@@ -206,7 +203,7 @@ fn down(why: Arc<str>, failures: u32) -> State {
     State::Down { why, failures, again: Instant::now() + rest(failures) }
 }
 
-/// How long to rest after so many failures in a row.
+/// The back-off after this many consecutive failures.
 fn rest(failures: u32) -> Duration {
     match failures {
         0 => Duration::ZERO,

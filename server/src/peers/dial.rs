@@ -1,4 +1,4 @@
-//! TCP to TLS to HTTP/2, towards one server and no other.
+//! Connects to one specific server: TCP, then TLS, then HTTP/2.
 
 use std::error::Error as StdError;
 use std::io;
@@ -23,20 +23,19 @@ use super::start_check::Start;
 /// Longest that dialling may take, handshake included. A packet that is lost is sent again after a
 /// second.
 const DIAL_WITHIN: Duration = Duration::from_millis(1500);
-/// How often the other end of a connection is asked whether it is there, whether there are calls or
-/// not.
+/// Interval of HTTP/2 keep-alive pings, also on idle connections.
 const KEEP_ALIVE: Duration = Duration::from_secs(1);
-/// How long its answer may take. Half a second of a busy machine is no death.
+/// Timeout of a ping. A busy machine that stalls for half a second must not count as dead.
 const KEEP_ALIVE_WITHIN: Duration = Duration::from_secs(2);
-/// What may be under way to us unasked: answers are small.
+/// The HTTP/2 flow-control window of a stream. Responses are small.
 const WINDOW_BYTES: u32 = 1024 * 1024;
 
-/// The first use of a connection found it ended. A server that refuses a certificate does so after
-/// the handshake.
+/// The error when a connection is already closed at its first use. A server that rejects a
+/// certificate does so after the handshake.
 const HUNG_UP: &str =
     "it ended the connection at once: it may not take this server's certificate; compare the clocks of both";
 
-/// Who this server is to its peers, and how it knows them.
+/// This server's identity towards its peers, and how it verifies them.
 #[derive(Clone, Debug)]
 pub struct Credentials {
     /// The fleet's id.
@@ -47,13 +46,13 @@ pub struct Credentials {
     pub start: Start,
     /// Where its own listener for peers is reached.
     pub place: Peer,
-    /// How other servers are known.
+    /// Verifies other servers.
     pub servers: CurrentVerifier,
-    /// What this server shows; its content may be replaced while connections stand.
+    /// This server's certificate and key. They may be replaced while connections are open.
     pub identity: Arc<IdentityCell>,
-    /// By which the dates of other servers' certificates are judged.
+    /// The clock for checking the validity of other servers' certificates.
     pub clock: Arc<dyn TimeProvider>,
-    /// The runtime whose threads carry its connections, whoever asks for one first: Raft's own.
+    /// The runtime that drives all peer connections, whichever task dials. It is Raft's runtime.
     pub threads: Handle,
 }
 
@@ -67,7 +66,7 @@ pub(super) struct Target {
 
 /// A connection that was made.
 pub(super) struct Dialled {
-    /// Carries calls. It never dials again by itself: that would be unseen.
+    /// The gRPC channel. It never reconnects by itself, so every reconnection is noticed.
     pub(super) channel: Channel,
     /// The server showed a voter's certificate.
     pub(super) to_voter: bool,
@@ -78,12 +77,12 @@ pub(super) struct Dialled {
 /// # Errors
 /// A sentence, if the server is not reached or is not the one that was meant.
 pub(super) async fn dial(target: &Target) -> Result<Dialled, String> {
-    // Large, and moved only once.
+    // Boxed because the future is large.
     Box::pin(in_time(target, connect(target))).await
 }
 
-/// Looks at the certificate that a server shows now, on a connection of its own, if `verifier`
-/// takes it.
+/// Opens a new connection, verifies the server with `verifier`, and returns its current
+/// certificate.
 ///
 /// # Errors
 /// As [`dial`].
@@ -132,7 +131,7 @@ fn shown(stream: &TlsStream<TcpStream>) -> Result<muster_trust::Peer, String> {
 }
 
 async fn secured(target: &Target, verifier: ServerVerifier) -> Result<TlsStream<TcpStream>, String> {
-    // On each connection: whoever answers at that address must be the server that is meant.
+    // Check on every connection that the server at this address is the intended one.
     let verifier = verifier.expecting_server(&target.id.to_string());
     secure(&target.peer, verifier, &target.credentials).await.map_err(|error| chain(&error))
 }
@@ -142,7 +141,7 @@ async fn secure(peer: &Peer, verifier: ServerVerifier, credentials: &Credentials
     stream.set_nodelay(true)?;
     let mut config = client_config_with(verifier, Some(credentials.identity.clone())).map_err(io::Error::other)?;
     config.time_provider = credentials.clock.clone();
-    // A name must be given and proves nothing.
+    // rustls requires a server name, but the verifier ignores it.
     let name = ServerName::try_from("server.muster").map_err(io::Error::other)?;
     TlsConnector::from(Arc::new(config)).connect(name, stream).await
 }
@@ -151,7 +150,7 @@ async fn secure(peer: &Peer, verifier: ServerVerifier, credentials: &Credentials
 pub(super) fn chain(error: &(dyn StdError + 'static)) -> String {
     if let Some(refused) = VerifyError::find(error) {
         return match refused {
-            // Read on other machines, too, so neither clock is called this machine's.
+            // This text is also shown on other machines, so it does not say "this machine's clock".
             VerifyError::NotYetValid { now_s, not_before_s } => format!(
                 "its certificate begins in {} only: the clock of its machine is ahead, or that of the machine which calls it is behind",
                 humantime::format_duration(Duration::from_secs(not_before_s.saturating_sub(now_s)))

@@ -1,6 +1,5 @@
-//! Streams between two servers over which messages of one kind go one after the other, each
-//! answered before the next. A call of its own would cost each message its headers, a task and
-//! several wake-ups.
+//! Request-response exchanges over a reused gRPC stream: each message is answered before the next
+//! is sent. A separate call per message would cost headers, a task and several wake-ups.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -51,8 +50,7 @@ where
     Response::new(Box::pin(answers))
 }
 
-/// Streams to one server that stand and carry nothing at the moment. Cheap to clone; all clones are
-/// one.
+/// A pool of open, idle streams to one server. Clones share the pool.
 pub(super) struct Idle<Q, A>(Arc<Mutex<Vec<Exchange<Q, A>>>>);
 
 /// A stream to a server.
@@ -67,8 +65,8 @@ impl<Q, A> Idle<Q, A> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Sends a message and waits for its answer, over a stream that stands or one that `open`
-    /// makes. Whoever waits no longer gives the stream up with it.
+    /// Sends a message and waits for its response, on an idle stream or on a new one from `open`.
+    /// Dropping the future also drops that stream.
     pub(super) async fn send<Opened>(
         &self,
         message: Q,
@@ -80,7 +78,7 @@ impl<Q, A> Idle<Q, A> {
         let idle = self.streams().pop();
         let mut exchange = match idle {
             Some(exchange) => {
-                // If the stream has ended, its answers say why.
+                // If the stream has ended, reading the response reports why.
                 let _ = exchange.messages.try_send(message);
                 exchange
             }

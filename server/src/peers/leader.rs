@@ -1,5 +1,5 @@
-//! What any server asks of the leader for an operator: how the group is doing, which the leader
-//! alone knows, and to step down.
+//! Requests to the leader on behalf of an operator: the group's progress, which only the leader
+//! knows, and a handover.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -31,7 +31,7 @@ pub struct MemberProgress {
 }
 
 impl Progress {
-    /// Of this server's moment; `None` if it does not lead.
+    /// Extracts the progress from this server's status; `None` if it does not lead.
     #[must_use]
     pub fn of(status: &Status) -> Option<Self> {
         let members = status.members.iter().map(|(id, member)| {
@@ -45,8 +45,8 @@ impl Progress {
         })
     }
 
-    /// The group as `leader` sees it, from what another member knows of it and this. Who belongs to
-    /// it is that member's word.
+    /// Combines the leader's progress with this server's `own` status. The list of members comes
+    /// from `own`.
     #[must_use]
     pub fn seen_from(self, leader: ServerId, own: Status) -> Status {
         let Self { term, last_index, members: seen } = self;

@@ -1,5 +1,5 @@
-//! What a node's agent printed, as far as another server keeps it: lines belong to the server that
-//! holds the stream.
+//! Reads an agent's log lines from another server. The lines are kept by the server that holds the
+//! agent's stream.
 
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -8,12 +8,12 @@ use muster_state::NodeId;
 
 use crate::sessions::{OutputLine, Sessions};
 
-/// Longer than an answer waits for a line: the asker comes again.
+/// The longest that a request waits for a new line. The caller then asks again.
 pub const WAIT_MAX: Duration = Duration::from_secs(20);
 /// Lines of one answer, each of 1 KiB at most.
 const LINES_MAX: usize = 500;
 
-/// How far a reader has got in what a server keeps of a node.
+/// A reader's position in a server's log lines of one node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cursor {
     /// Which start of the server it read from.
@@ -22,7 +22,7 @@ pub struct Cursor {
     pub sequence: u64,
 }
 
-/// Asks for what comes after.
+/// A request for the lines after a cursor.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogAsk {
     /// The node.
@@ -36,13 +36,14 @@ pub struct LogAsk {
 /// Lines, oldest first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogPart {
-    /// How far they go.
+    /// The position after the last line.
     pub upto: Cursor,
-    /// More may be there. None: nothing came while it waited.
+    /// The lines; more may follow. Empty if none arrived during the wait.
     pub lines: Vec<OutputLine>,
 }
 
-/// Answers as start number `start` of this server.
+/// Reads lines. `start` is this server's generation; a cursor from another generation starts at the
+/// beginning.
 pub async fn read(sessions: &Sessions, start: u64, ask: &LogAsk) -> LogPart {
     let after = if ask.after.start == start { ask.after.sequence } else { 0 };
     let mut lines = sessions.next_lines(&ask.node, after, ask.wait.min(WAIT_MAX)).await;

@@ -1,8 +1,9 @@
-//! Keeps Raft's messages back until this start was accepted: a server that has lost what it
-//! acknowledged must neither vote nor be counted before a peer could say so.
+//! Blocks Raft messages until peers have accepted this start. A server that has lost acknowledged
+//! data must not vote or count towards a quorum before a peer can detect that.
 //!
 //! No message passes until one peer has accepted this start, and none to or from a peer that was
-//! asked and has not answered. So when a peer judges this start, it has seen nothing of it yet.
+//! asked and has not answered. So when a peer checks this start, it has not yet received any Raft
+//! message from it.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -30,7 +31,7 @@ struct State {
 }
 
 impl RaftAccess {
-    // Held for a set operation, never over an await.
+    // Locked only for a set operation, never across an await.
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -40,8 +41,8 @@ impl RaftAccess {
         self.state().unconfirmed.extend(peers);
     }
 
-    /// Notes a call of a peer. If the log does not know it, it is asked as well: those that the log
-    /// knows may be gone.
+    /// Records a call from a peer. Even a peer that is not in the log is then asked to accept this
+    /// start, because those in the log may be gone.
     pub fn called_by(&self, peer: ServerId) {
         let mut state = self.state();
         if !state.allowed && !state.accepted_by.contains(&peer) && state.unconfirmed.insert(peer) {
@@ -68,8 +69,8 @@ impl RaftAccess {
         state.accepted_by.insert(peer);
     }
 
-    /// Allows messages from now on and returns true, unless a peer that has just called is not
-    /// among those `asked`: it would never be asked any more.
+    /// Allows Raft messages and returns true, unless a peer that has just called is not in `asked`.
+    /// That peer must be asked first, or it never would be.
     #[must_use]
     pub fn allow(&self, asked: &BTreeSet<ServerId>) -> bool {
         let mut state = self.state();

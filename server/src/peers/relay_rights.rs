@@ -1,9 +1,8 @@
 //! Which commands a server may forward to the leader.
 //!
-//! A voter holds the data keys and takes operators' calls, so it may forward anything. A relay does
-//! neither: what it may forward is what machines report that are attached to it, and word of
-//! itself. What else a machine asks for needs its own signature, at which a voter looks itself: see
-//! [`super::backend`].
+//! A voter holds the data keys and serves operators, so it may forward almost anything. A relay may
+//! forward only commands about itself, and reports from machines attached to it. A machine's other
+//! requests need the machine's own signature, which a voter verifies: see [`super::backend`].
 
 use muster_state::{NodeId, command::Command};
 
@@ -14,15 +13,14 @@ use muster_consensus::ServerId;
 pub enum Right {
     /// Forward it.
     Yes,
-    /// Nothing.
+    /// It may not forward it.
     No,
     /// Forward it if this node is attached to it.
     For(NodeId),
 }
 
-/// Whether member `from`, which does or does not vote, may forward this command to the leader.
-/// Default is deny: what has no row is for voters. Nobody tells of another server's start, or
-/// state.
+/// Whether member `from` may forward this command to the leader. Commands that are not listed are
+/// for voters only. No server may report another server's start or state.
 #[must_use]
 pub fn may_forward(from: ServerId, votes: bool, command: &Command) -> Right {
     let if_so = |may| if may { Right::Yes } else { Right::No };
@@ -33,7 +31,8 @@ pub fn may_forward(from: ServerId, votes: bool, command: &Command) -> Right {
         Command::ReplaceDataKeyCopies(copies) => if_so(votes && copies.server == from),
         _ if votes => Right::Yes,
         Command::RecordDetached(ended) => if_so(ended.stream.server == from),
-        // The first hello on a stream goes another way, for the machine has signed it.
+        // The first hello on a stream is not forwarded this way: the machine signs it, and a voter
+        // verifies it.
         Command::RecordHello(hello)
             if hello.key.is_none() && hello.stream.is_none_or(|stream| stream.server == from) =>
         {

@@ -1,5 +1,5 @@
-//! The called side: who calls, is it meant for this server, may it; then to consensus or to the
-//! voter.
+//! The peer service. It checks the caller, the recipient and the caller's rights, then passes the
+//! request to consensus or to the backend.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,8 +31,8 @@ use super::start_check::{Announcement, Memory, Refused, Start, StartAnswer};
 use super::{MESSAGE_BYTES_MAX, START_IS_OVER};
 use crate::sessions::Sessions;
 
-/// Who calls, as the connection has proved it. The listener puts it into each request; without it
-/// nothing is served.
+/// The caller, as authenticated by TLS. The listener adds it to each request; requests without it
+/// are refused.
 #[derive(Clone, Debug)]
 pub struct Caller(pub muster_trust::Peer);
 
@@ -60,7 +60,8 @@ pub struct PeerServer<M: Machine> {
     pub sessions: Sessions,
     /// This server's start.
     pub start: Start,
-    /// Takes word of processes that say they are a server which runs already, and where each is.
+    /// Receives the id and address of any second process that claims to be an already running
+    /// server.
     pub copies: mpsc::Sender<(ServerId, Peer)>,
     /// Ends streams.
     pub stop: CancellationToken,
@@ -126,8 +127,9 @@ impl<M: Machine> PeerServer<M> {
     async fn of_raft(&self, from: Sender, ask: RaftAsk, attachments: Vec<Vec<u8>>) -> Result<Answer, Status> {
         match ask {
             RaftAsk::Append { vote, previous, committed } => {
-                // The upgrade was finished while this server went back to an earlier program. A
-                // relay must not end a voter by such a word.
+                // The entries need a newer program: the upgrade was finished while this server ran
+                // an older one. Exit only if a voter sent them, so that a relay cannot stop a voter
+                // this way.
                 if let (true, Err(newer)) = (from.votes, codec::check_versions(&attachments)) {
                     process::end(&newer.to_string());
                 }
@@ -145,7 +147,7 @@ impl<M: Machine> PeerServer<M> {
                 said(&voted.map_err(stopped)?)
             }
             RaftAsk::InstallSnapshot { vote, offset, done, sha256 } => {
-                // Sent again, it may arrive whole: not the sender's fault.
+                // Report data loss, not a bad request: a retry may arrive intact.
                 let piece = ask::parse_piece((offset, done, sha256), attachments);
                 let (meta, data) = piece.map_err(|error| Status::data_loss(error.to_string()))?;
                 let piece = InstallSnapshotRequest { vote, meta, offset, data, done };
@@ -182,13 +184,13 @@ impl<M: Machine> PeerServer<M> {
                     from,
                     "refused commands of a server that does not vote: it speaks for machines that are attached to it, and for itself"
                 );
-                // Final, unlike other refusals: the sender must not try until its callers' time is
-                // up.
+                // Unlike other refusals this one is final, so that the sender does not retry until
+                // its callers time out.
                 return Ok(Err(ForwardError::Malformed));
             }
         }
-        // A server whose program does not know them would stop. If the sender has only heard
-        // earlier that the upgrade is finished, it tries again.
+        // Commands of a newer version would stop servers that do not know them. The sender may just
+        // have learned of a finished upgrade first, so it may retry.
         let needed = proposal.commands().iter().map(M::needed).max().unwrap_or(FIRST);
         if needed > in_force.max(FIRST) {
             return Err(Status::unavailable(Refusal::NotYet { needed, in_force }.to_string()));
@@ -198,7 +200,7 @@ impl<M: Machine> PeerServer<M> {
 
     async fn of_member(&self, from: ServerId, ask: MemberAsk) -> Result<Answer, Status> {
         let votes = self.member(from)?.votes;
-        // A relay takes no operators' calls, so it has nobody's word for these.
+        // Only operators trigger these, and a relay serves no operators.
         if !votes && matches!(ask, MemberAsk::HandOver(_) | MemberAsk::ReadLog(_)) {
             return Err(Status::permission_denied(format!("server {from} does not vote: no operator asks through it")));
         }
@@ -215,17 +217,18 @@ impl<M: Machine> PeerServer<M> {
             }
             MemberAsk::ReadAudit(after) => match self.backend.audit_records(after).await {
                 Ok(records) => said(&records),
-                // Not "none": whoever asks would take them for lost.
+                // Not an empty list: the caller would conclude that the records are lost.
                 Err(error) => Err(Status::unavailable(error.to_string())),
             },
             MemberAsk::ReadLog(ask) => said(&logs::read(&self.sessions, self.start.generation, &ask).await),
         }
     }
 
-    /// Refuses messages of Raft's from a server whose start was not accepted, or is over.
+    /// Refuses Raft messages from a server that has not accepted this start yet, or from a process
+    /// that was replaced.
     fn check_raft_sender(&self, from: ServerId, envelope: Option<&Envelope>) -> Result<(), Status> {
         if !self.access.allows(from) {
-            // Whoever was removed has no say in whether this server may start.
+            // A removed server is not asked to accept this start.
             if !self.backend.standing(from).removed {
                 self.client.addresses().hint(from, address(envelope));
                 self.access.called_by(from);
@@ -241,8 +244,8 @@ impl<M: Machine> PeerServer<M> {
         Ok(())
     }
 
-    /// Whether a server that has started may take part. If the process that was this server before
-    /// still runs, it may not.
+    /// Decides whether a server that has started may take part. It may not if its previous process
+    /// still runs.
     async fn judge(&self, from: ServerId, announcement: &Announcement, place: &Peer) -> StartAnswer {
         let logged = self.consensus.members().remove(&from).map(|member| member.peer);
         if let Some(logged) = logged.as_ref().filter(|_| !self.memory.knows(from, announcement.start)) {
@@ -250,8 +253,8 @@ impl<M: Machine> PeerServer<M> {
             if let Ok(false) = self.client.confirm_start(from, &before, (announcement.start, place)).await {
                 return StartAnswer::Refused(Refused::Running { address: before.address });
             }
-            // An only voter acknowledges nothing to anybody, but its relays have what it has
-            // committed.
+            // A sole voter acknowledges nothing to anybody, so compare with the committed entries
+            // that this relay has from it.
             let ends_at = announcement.last_index.unwrap_or(0);
             if let Some(acknowledged) = self.consensus.committed_alone_by(from).filter(|index| *index > ends_at) {
                 return StartAnswer::Refused(Refused::LostLog { ends_at, acknowledged });
@@ -265,7 +268,7 @@ impl<M: Machine> PeerServer<M> {
     }
 
     fn tell_of_copy(&self, server: ServerId, at: Peer) {
-        // Full: there is word of one already, and its process comes again.
+        // If the queue is full, a report is already pending, and the copy will call again.
         let _ = self.copies.try_send((server, at));
     }
 
@@ -275,7 +278,8 @@ impl<M: Machine> PeerServer<M> {
         members.map(|(id, member)| (id, self.client.addresses().of(id, &member.peer))).collect()
     }
 
-    /// Who sent a message that is for this server.
+    /// Checks the envelope against the caller's certificate and this server's id. Returns the
+    /// sender's id.
     fn sender(&self, caller: Option<&Caller>, envelope: Option<&Envelope>) -> Result<ServerId, Status> {
         let caller = caller.filter(|caller| caller.0.spiffe.role() == Role::Server);
         let caller = &caller.ok_or_else(|| Status::unauthenticated("this call needs a server's certificate"))?.0.spiffe;
@@ -328,7 +332,8 @@ fn refused(error: PeerError) -> Status {
     }
 }
 
-/// Raft's core here is dead or stopping. To the sender that is no answer: it tries again later.
+/// openraft has stopped or is stopping here. The sender treats this as unreachable and retries
+/// later.
 fn stopped(error: RaftError<ServerId>) -> Status {
     Status::unavailable(error.to_string())
 }

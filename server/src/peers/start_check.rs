@@ -1,9 +1,9 @@
-//! Peers judge whether a server that starts still has what it acknowledged.
+//! Peers check that a starting server still has everything that it acknowledged.
 //!
-//! A disk that was restored from a copy, or lost its end, comes back with a vote or entries missing
-//! that others have counted. Raft can't see that; its peers can, as long as they run: each
-//! remembers what it saw every other acknowledge. The memory is not on disk. What outlives it is
-//! the count of starts, which is part of the state.
+//! A disk that was restored from a copy, or lost its tail, lacks a vote or entries that others have
+//! counted. Raft cannot detect that. Running peers can, because each remembers what the others have
+//! acknowledged. This memory is not on disk; only the count of starts survives a restart, as part
+//! of the state.
 
 mod announcer;
 
@@ -134,8 +134,7 @@ impl Refused {
     }
 }
 
-/// What this server saw its peers acknowledge since it started. Cheap to clone; all clones are one
-/// memory.
+/// What this server has seen its peers acknowledge since it started. Clones share the data.
 #[derive(Clone, Debug, Default)]
 pub struct Memory(Arc<Mutex<BTreeMap<ServerId, PeerHistory>>>);
 
@@ -148,20 +147,20 @@ struct PeerHistory {
 }
 
 impl Memory {
-    // Held for a map operation, never over an await.
+    // Locked only for a map operation, never across an await.
     fn seen(&self) -> MutexGuard<'_, BTreeMap<ServerId, PeerHistory>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The server holds everything up to the entry at `last` (nothing, if there is none) and has
-    /// accepted `leader`'s vote.
+    /// Records that the server has accepted the vote of `leader` and holds all entries up to
+    /// `last`.
     pub fn acknowledged(&self, server: ServerId, leader: Vote, last: Option<u64>) {
         let mut all = self.seen();
         let seen = all.entry(server).or_default();
         raise(&mut seen.vote, leader);
         let Some(last) = last else { return };
         let newer = match seen.acknowledged {
-            // A later leader may have cut off what an earlier one had sent.
+            // A newer leader may have truncated entries from an earlier one.
             Some((before, term)) => leader.leader_id.term > term || last > before,
             None => true,
         };
@@ -180,8 +179,8 @@ impl Memory {
         self.seen().get(&server).is_some_and(|seen| seen.start == Some(start))
     }
 
-    /// Takes note of a message of this start. False if it is over: another process has taken that
-    /// server's place since, and what this one says does not count.
+    /// Records a message from this start. Returns false if another process has since replaced it;
+    /// its messages must then be ignored.
     pub fn hears(&self, server: ServerId, start: Start) -> bool {
         let mut all = self.seen();
         let known = &mut all.entry(server).or_default().start;
@@ -192,9 +191,9 @@ impl Memory {
         !is_over
     }
 
-    /// Judges an announcement by what was seen and by the state, and remembers the start if it is
-    /// accepted. A server of which nothing is known is accepted: it is newer than what this server
-    /// has, and an operator approved its certificate.
+    /// Checks an announcement against this memory and the state, and remembers the start if it is
+    /// accepted. An unknown server is accepted: it joined after this server's state, and an
+    /// operator approved its certificate.
     pub fn judged(&self, server: ServerId, announcement: &Announcement, standing: ServerInfo) -> StartAnswer {
         if standing.removed {
             return StartAnswer::Refused(Refused::Removed);
@@ -224,7 +223,7 @@ fn raise(seen: &mut Option<Vote>, vote: Vote) {
 
 fn stale(seen: &PeerHistory, announcement: &Announcement, in_state: u64) -> Option<Refused> {
     let generation = announcement.start.generation;
-    // Whoever has proposed nothing can't be in the state with its own start.
+    // A start that has proposed nothing yet cannot already be in the state.
     let state_is_newer = in_state > generation || (announcement.fresh && in_state == generation && in_state != 0);
     let known = match seen.start {
         _ if state_is_newer => in_state,
@@ -237,9 +236,9 @@ fn stale(seen: &PeerHistory, announcement: &Announcement, in_state: u64) -> Opti
 
 fn lost_vote(seen: &PeerHistory, announcement: &Announcement) -> Option<Refused> {
     let given = seen.vote?;
-    // Votes of one term for two candidates compare as neither: that is a second vote in a term.
-    // Whether the candidate won is no promise of the voter's, and one that led does not remember
-    // it.
+    // Two votes for different candidates in one term are unordered, so a second vote counts as a
+    // lost one. The `committed` flag is ignored: it is not a promise of the voter, and a former
+    // leader forgets it.
     let kept = announcement.vote.is_some_and(|vote| vote >= given || vote.leader_id == given.leader_id);
     let lost = Refused::LostVote { term: term(announcement.vote), given: given.leader_id.term };
     if kept { None } else { Some(lost) }
@@ -247,7 +246,7 @@ fn lost_vote(seen: &PeerHistory, announcement: &Announcement) -> Option<Refused>
 
 fn lost_log(seen: &PeerHistory, announcement: &Announcement) -> Option<Refused> {
     let (acknowledged, to_term) = seen.acknowledged?;
-    // A leader of a later term may have cut entries off that no majority held.
+    // A leader of a later term may have truncated uncommitted entries.
     if announcement.last_index >= Some(acknowledged) || term(announcement.vote) > to_term {
         return None;
     }

@@ -1,4 +1,4 @@
-//! What goes wrong half-way, and how long it takes until somebody leads again.
+//! Injects the fault, and measures how long it takes until there is a leader again.
 
 use anyhow::ensure;
 use muster_cli::{args::Fault, client::Session};
@@ -11,7 +11,7 @@ use super::{
     servers::Servers,
 };
 
-/// Has it happen, and waits until the servers go on.
+/// Injects the fault and waits until the servers have recovered.
 pub(super) async fn strike(
     fault: Fault,
     session: &Session,

@@ -20,7 +20,7 @@ use muster_cli::muster_token::MusterToken;
 /// All machines of a rehearsal.
 pub(super) struct Machines {
     home: PathBuf,
-    /// Two rehearsals on one fleet have no machine in common.
+    /// A random number that keeps the machines of two rehearsals on one fleet distinct.
     rehearsal: u16,
     all: Vec<Machine>,
     running: JoinSet<anyhow::Result<()>>,

@@ -21,15 +21,16 @@ pub(super) struct Report {
 }
 
 impl Report {
-    /// Of servers that have used so much until now; `None` if they are not on this host.
+    /// Starts the report. `before` is the servers' usage so far; `None` if they are not on this
+    /// host.
     pub(super) fn begin(before: Option<Usage>) -> Self {
         Self { began: Instant::now(), before, nothing_lost: None }
     }
 
-    /// Compares the nodes with what was known of them when something went wrong.
+    /// Compares the nodes with their records from before the fault.
     ///
     /// # Errors
-    /// If one is gone, has another past now, or had to begin anew.
+    /// If one is gone, has a different history, or had to start again.
     pub(super) fn nothing_was_lost(&mut self, before: &[Node], now: &[Node]) -> anyhow::Result<()> {
         let now: BTreeMap<&str, &Node> = now.iter().map(|node| (node.id.as_str(), node)).collect();
         for old in before {

@@ -40,7 +40,7 @@ pub(super) struct Servers {
     home: PathBuf,
     program: PathBuf,
     processes: Vec<Process>,
-    /// What those had used that were killed.
+    /// Processor time used by servers that were killed.
     gone: Duration,
 }
 
@@ -62,18 +62,18 @@ fn used_by(process: &Child) -> Option<Usage> {
     Some(Usage { processor, memory: Some(stat.rss * procfs::page_size()) })
 }
 
-/// A server that was stopped in the middle of whatever it did, as one whose packets are lost; it
-/// goes on when this is dropped.
+/// A server stopped with SIGSTOP, which looks like lost packets to others. It resumes when this is
+/// dropped.
 pub(super) struct Frozen(Pid);
 
 impl Drop for Frozen {
     fn drop(&mut self) {
-        // If it was killed meanwhile, nothing can go on.
+        // It may have been killed meanwhile.
         let _ = kill_process(self.0, Signal::CONT);
     }
 }
 
-/// They are there until this is dropped.
+/// A running dashboard, which ends when this is dropped.
 pub(super) struct Pages {
     /// To be opened once.
     pub(super) link: String,
@@ -113,7 +113,7 @@ impl Servers {
         Ok(Self { home: home.to_owned(), program, processes: Vec::new(), gone: Duration::ZERO })
     }
 
-    /// Starts a fleet of so many voters; gives the way to all of them.
+    /// Starts a fleet of `count` voters, and returns a context for all of them.
     pub(super) async fn found_fleet(&mut self, count: u32) -> anyhow::Result<Context> {
         let first = self.found().await?;
         let session = Session::of_context(&first, None)?;
@@ -219,7 +219,7 @@ impl Servers {
         process.with_context(|| format!("server {id} was not started by this rehearsal"))
     }
 
-    /// SIGKILL: no last word, as when its power is cut.
+    /// SIGKILL: the server cannot clean up, as in a power cut.
     pub(super) fn kill(&mut self, id: u64) -> anyhow::Result<()> {
         let used = used_by(&self.process(id)?.child);
         self.gone += used.map_or(Duration::ZERO, |figures| figures.processor);
@@ -283,7 +283,8 @@ impl Servers {
         Ok((config, ports))
     }
 
-    /// This program, with its words going to the server's log and no settings of the caller's.
+    /// A command that runs this program with its output in the server's log, and without the
+    /// caller's `MUSTER_*` variables.
     #[expect(clippy::disallowed_methods, reason = "a child must not take the caller's settings for its own")]
     fn command(&self, folder: &Path) -> Command {
         let mut command = Command::new(&self.program);

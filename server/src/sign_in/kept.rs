@@ -1,4 +1,4 @@
-//! Things that are found by a secret which only its holder knows.
+//! A map whose entries are found by a secret that only their holder knows.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ const SECRET_BYTES: usize = 16;
 #[error("no randomness is to be had")]
 pub struct NoRandomness;
 
-/// So many things at most, each for a while, by the hash of its secret.
+/// A bounded map of expiring entries, keyed by the hash of each entry's secret.
 #[derive(Debug)]
 pub struct ExpiringMap<T> {
     max: usize,
@@ -32,8 +32,8 @@ impl<T> ExpiringMap<T> {
         Self { max, things: BTreeMap::new() }
     }
 
-    /// Keeps it and gives its secret, which is known to nobody else. If there is no room, what ends
-    /// first goes.
+    /// Inserts an entry and returns its new secret. If the map is full, the entry that expires
+    /// first is dropped.
     ///
     /// # Errors
     /// [`NoRandomness`].
@@ -55,7 +55,7 @@ impl<T> ExpiringMap<T> {
         self.things.get(&hash(secret)).filter(|(until, _)| now < *until).map(|(_, thing)| thing)
     }
 
-    /// The same, and it is kept no longer.
+    /// Like `find`, but removes the entry.
     pub fn take(&mut self, secret: &str, now: Instant) -> Option<T> {
         self.things.remove(&hash(secret)).filter(|(until, _)| now < *until).map(|(_, thing)| thing)
     }

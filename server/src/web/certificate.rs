@@ -1,5 +1,5 @@
-//! A web certificate of the operator's own, which other programs trust: read from its files, and
-//! again when they change.
+//! The operator's own web certificate, which third-party programs trust. It is reloaded when its
+//! files change.
 
 use std::{
     fmt,
@@ -23,13 +23,13 @@ use zeroize::Zeroizing;
 use super::metrics;
 use crate::clock::now_ms;
 
-/// How often the files are looked at. Whoever renews them writes one after the other, and need not
-/// tell anybody.
+/// How often the files are checked. A renewal writes them one after the other, and need not notify
+/// the server.
 const LOOK_EVERY: Duration = Duration::from_secs(60);
 /// Largest file that is read, in bytes: a chain of a dozen certificates is a fifth of it.
 const BYTES_MAX: u64 = 256 * 1024;
 
-/// A certificate and its key in PEM files. What was read last, and fits, is shown.
+/// A certificate and its key in PEM files. The last valid pair that was read is presented.
 pub struct WebCertificate {
     /// The section of the settings that names the files.
     section: &'static str,
@@ -56,11 +56,10 @@ impl WebCertificate {
         Ok(Self { section, certificate, key, current: RwLock::new(current) })
     }
 
-    /// Shows from the next handshake on what is in the files, if that is another thing now. Says
-    /// whether it is.
+    /// Reloads the files for new handshakes. Returns whether they changed.
     ///
     /// # Errors
-    /// As [`WebCertificate::read`]; what was shown is shown on.
+    /// As [`WebCertificate::read`]. The previous certificate stays in use.
     pub fn look(&self) -> anyhow::Result<bool> {
         let next = read(&self.certificate, &self.key)?;
         let mut current = self.current.write().unwrap_or_else(PoisonError::into_inner);
@@ -90,7 +89,7 @@ impl WebCertificate {
                         tracing::info!(of = self.section, path = %self.certificate.display(), "a web certificate was replaced");
                     }
                 }
-                // Half-way through being replaced it may not fit; once is enough to say.
+                // The files may not match in the middle of a renewal. Warn only once.
                 Err(err) if !told => {
                     told = true;
                     tracing::warn!(of = self.section, err = %format!("{err:#}"), "a web certificate can't be read again: the one before is shown");
@@ -108,7 +107,7 @@ impl WebCertificate {
         self.shown().cert.first().and_then(|leaf| not_after_ms(leaf).ok())
     }
 
-    /// What to tell whoever would send somebody here, if what is shown has run out.
+    /// Returns a message for the operator if the certificate has expired.
     pub fn has_run_out(&self) -> Option<String> {
         let end_ms = self.end_ms()?;
         let path = self.certificate.display();
@@ -117,8 +116,7 @@ impl WebCertificate {
         })
     }
 
-    /// Whether who goes to `host`, a DNS name or an address, takes this certificate for that
-    /// host's.
+    /// Whether the certificate is valid for `host`, a DNS name or an IP address.
     pub fn is_for(&self, host: &str) -> bool {
         self.shown().cert.first().is_some_and(|leaf| is_for_host(leaf, host))
     }
@@ -136,7 +134,7 @@ impl fmt::Debug for WebCertificate {
     }
 }
 
-/// Names as browsers compare them: the subject's common name counts for nothing.
+/// Matches names as browsers do: the subject's common name is ignored.
 fn is_for_host(leaf: &CertificateDer<'_>, host: &str) -> bool {
     let name = ServerName::try_from(host.trim_matches(['[', ']']));
     let leaf = EndEntityCert::try_from(leaf);

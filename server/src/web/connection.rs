@@ -18,11 +18,11 @@ use tokio_util::sync::CancellationToken;
 
 /// From the first byte of a request to the end of its header: a probe on a bad line needs less.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
-/// Bytes of a request's header: what calls here sends a few hundred.
+/// Maximum bytes of a request's header. Expected clients send a few hundred.
 pub(crate) const HEADER_BYTES_MAX: usize = 16 * 1024;
 /// The life of a connection, so that idle ones cannot hold all the places. Scrapers connect again.
 const CONNECTION_LIFE_MAX: Duration = Duration::from_secs(60);
-/// The same of one that carries a download: 3 MiB over a line of 10 KB/s.
+/// The lifetime of a connection with a download: enough for 3 MiB at 10 KB/s.
 const DOWNLOAD_LIFE_MAX: Duration = Duration::from_secs(5 * 60);
 /// How long answers under way may take after shutdown was asked for.
 pub(crate) const GRACE: Duration = Duration::from_secs(2);
@@ -31,7 +31,7 @@ pub(crate) const GRACE: Duration = Duration::from_secs(2);
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Remote(pub(crate) IpAddr);
 
-/// An extension of each request, by which an answer says that it is a long one.
+/// A request extension with which a handler marks its response as a long download.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Download(Arc<AtomicBool>);
 
@@ -46,8 +46,8 @@ impl Download {
     }
 }
 
-/// Answers on connections whose handshake is done, which `incoming` bounds, until it ends or
-/// `shutdown`.
+/// Serves the connections from `incoming` until it ends, or until `shutdown`. `incoming` does the
+/// handshakes and limits their number.
 pub(crate) async fn serve<S>(
     mut incoming: impl Stream<Item = (S, IpAddr)> + Unpin,
     router: Router,
@@ -67,7 +67,7 @@ pub(crate) async fn serve<S>(
             }
         }
     }
-    // Whatever is left after the grace is dropped with the set.
+    // Connections that are still open after the grace period are aborted with the set.
     let _ = timeout(GRACE, async { while connections.join_next().await.is_some() {} }).await;
 }
 
@@ -77,8 +77,7 @@ where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let mut server = auto::Builder::new(TokioExecutor::new()).http1_only();
-    // GRUB up to 2.06 looks for `Content-Length`, in these letters, and can't start a machine
-    // without it.
+    // GRUB up to 2.06 matches `Content-Length` case-sensitively, and cannot boot without it.
     server
         .http1()
         .title_case_headers(true)
@@ -90,7 +89,7 @@ where
     let connection = server.serve_connection(TokioIo::new(stream), TowerToHyperService::new(router));
     let mut connection = std::pin::pin!(connection);
     tokio::select! {
-        // A peer that breaks off is not news.
+        // A peer that disconnects is not worth logging.
         _ = connection.as_mut() => return,
         () = shutdown.cancelled() => {}
         () = sleep(CONNECTION_LIFE_MAX) => {}

@@ -1,5 +1,5 @@
-//! Figures taken from the replicated state, about once a second, by looking at it and remembering
-//! what was seen last.
+//! Metrics from the replicated state, sampled about once a second and compared with the previous
+//! sample.
 //!
 //! Every server sees the same state, so a dashboard takes the maximum over servers, not the sum.
 
@@ -36,7 +36,7 @@ struct Last {
 }
 
 impl FleetSampler {
-    /// Looks once. Walks all nodes and tokens; the caller holds the state for as long.
+    /// Takes one sample. It visits all nodes and tokens while the caller holds the state's lock.
     pub fn sample(&mut self, state: &State) {
         nodes(state);
         permits(state);
@@ -142,13 +142,14 @@ fn joins(state: &State, before: &BTreeMap<NodeId, Phase>) {
     }
 }
 
-/// A node whose API says NotReady for a while does not join again.
+/// Whether the node is Ready for the first time since its approval. Recovering from NotReady is not
+/// a new join.
 fn is_first(node: &Node) -> bool {
     let since = node.timeline.iter().rposition(|entry| entry.phase == Phase::Approved).unwrap_or_default();
     node.timeline[since..].iter().filter(|entry| entry.phase == Phase::Ready).count() == 1
 }
 
-/// From the last admission on: a node that joins again is measured anew.
+/// Records join durations, measured from the node's latest approval.
 fn durations(node: &Node, role: &'static str) {
     let Some(admitted) = node.timeline.iter().rposition(|entry| entry.phase == Phase::Approved) else { return };
     let since = &node.timeline[admitted..];

@@ -40,8 +40,7 @@ struct Methods {
     unknown: Arc<Method>,
 }
 
-/// The series of one method. Each is there from its first call on: one that never moves says
-/// nothing.
+/// The metric series of one method. Each is created at first use, so unused methods export nothing.
 #[derive(Debug, Default)]
 struct Method {
     service: String,

@@ -1,20 +1,20 @@
-//! Whether this server lives and is ready: told by the loop that runs it, read by whoever asks.
+//! Liveness and readiness of this server: reported by its main loop, read by probes.
 
 use std::fmt;
 use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
 
-/// A main loop that has told nothing for this long hangs. It reports every second; a long stall of
-/// a slow disk is shorter.
+/// A main loop that has not reported for this long is considered hung. It reports every second, and
+/// even a long disk stall is shorter than this.
 pub const SILENCE_MAX: Duration = Duration::from_secs(15);
 
-/// One thing that must be well, and whether it is. Both words are public.
+/// One health check and its result. The name and the failure text are public.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Check {
     /// A short word, such as `seal` or `leader`.
     pub name: &'static str,
-    /// Or why not.
+    /// `Err` holds why the check failed.
     pub result: Result<(), String>,
 }
 
@@ -40,11 +40,11 @@ struct Report {
     checks: Vec<Check>,
 }
 
-/// The end that tells; the main loop holds it.
+/// The sending side, held by the main loop.
 #[derive(Debug)]
 pub struct HealthReporter(watch::Sender<Report>);
 
-/// The end that is asked. Cheap to clone.
+/// The reading side. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Health(watch::Receiver<Report>);
 
@@ -56,7 +56,7 @@ impl Health {
         (HealthReporter(sender), Self(receiver))
     }
 
-    /// Whether the main loop turns. Says nothing about readiness: a sealed server is alive, and a
+    /// Whether the main loop is running. This is not readiness: a sealed server is alive, and a
     /// restart would not unseal it.
     pub fn liveness(&self) -> Vec<Check> {
         vec![Check::new("main-loop", self.silence(Instant::now()))]
@@ -89,7 +89,7 @@ impl Health {
 }
 
 impl HealthReporter {
-    /// Tells that the main loop turns, and what is well and what is not.
+    /// Publishes the results of the checks, which also shows that the main loop is running.
     pub fn report(&self, checks: Vec<Check>) {
         self.0.send_replace(Report { at: Instant::now(), checks });
     }

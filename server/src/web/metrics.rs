@@ -48,8 +48,8 @@ pub const RAFT_PROPOSALS: &str = "muster_raft_proposals_total";
 pub const RAFT_PROPOSAL_DURATION: &str = "muster_raft_proposal_duration_seconds";
 /// Fsyncs of the log.
 pub const STORAGE_SYNCS: &str = "muster_storage_syncs_total";
-/// One durable write of the log, from the batch to the end of its fsync. Recorded by the storage
-/// itself, which enters no room.
+/// Duration of one durable write of the log, until the end of its fsync. Recorded by the storage
+/// crate itself, which cannot depend on this module.
 pub const STORAGE_FLUSH_DURATION: &str = "muster_storage_flush_duration_seconds";
 /// Bytes of entries in the log.
 pub const STORAGE_SIZE: &str = "muster_storage_size_bytes";
@@ -191,8 +191,7 @@ pub fn sealed(sealed: bool) {
     gauge!(SEALED).set(truth(sealed));
 }
 
-/// A moment of this server's consensus, as far as metrics go. Indices are 0 where there is no entry
-/// yet.
+/// The status of this server's consensus, for metrics. Indices are 0 where there is no entry yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Raft {
     /// The leader's id, if one is known.
@@ -219,8 +218,8 @@ pub struct Raft {
     pub log_bytes: u64,
 }
 
-/// Records a moment of consensus; `before` is the moment recorded last, by which a change of leader
-/// is seen.
+/// Records the status of consensus. `before` is the previous one, used to detect a change of
+/// leader.
 pub fn raft(before: &Raft, now: &Raft) {
     gauge!(RAFT_HAS_LEADER).set(truth(now.leader.is_some()));
     gauge!(RAFT_IS_LEADER).set(truth(now.leader == Some(now.id)));

@@ -1,5 +1,5 @@
-//! How many connections are held, in all and from one network: what one stranger takes must leave
-//! room for everybody else.
+//! Limits on connections, in total and per network, so that one client cannot lock everybody else
+//! out.
 
 use std::{
     collections::BTreeMap,
@@ -9,18 +9,18 @@ use std::{
 
 use muster_state::limits::network;
 
-/// Places that one machine or one operator needs at a time.
+/// The number of slots that one machine or operator needs at a time.
 const FEW: usize = 8;
 
-/// Room for so many connections at a time. Those from one network share a `T`, which is made with
-/// the first of them. With another `K` they are counted by that, and not by their network.
+/// A limited number of connection slots. Connections from one network share a `T`, created with the
+/// first of them. A different key type `K` counts by that key instead of by network.
 #[derive(Debug)]
 pub struct ConnectionSlots<T = (), K = IpAddr> {
     all: usize,
     per_network: usize,
-    /// The last so many places go only to networks that hold fewer than [`FEW`].
+    /// This many slots are reserved for networks that hold fewer than [`FEW`].
     reserve: usize,
-    // Held for a map operation, never over an await.
+    // Locked only for a map operation, never across an await.
     taken: Arc<Mutex<SlotCounts<T, K>>>,
 }
 
@@ -30,7 +30,7 @@ struct SlotCounts<T, K> {
     by_network: BTreeMap<K, (usize, Arc<T>)>,
 }
 
-/// A place that is taken until this is dropped.
+/// A slot, which is released on drop.
 #[derive(Debug)]
 pub struct ConnectionSlot<T = (), K: Ord = IpAddr> {
     taken: Arc<Mutex<SlotCounts<T, K>>>,
@@ -39,7 +39,7 @@ pub struct ConnectionSlot<T = (), K: Ord = IpAddr> {
 }
 
 impl<T: Default> ConnectionSlots<T> {
-    /// A place for a connection from that address, if there is one.
+    /// Takes a slot for a connection from that address, if one is free.
     #[must_use]
     pub fn take(&self, from: IpAddr) -> Option<ConnectionSlot<T>> {
         self.take_for(network(from))
@@ -59,14 +59,13 @@ impl<T: Default, K: Ord + Clone> ConnectionSlots<T, K> {
         }
     }
 
-    /// Keeps so many of the places for networks that hold few: a handful of addresses can't take
-    /// all.
+    /// Reserves slots for networks that hold few, so that a few addresses cannot take all.
     #[must_use]
     pub fn with_reserve(self, reserve: usize) -> Self {
         Self { reserve, ..self }
     }
 
-    /// A place for that network, or whatever else is counted, if there is one.
+    /// Takes a slot for that key, if one is free.
     #[must_use]
     pub fn take_for(&self, network: K) -> Option<ConnectionSlot<T, K>> {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
@@ -83,7 +82,7 @@ impl<T: Default, K: Ord + Clone> ConnectionSlots<T, K> {
 }
 
 impl<T, K: Ord> ConnectionSlot<T, K> {
-    /// What all places of this network share.
+    /// The value that all slots of this network share.
     pub fn shared(&self) -> &T {
         &self.shared
     }

@@ -1,8 +1,7 @@
 //! Traces for an OpenTelemetry collector: one span for each call, and one below it for each command
 //! that the call carries out.
 //!
-//! They name methods and commands, and what became of them; never a machine, an operator or a
-//! value.
+//! Spans name methods, commands and their results, but never a machine, an operator or a value.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -23,10 +22,10 @@ use tracing_subscriber::registry::LookupSpan;
 
 /// The target of spans that go to the collector and into no log.
 pub const TARGET: &str = "muster_trace";
-/// What a server that stops gives the collector for the last spans.
+/// How long a stopping server waits for the last spans to be exported.
 const LAST_WITHIN: Duration = Duration::from_secs(2);
 
-/// Sends spans until it is dropped, and the last ones then.
+/// Exports spans. Dropping it flushes the remaining ones.
 #[derive(Debug)]
 pub struct Traces(SdkTracerProvider);
 
@@ -42,7 +41,7 @@ impl Traces {
         Ok(Self(SdkTracerProvider::builder().with_batch_exporter(exporter).with_resource(resource).build()))
     }
 
-    /// What hands them the spans of [`TARGET`].
+    /// The tracing layer that passes spans of [`TARGET`] to the exporter.
     pub fn layer<S: Subscriber + for<'a> LookupSpan<'a>>(&self) -> impl Layer<S> + use<S> {
         let layer = tracing_opentelemetry::layer().with_tracer(self.0.tracer("muster"));
         layer.with_filter(Targets::new().with_target(TARGET, LevelFilter::INFO))
@@ -51,12 +50,12 @@ impl Traces {
 
 impl Drop for Traces {
     fn drop(&mut self) {
-        // A collector that does not answer holds nobody up.
+        // An unresponsive collector must not delay the shutdown.
         drop(self.0.shutdown_with_timeout(LAST_WITHIN));
     }
 }
 
-/// Says once that spans are lost, and once that they arrive again.
+/// An exporter that logs once when exports start to fail, and once when they recover.
 #[derive(Debug)]
 pub(crate) struct Collector {
     endpoint: String,

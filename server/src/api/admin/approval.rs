@@ -1,4 +1,4 @@
-//! Approvals: an operator's word for exactly the machine that was seen.
+//! Approvals: an operator admits exactly the machine that was shown.
 
 use muster_proto::admin::v1::{ApproveNodeRequest, Node};
 use muster_state::{NodeName, State, command::ApproveNode};
@@ -24,7 +24,7 @@ pub(super) async fn approve(server: &Server, request: Request<ApproveNodeRequest
     let command = server.ledger.read(|state| parse(state, body)).map_err(of_operation)?;
     let (id, key) = (command.node.clone(), command.key);
     server.ledger.propose_for(request, ApproveNode { workers_only, ..command }).await.map_err(of_propose)?;
-    // One that a backup knew goes on under its former id.
+    // A machine that a backup knew continues under its former id.
     let id = server.ledger.read(|state| state.node_of_key(&key).map(|node| node.id.clone())).unwrap_or(id);
     Ok(Response::new(shown(server, &id, None, workers_only)))
 }

@@ -1,4 +1,4 @@
-//! The fleet's own authorities, and their exchange.
+//! The fleet's own CAs, and their rotation.
 
 use muster_proto::admin::v1::{Authorities, FinishRotationRequest, GetAuthoritiesRequest, RotateAuthoritiesRequest};
 use tonic::{Request, Response, Status};

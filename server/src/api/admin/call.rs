@@ -20,8 +20,8 @@ pub(super) trait Changing: Message {
     /// What was asked for, for the audit trail.
     const CALL: &'static str;
 
-    /// It goes through the log, into which a server that does not vote puts no operator's word.
-    /// What a server does by itself, any may do.
+    /// Whether the call goes through the log. A non-voter never proposes an operator's command. Any
+    /// server may serve a call that is purely local.
     const NEEDS_A_VOTER: bool = true;
 
     /// Chosen by the caller, the same for each retry.
@@ -101,9 +101,9 @@ pub(super) fn reading<T>(request: Request<T>) -> Result<T, Status> {
     Ok(request.into_inner())
 }
 
-/// The body of a call that changes something, by an operator, and what tells its retries apart. A
-/// relay says so at once: the leader would refuse it only together with what its own machines asked
-/// for meanwhile.
+/// The body of an operator's call that changes something, and its idempotency key. A relay refuses
+/// the call at once: the leader would refuse it only together with the commands of the relay's own
+/// machines.
 pub(super) fn changing<T: Changing>(server: &Server, request: Request<T>) -> Result<(StateRequest, T), Status> {
     let identified = identified(request)?;
     if T::NEEDS_A_VOTER && !server.ledger.votes() {
@@ -116,7 +116,7 @@ fn identified<T: Changing>(request: Request<T>) -> Result<(StateRequest, T), Sta
     let caller = caller::operator(&request)?.spiffe;
     let body = request.into_inner();
     let request = identify(caller, &body).map_err(status::of_operation)?;
-    // What comes of it is an event, which names the operator.
+    // Only at debug level: the result is an event, which names the operator.
     tracing::debug!(operator = request.caller, request = request.id, call = T::CALL, "an operator asks for a change");
     Ok((request, body))
 }
@@ -129,7 +129,7 @@ fn identify<T: Changing>(caller: String, body: &T) -> Result<StateRequest, Opera
         );
         return Err(OperationError::invalid("request_id", problem));
     }
-    // It may hold keys that are being brought in.
+    // Wiped, because the body may hold imported keys.
     let encoded = Zeroizing::new(body.encode_to_vec());
     Ok(StateRequest { caller, id: id.to_owned(), digest: Digest(Sha256::digest(encoded.as_slice()).into()) })
 }

@@ -66,11 +66,11 @@ pub(super) async fn apply(server: &Server, request: Request<ApplyClusterRequest>
     }))
 }
 
-/// The text names another endpoint than the record of a cluster that is up, and the cluster itself
-/// does so too. Machines that join find the cluster by the record, so it follows the cluster and
-/// not the other way round.
+/// Whether the spec gives a running cluster a new endpoint, and the cluster itself confirms it.
+/// Joining machines find the cluster by the record, so the record follows the cluster and not the
+/// other way round.
 async fn has_moved(server: &Server, spec: &ClusterSpec) -> Result<bool, OperationError> {
-    // What can't be read is refused with the rest of the text.
+    // An invalid endpoint is refused later, with the rest of the spec.
     let Ok(endpoint) = spec.kubernetes.endpoint.parse::<Endpoint>() else { return Ok(false) };
     let is_other = |cluster: &&Record| cluster.initialised && cluster.spec.kubernetes.endpoint != endpoint.to_string();
     let found = server.ledger.read(|state| state.cluster_named(&spec.name).filter(is_other).cloned());
@@ -96,7 +96,7 @@ pub(super) fn list(server: &Server, request: Request<ListClustersRequest>) -> Rp
             Ok(resolve::find_cluster(state, "cluster", text)?.map(|cluster| cluster.id.clone()).into_iter().collect())
         }
     });
-    // One read each: applying waits for readers, and a view counts the cluster's nodes.
+    // One read per cluster: readers block the state machine, and a view counts the cluster's nodes.
     let items = ids.map_err(of_operation)?.iter().map(|id| view(server, id)).collect();
     Ok(Response::new(ClusterList { items }))
 }

@@ -14,14 +14,15 @@ use crate::{
     operations::{OperationError, Server},
 };
 
-/// Events that are looked at in one read. Applying waits for readers, so a page takes well under a
+/// Events scanned in one read. Readers block the state machine, so a page takes well under a
 /// millisecond.
 const PAGE: usize = 256;
 
 pub(super) async fn list(server: &Server, request: Request<ListEventsRequest>) -> RpcResult<EventList> {
     let (filter, mut after) = Filter::parse(server, reading(request)?)?;
     let mut items = Vec::new();
-    // Without a time, what the state has is enough; with one, all that is known since then.
+    // Without `since`, the events in the state are enough. With it, older ones are read from the
+    // history.
     let first = server.ledger.read(|state| state.events.front().map_or(u64::MAX, |event| event.sequence));
     while filter.since_ms > 0 && after + 1 < first {
         let mut old = server.history.after(after, PAGE).await;
@@ -84,7 +85,7 @@ impl Filter {
     }
 }
 
-/// Events of one look at the state.
+/// The events from one read of the state.
 pub(super) struct Page {
     /// Those that are asked for.
     pub(super) events: Vec<Event>,
@@ -92,7 +93,7 @@ pub(super) struct Page {
     pub(super) reached: u64,
     /// There are no more now.
     pub(super) is_last: bool,
-    /// Events after the one asked for are no longer kept.
+    /// Some events after the requested sequence number are no longer kept.
     pub(super) is_gap: bool,
 }
 

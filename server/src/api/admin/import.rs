@@ -1,4 +1,4 @@
-//! Clusters that exist: brought in with their PKI, with a kubeconfig, or both.
+//! Imports existing clusters, with their PKI, with a kubeconfig, or both.
 
 use std::mem;
 
@@ -62,7 +62,7 @@ fn kubeconfig(text: &str) -> Result<Option<Kubeconfig>, OperationError> {
     Kubeconfig::parse(text).map(Some).map_err(|err| OperationError::invalid("kubeconfig", err))
 }
 
-/// What the cluster says of itself. Credentials that do not work are not taken.
+/// Asks the cluster for its configuration. Credentials that do not work are refused.
 async fn asked(
     kubeconfig: &Kubeconfig,
 ) -> Result<Option<muster_kubeadm::cluster_configuration::ClusterConfiguration>, OperationError> {
@@ -81,8 +81,8 @@ fn pki_files(files: Vec<PkiFile>) -> Result<PkiFiles, OperationError> {
         } else if kept.0.contains_key(&name) {
             problem = Some(format!("{name:?} is given twice"));
         }
-        // Kept even if refused, since what is kept is wiped; what it takes the place of is wiped
-        // here.
+        // Stored even if it is refused, because stored files are wiped on drop. A file that it
+        // replaces is wiped here.
         if let Some(mut other) = kept.0.insert(name, content) {
             other.zeroize();
         }

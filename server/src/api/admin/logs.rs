@@ -1,5 +1,5 @@
-//! What agents print, as far back as the servers keep it. Lines stay with the server that holds an
-//! agent's stream, so those of the others are asked for.
+//! The output of agents, as far back as the servers keep it. Lines stay on the server that holds an
+//! agent's stream, so the other servers are asked for theirs.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -25,9 +25,9 @@ use crate::{
     sessions::{OutputLine, Sessions},
 };
 
-/// After a server did not answer.
+/// The pause after a server did not answer.
 const PAUSE: Duration = Duration::from_secs(1);
-/// New servers are looked for this often while somebody follows.
+/// How often to look for new servers while somebody follows the log.
 const LOOK: Duration = Duration::from_secs(5);
 /// Lines that wait for the reader, of all servers together.
 const WAITING: usize = 64;
@@ -61,14 +61,14 @@ fn shelves(ledger: &Ledger, sessions: &Sessions, client: &Client) -> Shelves {
 impl Shelf {
     async fn read(&self, ask: &LogAsk) -> Result<LogPart, TransportError> {
         match self {
-            // It is asked by itself, in one start.
+            // A local read never spans a restart, so the start number is 0.
             Self::Here(sessions) => Ok(logs::read(sessions, 0, ask).await),
             Self::There { client, id, peer } => client.read_log(*id, peer, ask).await,
         }
     }
 
-    /// Everything that is there now, and how far that goes. What a server does not tell is left
-    /// out.
+    /// All lines that are there now, and the cursor after them. If the server stops answering, the
+    /// rest is left out.
     async fn all(&self, node: &NodeId) -> (Cursor, Vec<OutputLine>) {
         let mut ask = LogAsk { node: node.clone(), after: Cursor::default(), wait: Duration::ZERO };
         let mut all = Vec::new();
@@ -87,7 +87,7 @@ impl Shelf {
         }
     }
 
-    /// Lines as they come, until nobody takes them.
+    /// Sends new lines as they come, until the receiver is gone.
     async fn follow(self, node: NodeId, after: Cursor, lines: mpsc::Sender<OutputLine>) {
         let mut ask = LogAsk { node, after, wait: WAIT_MAX };
         loop {
@@ -132,7 +132,7 @@ async fn feed(shelves: impl Fn() -> Shelves, node: NodeId, follow: bool, reader:
     }
 }
 
-/// What all servers keep, in the order in which it came to them, and how far it goes on each.
+/// The lines of all servers in order of arrival, and each server's cursor.
 async fn everything(shelves: Shelves, node: &NodeId) -> (BTreeMap<u64, Cursor>, Vec<OutputLine>) {
     let mut asked = JoinSet::new();
     for (id, shelf) in shelves {

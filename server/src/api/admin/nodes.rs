@@ -44,7 +44,7 @@ pub(super) async fn decide(server: &Server, request: Request<NodeRequest>, decis
         Decision::Retry => ledger.propose_for(request, RetryNode { node, automatic: false }).await,
         Decision::Remove => ledger.propose_for(request, RemoveNode { node, reason, force }).await,
         Decision::Lock => ledger.propose_for(request, LockNode { node, reason }).await,
-        // It may be locked because its key is in two hands.
+        // It may be locked because its key was copied.
         Decision::Unlock if workers_only && !is_sure_to_be_worker(server, &id).await => {
             Err(Refusal::NeedsAdministrator("a control plane that is unlocked gets secrets of its cluster".into())
                 .into())
@@ -55,7 +55,7 @@ pub(super) async fn decide(server: &Server, request: Request<NodeRequest>, decis
     Ok(Response::new(shown(server, &id, before, workers_only)))
 }
 
-/// It is no control plane, by a majority's word.
+/// Whether a linearizable read confirms that the node is not a control plane.
 async fn is_sure_to_be_worker(server: &Server, id: &NodeId) -> bool {
     let look = |state: &State| !state.nodes.get(id).is_some_and(Record::is_control_plane);
     server.ledger.linearizable_read(look).await.unwrap_or_default()
@@ -74,7 +74,7 @@ pub(super) async fn remove_waiting(
 /// The node as it is now or, once it is gone, as it was; its id alone if it was gone before.
 pub(super) fn shown(server: &Server, id: &NodeId, before: Option<Node>, workers_only: bool) -> Node {
     let gone = || Node { id: id.to_string(), ..Node::default() };
-    // Nothing moves on what is no longer there.
+    // A node that is gone has no next command.
     let was = || Node { next: String::new(), ..before.unwrap_or_else(gone) };
     Filter { workers_only, ..Filter::default() }.view(server, id).unwrap_or_else(was)
 }
@@ -99,8 +99,8 @@ pub(super) struct Filter {
 }
 
 impl Filter {
-    /// Parses a filter. The beginning of several ids is refused; the name or id of no node is not,
-    /// as it may come.
+    /// Parses a filter. An ambiguous id prefix is refused. An unknown name or id is not, because
+    /// that node may still appear.
     pub(super) fn of(state: &State, asked: ListNodesRequest, workers_only: bool) -> Result<Self, OperationError> {
         let ListNodesRequest { node, cluster, phase, pool, role } = asked;
         let cluster_id = || resolve::cluster(state, "cluster", &cluster).map(|cluster| cluster.id.clone());
@@ -124,8 +124,8 @@ impl Filter {
         }
     }
 
-    /// The node as it is now, if it is asked for. One short read: applying waits for readers, and a
-    /// list may have ten thousand nodes.
+    /// The node as it is now, if it matches the filter. This is one short read: readers block the
+    /// state machine, and a list may have ten thousand nodes.
     pub(super) fn view(&self, server: &Server, id: &NodeId) -> Option<Node> {
         server.ledger.read(|state| {
             let node = state.nodes.get(id).filter(|node| self.takes(state, node))?;

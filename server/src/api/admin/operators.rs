@@ -74,7 +74,8 @@ pub(super) async fn revoke(server: &Server, request: Request<RevokeOperatorReque
 pub(super) fn link(server: &Server, request: Request<CreateDashboardLinkRequest>) -> RpcResult<DashboardLink> {
     let caller = caller::operators_peer(&request)?.clone();
     let CreateDashboardLinkRequest {} = reading(request)?;
-    // Its pages could do nothing: a server that does not vote puts no operator's word into the log.
+    // On a non-voter the pages could change nothing, because it never proposes an operator's
+    // command.
     server.keys().map_err(|not| of_operation(not.into()))?;
     let sign_in = server.sign_in.as_ref().ok_or_else(|| {
         let why = "serves no pages: [dashboard] in its settings has it do so, docs/dashboard.md says how";

@@ -30,7 +30,7 @@ use crate::{
     releases::{Release, ReleaseFile},
 };
 
-/// A flood may come from thousands.
+/// The most full networks that are shown. A flood may come from thousands.
 const FULL_NETWORKS_SHOWN: usize = 16;
 
 pub(super) async fn get(server: &Server, request: &Request<GetStatusRequest>) -> RpcResult<Overview> {
@@ -80,7 +80,7 @@ fn boot_release(release: &Release) -> BootRelease {
     BootRelease { name: release.name.clone(), files: release.files.iter().map(file).collect() }
 }
 
-/// The part of the screen that the state knows. Whoever answers here is not sealed.
+/// The part of the status that comes from the state. A server that answers here is not sealed.
 pub(super) fn of_state(state: &State, now_ms: u64, cluster: &str) -> Overview {
     Overview {
         version: program::version(),
@@ -98,8 +98,8 @@ pub(super) fn of_state(state: &State, now_ms: u64, cluster: &str) -> Overview {
     }
 }
 
-/// Nodes of a cluster, or of all if `cluster` is empty, by role and phase; without a role as long
-/// as nobody let them in.
+/// Counts the nodes of a cluster, or all if `cluster` is empty, by role and phase. Machines that
+/// are not admitted have no role.
 fn nodes_by_phase(state: &State, cluster: &str) -> Vec<PhaseCount> {
     let only = state.clusters.values().find(|one| one.spec.name == cluster).map(|one| &one.id);
     let counts_here =
@@ -123,7 +123,7 @@ fn tokens_live(state: &State, now_ms: u64) -> u32 {
     count(enrolment.count() + bootstrap.count())
 }
 
-/// When the authorities of the fleet and of its clusters end.
+/// When the CAs of the fleet and of its clusters expire.
 fn certificates(state: &State) -> Vec<CertificateExpiry> {
     let expiry = |name: String, ms: Option<u64>| CertificateExpiry { name, not_after: ms.and_then(timestamp) };
     let of_der = |name: String, der: &[u8]| expiry(name, not_after_ms(&CertificateDer::from(der)).ok());

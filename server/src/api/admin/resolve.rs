@@ -42,8 +42,8 @@ pub(super) fn cluster<'a>(state: &'a State, field: &str, text: &str) -> Result<&
         .ok_or_else(|| OperationError::NotFound(format!("there is no cluster {text:?}; see `muster get clusters`")))
 }
 
-/// The id of the cluster that is meant, which must be said. A whole id is taken even if there is no
-/// such cluster: the ledger knows whether it answered this request before the cluster was gone.
+/// The id of the named cluster; the name is required. A full id is accepted even if the cluster
+/// does not exist: this may be a retry, whose stored reply the ledger still has.
 pub(super) fn cluster_id(state: &State, field: &str, text: &str) -> Result<ClusterId, OperationError> {
     if text.is_empty() {
         return Err(OperationError::invalid(field, "is needed: a cluster's name or id"));
@@ -83,8 +83,8 @@ pub(super) fn node<'a>(state: &'a State, field: &str, text: &str) -> Result<&'a 
         .ok_or_else(|| OperationError::NotFound(format!("there is no node {text:?}; see `muster get nodes`")))
 }
 
-/// The id of the one node that is meant. A whole id is taken even if there is no such node: the
-/// ledger knows whether it answered this request before the node was gone.
+/// The id of the one node that is meant. A full id is accepted even if the node does not exist:
+/// this may be a retry, whose stored reply the ledger still has.
 pub(super) fn node_id(state: &State, field: &str, text: &str) -> Result<NodeId, OperationError> {
     match node(state, field, text) {
         Ok(node) => Ok(node.id.clone()),
@@ -93,18 +93,18 @@ pub(super) fn node_id(state: &State, field: &str, text: &str) -> Result<NodeId, 
     }
 }
 
-/// The nodes that a filter means, as far as they can be told beforehand.
+/// The nodes that a filter names, as far as they are known when it is parsed.
 #[derive(Debug)]
 pub(super) enum Called {
     /// These are meant.
     Known(Vec<NodeId>),
-    /// There is no such node: it may come, or be gone while something of it is kept.
+    /// There is no such node. It may appear later, or be gone while its events are kept.
     Unknown(String),
 }
 
 impl Called {
-    /// What a filter means; `None` for an empty one. Where it is no name or id, it is the host name
-    /// that machines claim: good enough to look at them, and never to change something.
+    /// Parses a node filter; `None` for an empty one. Text that is not a name or id is matched
+    /// against claimed host names. That is good enough for reading, but never for a change.
     pub(super) fn parse(state: &State, field: &str, text: &str) -> Result<Option<Self>, OperationError> {
         let mut found = find_nodes(state, field, text)?;
         if found.is_empty() {
@@ -115,7 +115,7 @@ impl Called {
         Ok((!text.is_empty()).then_some(called))
     }
 
-    /// The node of that id, and that name if it has one, is meant.
+    /// Whether the filter matches the node with that id and name.
     pub(super) fn means(&self, id: &NodeId, name: Option<&NodeName>) -> bool {
         match self {
             Self::Known(ids) => ids.contains(id),

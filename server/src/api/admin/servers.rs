@@ -85,7 +85,7 @@ pub(super) async fn remove(server: &Server, request: Request<RemoveServerRequest
     let operator = caller::operator(&request)?.name;
     let (request, RemoveServerRequest { request_id: _, server: id, reason, force }) = changing(server, request)?;
     let command = RemoveServer { server: id, force, reason };
-    // By force, it does not matter who answers, and the leader need not be asked.
+    // With force it does not matter which servers answer, so the leader is not asked.
     let seen = if force {
         server.ledger.status()
     } else {
@@ -105,7 +105,7 @@ pub(super) async fn transfer(
         let leader_id = status.leader.unwrap_or_default();
         Ok(Response::new(TransferLeaderResponse { leader_id, raft_term: status.term }))
     };
-    // By the leader's word: this server may not have heard yet of the last change.
+    // Use the leader's view: this server may not have seen the last change yet.
     let seen = group::view(server).await.map_err(|why| of_operation(why.into()))?;
     if transfer_leader::is_done(&seen, some(from), some(to)) {
         return done(seen);
@@ -137,7 +137,7 @@ fn shown(server: &Server, id: u64) -> ServerView {
     server.ledger.read(|state| wire::render(state, &server.ledger.status(), id))
 }
 
-/// Decided in the log, then sent part by part.
+/// Commits the release of a backup, then streams it in parts.
 pub(super) async fn take_backup(
     server: &Server,
     request: Request<TakeBackupRequest>,

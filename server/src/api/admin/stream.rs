@@ -9,8 +9,8 @@ use tonic::{Code, Response, Status};
 
 use crate::api::status::with_reason;
 
-/// Messages that wait for one reader's connection: a page of a terminal. What is sent is looked up
-/// when there is room, so a slow reader makes nothing grow.
+/// The queue to one reader's connection, about one terminal page. Items are produced only when
+/// there is room, so a slow reader does not make memory grow.
 const TO_READER: usize = 64;
 
 /// How long a watch waits for a reader that takes nothing.
@@ -39,7 +39,8 @@ impl<T: Send + 'static> Reader<T> {
     pub(super) async fn send_or_cut_off(&self, item: T) -> Result<(), Gone> {
         timeout(READER_WITHIN, self.send(item)).await.unwrap_or_else(|_| {
             let why = format!("this reader took nothing for {READER_WITHIN:?}; watch again from your last revision");
-            // Not awaited here: what the feed holds is freed now, and not when the reader reads.
+            // Spawned, not awaited, so that the feed's memory is freed now and not when the reader
+            // reads.
             let reader = Self { out: self.out.clone() };
             tokio::spawn(async move { reader.fail(with_reason(Code::ResourceExhausted, why, "TooSlow")).await });
             Err(Gone)
@@ -53,8 +54,8 @@ impl<T: Send + 'static> Reader<T> {
     }
 }
 
-/// Starts a stream that `feed` fills. Dropped where it stands once the reader is gone or the server
-/// stops.
+/// Starts a stream that `feed` fills. The feed is dropped as soon as the reader is gone or the
+/// server stops.
 pub(super) fn start<T, F>(stopping: &CancellationToken, feed: impl FnOnce(Reader<T>) -> F) -> Response<Streamed<T>>
 where
     T: Send + 'static,

@@ -26,8 +26,8 @@ use crate::{
 
 /// How long a join line works where nothing was said.
 const JOIN_TTL_DEFAULT_MS: u64 = 2 * 3600 * 1000;
-/// Longest life of a join line: kubeadm's own default for tokens. It is known to whoever saw the
-/// terminal.
+/// The longest lifetime of a join line: kubeadm's own default for tokens. Anybody who saw the
+/// terminal knows the line.
 const JOIN_TTL_MAX_MS: u64 = 24 * 3600 * 1000;
 
 pub(super) async fn create(server: &Server, request: Request<CreateTokenRequest>) -> RpcResult<Token> {
@@ -79,8 +79,8 @@ pub(super) async fn renew(server: &Server, request: Request<RenewTokenRequest>) 
     Ok(Response::new(view(server, &id)))
 }
 
-/// The line is made anew for a retry: no reply that holds a secret is stored. A retry finds the
-/// token of the first.
+/// The line is built again for a retry, because no reply with a secret is stored. A retry finds the
+/// first call's token.
 pub(super) async fn join_command(
     server: &Server,
     request: Request<CreateJoinCommandRequest>,

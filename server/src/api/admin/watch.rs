@@ -34,17 +34,17 @@ use scope::{Group, Scope};
 
 /// Shortest time between two rounds: a thousand changes a second wake a watch ten times.
 const PACE: Duration = Duration::from_millis(100);
-/// Longest time between two rounds, and between two looks at the group of servers. No entry of the
-/// log says that a token has run out or that a server is silent.
+/// The longest time between two rounds, and between two checks of the group of servers. No log
+/// entry says that a token has expired or that a server is silent.
 const TICK: Duration = Duration::from_millis(500);
 /// `Synced` is sent again after so long without one.
 const HEARTBEAT: Duration = Duration::from_secs(2);
-/// After a look at a whole kind, that kind rests so many times as long as the look took. So a long
-/// list takes a twentieth of a core, and a short one is followed without delay.
+/// After a scan of a whole kind, the next one waits this many times as long as the scan took. So a
+/// long list takes a twentieth of a core, and a short one is followed without delay.
 const REST_FACTOR: u32 = 20;
 /// The longest of those rests.
 const REST_MAX: Duration = Duration::from_secs(5);
-/// Removed things that a watch remembers so as not to tell of them twice; a few MiB.
+/// The most removed things that a watch remembers, so as not to report them twice; a few MiB.
 const GONE_MAX: usize = 50_000;
 
 pub(super) fn start(server: &Server, request: Request<WatchRequest>) -> RpcResult<Streamed<WatchResponse>> {
@@ -156,7 +156,7 @@ impl Feed {
 
     /// Tells the reader of one thing, unless it has that already.
     async fn look_at(&mut self, key: (Kind, String), group: &Group) -> Result<(), Gone> {
-        // Ten thousand looks that send nothing must not keep the thread.
+        // Yield now and then: ten thousand checks that send nothing must not block the thread.
         tokio::task::coop::consume_budget().await;
         let (kind, id) = (key.0.into(), key.1.clone());
         if let Some(item) = self.scope.view(key.0, &id, group) {

@@ -19,9 +19,9 @@ pub(super) fn start(server: &Server, request: Request<ListEventsRequest>) -> Rpc
 }
 
 async fn feed(server: Server, filter: Filter, mut after: u64, reader: Reader<Event>) -> Result<(), Gone> {
-    // Before the first look, so that nothing falls between the look and the watch.
+    // Watch before the first read, so that no event falls between the two.
     let mut watch = server.ledger.watch(|change| matches!(change, Change::Event(_)));
-    // What is no longer kept when the watch begins was never promised.
+    // A gap before the first page is no error: those events were gone before the watch began.
     let mut promised = false;
     loop {
         let page = server.ledger.read(|state| Page::of(state, &filter, after));

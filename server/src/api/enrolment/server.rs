@@ -17,7 +17,7 @@ use crate::{
 
 type JoinServerSender = mpsc::Sender<Result<JoinServerResponse, Status>>;
 
-/// Holds the whole conversation; gives its last answer.
+/// Runs the whole conversation and returns its final response.
 pub(super) async fn conversation(
     server: &Server,
     strangers: &Strangers,
@@ -45,8 +45,8 @@ pub(super) async fn conversation(
     })
 }
 
-/// The fingerprint that an operator is to compare, as long as none has; a removal ends the
-/// conversation.
+/// Returns the key fingerprint for the operator to compare while the server is pending, or `None`
+/// once it is approved. Fails if it was removed.
 fn waits(server: &Server, id: u64) -> Result<Option<String>, End> {
     let record = server.ledger.read(|state| state.server(id).cloned())?;
     match record.standing {

@@ -1,8 +1,8 @@
-//! What somebody whom nobody has let in may cost this server: bytes in the log, by network, and
-//! streams, by key.
+//! Limits what unapproved callers can cost this server: bytes in the log per network, and streams
+//! per key.
 //!
-//! Absent on purpose: any decision about who gets in. Nothing here is replicated, and each refusal
-//! says to come again.
+//! Absent on purpose: any decision about who is admitted. Nothing here is replicated, and every
+//! refusal is retryable.
 
 use std::{
     collections::HashMap,
@@ -22,20 +22,20 @@ use crate::{
     web::places::{ConnectionSlot, ConnectionSlots},
 };
 
-/// KiB of statements that one network may bring at once. An ordinary one has less than one: all
-/// that may wait there can ask four times.
+/// KiB of statements that one network may send in a burst. A normal statement is under 1 KiB, so
+/// every machine that may wait from there can ask four times.
 const BURST_KIB: u32 = 2_048;
-/// After that, the time for each KiB: a queue that an operator has emptied is full again in a
-/// minute.
+/// The refill time per KiB. A queue that an operator has emptied can fill again in a minute.
 const EACH_KIB: Duration = Duration::from_millis(125);
-/// Networks that are counted apart. While so many have not recovered, all others count as one.
+/// Maximum networks with their own bucket. While that many are in use, all other networks share
+/// one.
 const NETWORKS_MAX: usize = 4_096;
-/// Streams of one key that waits: its own, and one whose end has not been noticed yet.
+/// Maximum streams per pending key: the current one, and a dead one that has not been noticed yet.
 const STREAMS_PER_KEY_MAX: usize = 2;
 
-/// What strangers have taken.
+/// The resources that unapproved callers use.
 pub(super) struct Strangers {
-    // Held for a map operation, never over an await.
+    // Locked only for a map operation, never across an await.
     rates: Mutex<Rates>,
     streams: ConnectionSlots<(), Digest>,
 }
@@ -48,8 +48,9 @@ impl Default for Strangers {
 }
 
 impl Strangers {
-    /// As [`Self::count`], unless the machine names a live token or a node's key. Who names one and
-    /// does not hold it fails at the signatures, before anything is written.
+    /// As [`Self::count`], unless the machine presents a live token or an admitted node's key. A
+    /// caller that does not hold that token or key fails the signature check before anything is
+    /// written.
     pub(super) fn count_machine(&self, server: &Server, from: &str, proof: &Proof, csr: &[u8]) -> Result<(), End> {
         if names_live_token(server, proof) || names_node(server, csr) { Ok(()) } else { self.count(from, proof) }
     }
@@ -64,7 +65,7 @@ impl Strangers {
         Err(later("too many ask from this network without a good token; asking again later"))
     }
 
-    /// As [`Self::waits`], if that machine does.
+    /// As [`Self::waits`], if that machine is not admitted yet.
     pub(super) fn machine_waits(
         &self,
         server: &Server,
@@ -105,14 +106,14 @@ fn names_node(server: &Server, csr: &[u8]) -> bool {
         .read(|state| state.node_of_key(&key).is_some_and(|node| node.placement().is_some() && node.locked.is_none()))
 }
 
-/// A leaky bucket for each network, kept as the time at which it is empty again. `None` is that of
-/// all others.
+/// A leaky bucket for each network, stored as the time at which it will be empty. The key `None` is
+/// the shared bucket.
 #[derive(Default)]
 struct Rates(HashMap<Option<IpAddr>, Instant>);
 
 impl Rates {
-    /// A bucket that is not full takes a statement of any size, so that small ones starve no large
-    /// one.
+    /// A bucket that is not full accepts a statement of any size, so that small statements cannot
+    /// starve a large one.
     fn take(&mut self, network: Option<IpAddr>, bytes: usize, now: Instant) -> bool {
         if self.0.len() >= NETWORKS_MAX {
             self.0.retain(|_, empty_at| *empty_at > now);

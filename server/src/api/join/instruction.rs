@@ -55,8 +55,8 @@ pub(in crate::api) async fn finish(
     Ok(message)
 }
 
-/// Trust rule 6: the release commits first; only then is anything unsealed, and sealed again to
-/// this node's key.
+/// The release must commit first. Only then is anything decrypted, and sealed again to this node's
+/// key.
 async fn released(
     server: &Server,
     (node, key): (&NodeId, Digest),

@@ -31,8 +31,8 @@ use crate::{
     web::metrics::{self, AuthenticationFailure},
 };
 
-/// A message on its way down. Boxed, because a channel keeps room for 32 of its items however few
-/// it may hold, and each of ten thousand streams has one.
+/// A message to the agent. Boxed, because a channel allocates room for 32 items whatever its
+/// capacity, and each of ten thousand streams has one.
 pub(super) type Down = Box<Result<ServerMessage, Status>>;
 
 /// A node's stream, and what serves it.
@@ -41,13 +41,13 @@ pub(super) struct NodeStream {
     pub(super) node: NodeCaller,
     pub(super) session: Session,
     pub(super) out: mpsc::Sender<Down>,
-    /// Which start of the agent it is.
+    /// The id of this run of the agent.
     pub(super) instance: u64,
 }
 
 impl NodeStream {
-    /// Confirms the identity that the agent has shown and records what it said of its machine: one
-    /// command, so that a thousand agents that come back at once cost the log no more than that.
+    /// Confirms the agent's identity and records its hello in one command, so that a thousand
+    /// agents that reconnect at once cost only one command each.
     async fn attach(&self, hello: Hello) -> Result<(), Status> {
         let (streams, signature) = (hello.streams, Bytes(hello.signature.clone()));
         let command =
@@ -106,11 +106,11 @@ impl NodeStream {
     }
 }
 
-/// Hears how the attempt to attach went.
+/// Receives the result of attaching.
 type Began = oneshot::Sender<Result<(), Status>>;
 
-/// Records that the agent is attached, serves its stream to the end, and records that too. `began`
-/// hears how the first went.
+/// Records the attachment, serves the stream to its end, and records the detachment. `began` gets
+/// the result of attaching.
 pub(super) async fn run(stream: NodeStream, hello: Hello, from_agent: Streaming<AgentMessage>, began: Began) {
     let attached = stream.attach(hello).await;
     let is_attached = attached.is_ok();
@@ -119,8 +119,8 @@ pub(super) async fn run(stream: NodeStream, hello: Hello, from_agent: Streaming<
         stream.session.take_place();
         serve(&stream, from_agent).await;
     }
-    // A server that stops forgets all its streams at its next start; most of its agents are
-    // attached elsewhere by then.
+    // A stopping server skips this. Its next start detaches all its streams, and most of its agents
+    // are attached elsewhere by then.
     if stream.is_recorded() && !stream.server.stopping.is_cancelled() {
         let ended = RecordDetached { node: stream.node.id.clone(), stream: stream.attachment() };
         if let Err(err) = stream.server.ledger.propose(ended).await {
@@ -205,8 +205,8 @@ impl SentProbe {
     }
 }
 
-/// Tells the agent where servers are and by which root the fleet is known, at first and whenever
-/// that has changed.
+/// Sends the agent the servers' addresses and the fleet's root pin, at the start and after each
+/// change.
 async fn welcome(stream: &NodeStream, told: &mut Option<(Urls, String)>) -> Result<(), Status> {
     let server = &stream.server;
     let now = (server.urls(), server.root_pin());
@@ -249,7 +249,7 @@ async fn instruct(stream: &NodeStream, sent: &mut Option<Instruction>) -> Result
             *sent = Some(current.instruction);
             Ok(())
         }
-        // The state went on meanwhile: the change that did it wakes this stream again.
+        // The state has changed meanwhile. That change wakes this stream again.
         Err(SignError::Moved | SignError::Refused(_)) => Ok(()),
         Err(error) => Err(status::of_signing(error)),
     }
@@ -287,8 +287,8 @@ async fn fresh_preflight(stream: &NodeStream, preflight: Preflight) -> Result<()
     stream.server.ledger.propose(command).await.map_err(status::of_propose)
 }
 
-/// Says again where the agent is, when the fleet has forgotten it: a hello on an earlier stream, to
-/// another server, was carried out late, and its end too.
+/// Records the attachment again if the state has lost it. That happens when the hello of an earlier
+/// stream to another server is applied late, followed by that stream's end.
 async fn stay_attached(stream: &NodeStream) -> Result<(), Status> {
     let is_forgotten = stream.server.ledger.read(|state| {
         let node = state.nodes.get(&stream.node.id);
@@ -303,7 +303,7 @@ async fn stay_attached(stream: &NodeStream) -> Result<(), Status> {
     stream.server.ledger.propose(known).await.map_err(status::of_propose)
 }
 
-/// What the agent said last, as said on this stream.
+/// The agent's last recorded hello, as a command for this stream.
 fn last_hello(stream: &NodeStream) -> Option<RecordHello> {
     stream.server.ledger.read(|state| {
         let node = state.nodes.get(&stream.node.id)?;
@@ -324,9 +324,8 @@ fn last_hello(stream: &NodeStream) -> Option<RecordHello> {
     })
 }
 
-/// Commits a report. A refusal is final, so it is acknowledged too: sending it again would not
-/// change it. Not so for a locked node: the stream ends, and the agent keeps its report until the
-/// node is unlocked.
+/// Commits a report. A refusal is final, so the report is acknowledged anyway. The exception is a
+/// locked node: the stream ends, and the agent keeps its report until the node is unlocked.
 async fn record_report(server: &Server, node: &NodeCaller, report: Report) -> Result<(), Status> {
     let report = wire::report::parse(node.id.clone(), report).map_err(Status::invalid_argument)?;
     let job = report.job.clone();

@@ -24,7 +24,7 @@ pub struct Accepted<S = TlsStream<TcpStream>> {
     stream: S,
     connection: Connection,
     patience: Option<Patience>,
-    /// When it must end, if somebody may say so.
+    /// Completes when the connection must be closed. Set only for operators.
     over: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
     _gone: DropGuard,
     _place: Option<ConnectionSlot>,
@@ -49,7 +49,7 @@ impl<S: Unpin> Accepted<S> {
         Self { patience, _place: Some(slot), _of_node: of_node, ..self }
     }
 
-    /// A connection from inside of this process: who calls was proved before.
+    /// An in-process connection, whose caller was authenticated before.
     pub(in crate::api) fn from_inside(stream: S, caller: Peer) -> Self {
         Self::new(stream, Connection::new(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)), Some(caller)))
     }
@@ -91,9 +91,9 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Accepted<S> {
     ) -> Poll<io::Result<usize>> {
         self.live(cx)?.poll_write_vectored(cx, bufs)
     }
-    /// Not for operators: h2 then sends the headers, up to 1 KiB of an answer and its end in one
-    /// record instead of two, and wakes the client once. Each frame of a longer answer costs a
-    /// small record more.
+    /// False for operators. h2 then sends the headers, up to 1 KiB of a response and its end in one
+    /// TLS record instead of two, which wakes the client only once. Longer responses cost one more
+    /// small record per frame.
     fn is_write_vectored(&self) -> bool {
         self.over.is_none() && self.stream.is_write_vectored()
     }

@@ -1,5 +1,5 @@
-//! Which connections do something. One that has no call under way for a while is closed: it only
-//! takes a place from others, and answering pings costs its owner nothing.
+//! Closes connections that have had no active call for a while. They only take slots from others,
+//! and answering pings costs their owner nothing.
 
 use std::{
     io,
@@ -31,7 +31,7 @@ impl Calls {
         Self(Arc::new((Mutex::new(CallActivity { under_way: 0, quiet_since: Instant::now() }), Notify::new())))
     }
 
-    // Held to look or to count, never over an await.
+    // Locked only briefly, never across an await.
     fn seen(&self) -> MutexGuard<'_, CallActivity> {
         self.0.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -44,7 +44,7 @@ impl Calls {
     /// Waits until none is under way.
     pub(super) async fn until_none(&self) {
         loop {
-            // Before the look: it hears of every end from here on.
+            // Register before checking, so that no notification is missed.
             let ended = self.0.1.notified();
             if self.seen().under_way == 0 {
                 return;
@@ -67,11 +67,11 @@ impl Drop for Call {
     }
 }
 
-/// How long a connection may do nothing.
+/// The idle timeout of a connection.
 pub(super) struct Patience {
     calls: Calls,
     within: Duration,
-    /// Looked at again when it ends; while calls are under way that changes nothing.
+    /// When it fires, the connection is checked. The timer is reset if there was activity.
     timer: Pin<Box<Sleep>>,
 }
 
@@ -80,7 +80,8 @@ impl Patience {
         Self { calls, within, timer: Box::pin(sleep(within)) }
     }
 
-    /// An error once the connection has done nothing for too long; wakes the task then.
+    /// Fails once the connection has been idle for too long. Otherwise registers the task to be
+    /// woken at the deadline.
     pub(super) fn check(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
         while self.timer.as_mut().poll(cx).is_ready() {
             let now = Instant::now();

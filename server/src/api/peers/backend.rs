@@ -1,5 +1,5 @@
-//! What this server does for the others: it says how the group is doing, and does for relays what
-//! takes a voter.
+//! What this server does for its peers: it reports the state of the Raft group, and does for relays
+//! whatever needs a voter.
 
 use std::io;
 
@@ -74,8 +74,8 @@ impl Backend for Server {
         let not_signed = || SignError::Statement("the machine has not signed that it is attached there".to_owned());
         let key =
             hello.key.filter(|_| hello.stream.is_some_and(|stream| stream.server == from)).ok_or_else(not_signed)?;
-        // Whoever has a key of before is sent to an enrolment listener like a node that was
-        // removed, and proves that key there: a copy is noticed so.
+        // A machine with an old key is sent to an enrolment listener, like a removed node. It
+        // proves that key there, which is how a copy is detected.
         let unknown = || SignError::from(Refusal::not_found("key", key));
         let request = self
             .ledger
@@ -125,8 +125,8 @@ impl Backend for Server {
     }
 }
 
-/// Looks at state that holds at least what the relay has seen, on a server that could act on it:
-/// one without keys sends it to another.
+/// A linearizable read, so the state includes whatever the relay has seen. A server without keys
+/// refuses, so that the relay asks another.
 async fn read_for_relay<T>(server: &Server, look: impl FnOnce(&State) -> T + Send) -> Result<T, SignError> {
     server.keys()?;
     server.ledger.linearizable_read(look).await.map_err(|error| SignError::Unavailable(error.to_string()))

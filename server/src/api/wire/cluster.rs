@@ -23,7 +23,8 @@ pub fn parse_spec(wire: Option<WireSpec>) -> Result<ClusterSpec, OperationError>
     let json = wire.map(|spec| spec.json).filter(|json| !json.is_empty());
     let json = json.ok_or_else(|| OperationError::invalid("spec", "is needed"))?;
     let spec = ClusterSpec::from_json(&json).map_err(|fault| OperationError::invalid(fault.field, fault.problem))?;
-    // What an imported cluster says of itself is written into these before the spec is checked.
+    // These must be mappings: an imported cluster's own configuration is merged into them before
+    // the spec is checked.
     for (field, value) in [("", &spec.kubeadm.cluster), (".featureGates", &spec.kubeadm.cluster["featureGates"])] {
         if !value.is_null() && !value.is_object() {
             return Err(OperationError::invalid(
@@ -82,7 +83,7 @@ fn custodian<'a>(state: &'a State, cluster: &'a ClusterId) -> Option<&'a Node> {
     state.custodian_among(cluster, |node| node.attached.is_some()).or_else(|| state.custodian(cluster))
 }
 
-/// What they are, and until when: never what they hold.
+/// Shows the credentials' server, user and expiry, never their secret.
 fn credentials(given: &Credentials) -> ClusterCredentials {
     let not_after = given.not_after_ms.and_then(timestamp);
     ClusterCredentials { server: given.server.clone(), user: given.user.clone(), not_after }
@@ -113,7 +114,8 @@ fn ready(state: &State, cluster: &Cluster, role: Role) -> u32 {
     count(of_role.filter(|node| node.phase == Phase::Ready).count())
 }
 
-/// How many are meant to be: of each pool the count, or the nodes known by name if they are more.
+/// How many nodes of that role are wanted: for each pool its count, or its named nodes if those are
+/// more.
 fn wanted(spec: &ClusterSpec, role: Role) -> u32 {
     let pools = spec.pools.iter().filter(|pool| pool.role == role);
     pools.map(|pool| pool.count.max(count(pool.nodes.len()))).fold(0, u32::saturating_add)

@@ -13,9 +13,9 @@ use muster_state::{
 use super::time::timestamp;
 use crate::operations::OperationError;
 
-/// Who says that a node of a detached cluster is Ready: its own agent.
+/// The source of readiness in a detached cluster: the node's own agent.
 const AGENT_REPORTED: &str = "agent-reported";
-/// Who says so of a linked cluster's: its API.
+/// The source of readiness in a linked cluster: its API.
 const API_REPORTED: &str = "api-reported";
 /// What every fingerprint begins with.
 const SHA256: &str = "sha256:";
@@ -158,7 +158,7 @@ fn step(state: &State, node: &Node, step: &Job) -> StepStatus {
     }
 }
 
-/// Whose word it is that a node is Ready, or is not any more.
+/// Who reported that a node is Ready, or no longer is.
 fn ready_source(node: &Node) -> &'static str {
     match (node.phase, &node.api) {
         (Phase::Ready | Phase::WaitingForNodeReady, Some(_)) => API_REPORTED,
@@ -209,8 +209,8 @@ fn timeline(node: &Node) -> Vec<PhaseTime> {
     phases.collect()
 }
 
-/// The one command that moves it on. It is pasted into shells, so nothing that a machine claims is
-/// in it.
+/// The command that lets the node continue. It is pasted into shells, so it contains nothing that a
+/// machine claims.
 fn next(node: &Node) -> String {
     let stopped = node.failure.as_ref().is_some_and(|failure| failure.retry_at_ms == 0);
     match node.phase {

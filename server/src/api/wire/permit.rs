@@ -37,7 +37,8 @@ fn waiting(state: &State, cluster: &Cluster, kind: PermitKind) -> Vec<String> {
     waiting.into_iter().map(Node::label).collect()
 }
 
-/// Workers wait for it to have happened, but never get it.
+/// Only control planes wait for the init permit. Workers wait for init to finish, but never get the
+/// permit.
 fn waits_for_init(node: &Node) -> bool {
     let control_plane = node.placement().is_some_and(|place| place.role == Role::ControlPlane);
     control_plane && node.phase == Phase::WaitingForInit

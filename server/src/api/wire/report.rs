@@ -45,7 +45,7 @@ pub fn parse(node: NodeId, wire: Wire) -> Result<Report, String> {
     })
 }
 
-/// How many there may be is for the state to say.
+/// The state checks the number of requests.
 fn requests(wire: WireRequests) -> RequestsSeen {
     let node = |node: muster_proto::join::v1::NodeReady| Some((NodeName::parse(&node.name).ok()?, node.ready));
     RequestsSeen {
@@ -57,7 +57,7 @@ fn requests(wire: WireRequests) -> RequestsSeen {
 }
 
 fn request(wire: CertificateRequest) -> SeenRequest {
-    // What can't be read is no request that is approved.
+    // An unreadable request is never approved.
     let pem = STANDARD.decode(&wire.request).unwrap_or_default();
     let claim = CsrClaim {
         signer: wire.signer,
@@ -111,7 +111,7 @@ pub fn clip_lines(lines: Vec<String>) -> Vec<String> {
     lines.into_iter().take(LINES_MAX).map(clip_line).collect()
 }
 
-/// A copy: cutting in place would keep what was allocated for the whole.
+/// Makes a copy, because truncating in place would keep the whole allocation.
 fn clip_line(line: String) -> String {
     clip_to(&line, LINE_MAX)
 }

@@ -1,5 +1,5 @@
-//! Muster's own servers as operators see them: what the state says they are to be, and what the
-//! group of them says they are.
+//! Muster's own servers as operators see them: their desired role from the state, and their actual
+//! one from Raft.
 
 use muster_proto::admin::v1::{Server as Wire, ServerList, server::State as ServerState};
 use muster_state::{
@@ -14,8 +14,8 @@ use crate::ledger::{Member, Role, Status};
 /// A member that has not answered the leader for this long is shown as unreachable.
 const SILENT_MS: u64 = 3_000;
 
-/// A clock that is further off is told of. Nothing goes wrong by it yet: certificates are valid
-/// from five minutes before they are made.
+/// A larger clock offset is reported. It does no harm yet: certificates are valid from five minutes
+/// before they are issued.
 const CLOCK_OFF_MS: u64 = 30_000;
 
 /// Which servers are meant.
@@ -23,14 +23,14 @@ const CLOCK_OFF_MS: u64 = 30_000;
 pub enum Which {
     /// This one, whatever became of it.
     One(u64),
-    /// All that are, or are to be, or still have to go.
+    /// All that are members, will be, or are still being removed.
     Present,
     /// Those that are gone too.
     All,
 }
 
-/// A list of servers: by the one that answers, `own`, with the group as `seen` by itself or by the
-/// leader.
+/// A list of servers. `own` is the answering server's status; `seen` is its own or the leader's
+/// view of the group.
 pub fn list(state: &State, own: &Status, seen: &Status, which: Which, stale: bool) -> ServerList {
     ServerList {
         items: items(state, seen, which),
@@ -132,7 +132,8 @@ fn with_record(of_group: Wire, record: &ServerRecord) -> Wire {
     }
 }
 
-/// The closed word for where it is, and a sentence where that is not where it should be.
+/// The server's state as one of a fixed set of words, and a sentence if that is not its desired
+/// state.
 fn standing(status: &Status, id: u64, record: Option<&ServerRecord>, member: Option<&Member>) -> (ServerState, String) {
     let wanted = record.map(|record| record.standing);
     match (wanted, member) {
@@ -172,7 +173,7 @@ fn in_group(status: &Status, id: u64, wanted: Option<ServerStanding>, member: &M
         let why = if alone { "no majority of the voters answers it: it can't change anything" } else { "" };
         return (ServerState::Leader, why.into());
     }
-    // Only the leader has somebody who should answer it.
+    // Only the leader knows which members answer.
     if leads && member.silence_ms.is_none_or(|ms| ms > SILENT_MS) {
         return (ServerState::Unreachable, silence(member));
     }
@@ -231,7 +232,7 @@ impl LogPosition {
         }
         let Some(member) = member.filter(|_| leads) else { return Self::default() };
         let index = status.last_log_index.zip(member.lag_entries).map(|(last, lag)| last.saturating_sub(lag));
-        // Whoever answers a leader is in its term.
+        // A member that answers the leader is in the leader's term.
         let answers = member.silence_ms.is_some_and(|ms| ms <= SILENT_MS);
         Self { term: answers.then_some(status.term), index, lag: member.lag_entries }
     }

@@ -18,12 +18,11 @@ use crate::operations::OperationError;
 
 /// Characters of the public part of an enrolment token.
 const ID_LENGTH: usize = 8;
-/// Lifetime of an enrolment token where none was said: a working day and a night shift.
+/// The default lifetime of an enrolment token: a working day and a night shift.
 const TTL_DEFAULT_MS: u64 = 24 * 3600 * 1000;
-/// Longest lifetime of an enrolment token: one that is forgotten must end some day.
+/// The longest lifetime of an enrolment token, so that a forgotten one expires some day.
 const TTL_MAX_MS: u64 = 365 * 24 * 3600 * 1000;
-/// Lifetime of a server token where none was said: it is made when the server is about to be set
-/// up.
+/// The default lifetime of a server token, which is made just before the server is set up.
 const SERVER_TTL_DEFAULT_MS: u64 = 3600 * 1000;
 /// Longest lifetime of a server token: a week, for machines that are still on their way.
 const SERVER_TTL_MAX_MS: u64 = 7 * 24 * 3600 * 1000;
@@ -113,7 +112,7 @@ pub fn enrolment(state: &State, token: &EnrolmentToken, now_ms: u64) -> Wire {
     let used = u32::try_from(token.used_by.len()).unwrap_or(u32::MAX);
     Wire {
         id: token.id.to_string(),
-        // One whose cluster is gone is revoked, and says which it was.
+        // If its cluster was deleted, the token is revoked and shows that cluster's id.
         cluster: spec.map_or_else(|| token.cluster.to_string(), |spec| spec.name.clone()),
         pool: token.pool.clone(),
         role: role.map(|role| role.to_string()).unwrap_or_default(),
@@ -168,7 +167,7 @@ pub fn bootstrap(state: &State, token: &BootstrapToken, now_ms: u64) -> Wire {
         role: role_of(token, node).map(|role| role.to_string()).unwrap_or_default(),
         node_name: name.map(ToString::to_string).unwrap_or_default(),
         created: timestamp(token.created_ms),
-        // It lives from the moment at which the cluster knows it.
+        // Its lifetime starts only when it is created in the cluster.
         expires: if token.state == BootstrapTokenState::Minted { None } else { timestamp(token.expires_ms) },
         uses_left: 0,
         uses: 0,
@@ -180,7 +179,7 @@ pub fn bootstrap(state: &State, token: &BootstrapToken, now_ms: u64) -> Wire {
     }
 }
 
-/// What the cluster itself has of it, as far as a link has seen.
+/// The token's state in the cluster itself, as far as the link has seen it.
 fn in_cluster(cluster: Option<&Cluster>, token: &BootstrapToken, now_ms: u64) -> &'static str {
     let link = cluster.filter(|cluster| !cluster.secrets_by_custodian()).and_then(|cluster| cluster.link.as_ref());
     match (token.differs, link.map(|link| link.condition)) {
@@ -190,8 +189,8 @@ fn in_cluster(cluster: Option<&Cluster>, token: &BootstrapToken, now_ms: u64) ->
         (Some(TokenDifference::Unreadable), _) => "unreadable",
         (Some(TokenDifference::LeftOver) | None, Some(LinkCondition::Connected)) => match token.state {
             BootstrapTokenState::Minted => "not yet",
-            // What has run out is deleted by the cluster at that moment, and seen to be gone at the
-            // next look.
+            // The cluster deletes an expired token at once, but that is seen only at the next
+            // check.
             BootstrapTokenState::Present if !token.is_live(now_ms) => "ending",
             BootstrapTokenState::Present => "there",
             BootstrapTokenState::Ending => "ending",
@@ -210,7 +209,7 @@ fn role_of(token: &BootstrapToken, node: Option<&Node>) -> Option<Role> {
     }
 }
 
-/// A token that has not begun to live has no end yet.
+/// The token's state as a word. A token that is not in the cluster yet has no expiry.
 fn bootstrap_state(token: &BootstrapToken, now_ms: u64) -> TokenState {
     let expired = token.expires_ms != 0 && now_ms >= token.expires_ms;
     match token.state {

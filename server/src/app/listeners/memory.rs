@@ -1,6 +1,6 @@
-//! What the limits of all listeners add up to. `tests/tests/floods.rs` holds the sum against the
-//! ceiling of the unit and of the StatefulSet, and the figure for an unknown machine against a
-//! server that runs.
+//! The memory that all listeners use at their limits. `tests/tests/floods.rs` compares the sum with
+//! the memory limits of the systemd unit and the StatefulSet, and the figure for an unknown machine
+//! with a running server.
 //!
 //! Absent on purpose: the kernel's buffers of sockets, and the worst that operators and other
 //! servers can do.
@@ -24,14 +24,14 @@ use crate::{
 const KIB: usize = 1024;
 /// A socket and its task.
 const SOCKET: usize = 8 * KIB;
-/// A connection at rest, with TLS, HTTP and a call: docs/performance.md.
+/// An idle connection with TLS, HTTP and one open call; see docs/performance.md.
 const AT_REST: usize = 40 * KIB;
-/// What rustls keeps of one unfinished message of a handshake, and of what the other end does not
+/// What rustls buffers of an incomplete handshake message, or of output that the peer does not
 /// read.
 const TLS_BUFFER: usize = 64 * KIB;
 /// An unfinished record of TLS, or frame of HTTP/2.
 const FRAME: usize = 16 * KIB;
-/// Nodes that do their worst at the same time.
+/// How many nodes are assumed to be hostile at the same time.
 const HOSTILE_NODES: usize = 10;
 
 /// Bytes of a connection to the enrolment port that has every buffer full.

@@ -26,8 +26,9 @@ pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Option<Planned> {
     Some(Planned::propose(Instruct { node: node.id.clone(), steps, token: None }))
 }
 
-/// The node that owns the endpoint's address, waited for if the cluster
-/// file says that there is one; else the lowest id.
+/// The first control plane. If the cluster file names a node with the endpoint's address, it is
+/// that node, and it is waited for. Otherwise a node that claims that address, or else the lowest
+/// id.
 fn candidate<'a>(view: View<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
     let ready = || view.state.nodes_of(&cluster.id).filter(|node| is_control_plane(node) && node.may_begin());
     let named =

@@ -1,5 +1,5 @@
-//! Tokens and instructions for nodes that wait to join a cluster that is up. All at once: only etcd
-//! is serial.
+//! Tokens and instructions for nodes that wait to join a running cluster. They all join in
+//! parallel; only the etcd step is one at a time.
 
 use muster_state::{
     command::Instruct,
@@ -51,7 +51,8 @@ fn next(view: View<'_>, cluster: &Cluster, node: &Node) -> Option<Planned> {
     Some(Planned::propose(Instruct { node: node.id.clone(), steps, token: Some(token.id.clone()) }))
 }
 
-/// `kubeadm-certs` can still be read when the node gets there, or it needs none.
+/// Whether `kubeadm-certs` will still be there when the node reads it, or the node does not need
+/// it.
 pub(super) fn certificates_are_there(view: View<'_>, cluster: &Cluster, node: &Node) -> bool {
     let direct = node
         .placement()
@@ -60,8 +61,8 @@ pub(super) fn certificates_are_there(view: View<'_>, cluster: &Cluster, node: &N
     direct || cluster.has_certificates(view.now_ms)
 }
 
-/// Whether the machine's own kubeadm can run the phase alone, as it says itself, and does something
-/// in it.
+/// Whether the machine's kubeadm can run the etcd phase alone, and the feature gate for it is not
+/// off.
 fn joins_etcd_alone(cluster: &Cluster, node: &Node) -> bool {
     let has_phase = |report: &Preflight| report.join_phases.iter().any(|phase| phase == ETCD_PHASE);
     node.preflight.as_ref().is_some_and(has_phase) && cluster.spec.kubeadm.feature_gate(ETCD_PHASE_GATE) != Some(false)

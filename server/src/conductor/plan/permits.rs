@@ -1,5 +1,5 @@
-//! Passes the `etcd-join` permit on, and asks for evidence where a holder failed: of the leader's
-//! own look at etcd, which needs no asking, or else of a custodian.
+//! Passes the `etcd-join` permit on. If a holder failed, evidence is needed first: from the
+//! leader's own view of etcd, or else from a custodian.
 
 use muster_state::{
     NodeId,
@@ -36,7 +36,7 @@ pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Option<Planned> {
     }
 }
 
-/// What the holder left behind, which keeps the permit.
+/// The command to remove a learner that the holder left behind and that blocks the permit.
 fn drop_learner(cluster: &Cluster, permit: &Permit) -> Option<DropEtcdLearner> {
     let left = &left_behind(cluster, permit)?.member;
     let peer_url = left.peer_urls.first()?.clone();
@@ -60,13 +60,13 @@ fn grant(cluster: &Cluster, node: &Node) -> Planned {
     Planned::propose(GrantPermit { cluster: cluster.id.clone(), kind: PermitKind::EtcdJoin, node: node.id.clone() })
 }
 
-/// Etcd can't be joined by it now.
+/// Whether something keeps the node from joining etcd now.
 fn waits(view: View<'_>, cluster: &Cluster, node: &Node) -> bool {
     view.state.etcd_hindrance(&cluster.id, node).is_some()
 }
 
-/// Whoever is where the last holder was, which may have left a learner in etcd; then whoever waited
-/// longest, of those that can go on; the lower id of two.
+/// The next holder, among the nodes that can proceed. First a node at the last holder's address,
+/// since that holder may have left a learner in etcd. Then the longest waiting, then the lowest id.
 fn next<'a>(view: View<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
     let is_next =
         |node: &&Node| node.locked.is_none() && node.is_proven() && wants(node) && !waits(view, cluster, node);

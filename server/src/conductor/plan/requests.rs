@@ -8,15 +8,16 @@ use muster_state::{
 
 use super::View;
 
-/// While nodes join: kubelets wait for the answer.
+/// The polling interval while nodes join: their kubelets wait for the answer.
 const JOINING_MS: u64 = 2_000;
-/// While kubelets may ask for the certificates of their servers, or a printed join line may be
-/// used.
+/// The polling interval while kubelets may request serving certificates, or a printed join line may
+/// be used.
 const EXPECTING_MS: u64 = 10_000;
-/// While nobody joins, for renewals: a kubelet waits for a quarter of an hour, and asks again.
+/// The polling interval while nobody joins, for renewals. A kubelet waits a quarter of an hour,
+/// then asks again.
 const IDLE_MS: u64 = 120_000;
-/// A Node that is not Ready after this is not waited for more eagerly than any other: it may lack a
-/// network for ever.
+/// A Node that is not Ready after this time no longer causes faster polling: it may lack a network
+/// for ever.
 const COMING_UP_MS: u64 = 15 * 60_000;
 
 pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Option<Task> {
@@ -51,12 +52,14 @@ fn look_is_due(view: View<'_>, cluster: &Cluster) -> bool {
     view.now_ms >= requests.looked_ms.saturating_add(pause)
 }
 
-/// Not while it waits for a permit or a person: that may last for ever.
+/// Whether a join step is running. Waiting for a permit or a person does not count: that may last
+/// for ever.
 fn runs_its_join(node: &Node) -> bool {
     node.current_step().is_some_and(|step| step.kind.ends_join() && step.state == JobState::Running)
 }
 
-/// Its kubelet runs, and asks for the certificate of its server within moments of its registration.
+/// Whether the node has just joined. Its kubelet requests a serving certificate soon after it
+/// registers.
 fn is_coming_up(view: View<'_>, node: &Node) -> bool {
     let within_ms = match node.phase {
         Phase::WaitingForNodeReady => COMING_UP_MS,
@@ -74,7 +77,7 @@ fn a_line_is_held(view: View<'_>, cluster: &Cluster) -> bool {
 
 fn a_line_works(view: View<'_>, cluster: &Cluster) -> bool {
     let mut tokens = view.state.bootstrap_tokens.values().filter(|token| token.cluster == cluster.id);
-    // That of `kubeadm init` is not printed.
+    // The token of `kubeadm init` is never printed.
     let is_printed =
         |token: &BootstrapToken| token.purpose.line_role().is_some() && cluster.first_token.as_ref() != Some(&token.id);
     tokens.any(|token| is_printed(token) && token.is_live(view.now_ms))

@@ -13,13 +13,13 @@ use muster_state::{
 
 use super::{Planned, View, requests};
 
-/// After so long without its agent, what a custodian had to do goes to another. An agent that is
-/// started again is back within seconds.
+/// After its agent has been away this long, a custodian's tasks go to another. A restarted agent is
+/// back within seconds.
 const AWAY_MS: u64 = 15_000;
 
-/// At most one task of each kind is open for a custodian. It does them one after the other, and
-/// each change of its instruction brings it all of them again: with ten thousand machines, one task
-/// for each token would be too many. What comes up meanwhile goes into the next.
+/// Plans at most one open task of each kind for a custodian. It runs them one after another, and
+/// every change of its instruction resends all of them. So one task per token would be too many
+/// with ten thousand machines. New work goes into the next task.
 pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Vec<Planned> {
     let Some(custodian) = custodian(view, cluster) else { return Vec::new() };
     // Collected once: with ten thousand tokens, a search through all tasks for each of them takes
@@ -52,7 +52,7 @@ pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Vec<Planned> {
     opened.chain(left_alone(view, cluster, &custodian.id).map(give_up)).collect()
 }
 
-/// What others had to do whose agents are away, while `custodian` is there.
+/// The open tasks of other custodians whose agents are away.
 fn left_alone<'a>(view: View<'a>, cluster: &'a Cluster, custodian: &'a NodeId) -> impl Iterator<Item = &'a Job> {
     let is_away = move |id: &NodeId| {
         let node = view.state.nodes.get(id).filter(|node| node.attached.is_none() && !view.attached.contains(id));
@@ -62,7 +62,7 @@ fn left_alone<'a>(view: View<'a>, cluster: &'a Cluster, custodian: &'a NodeId) -
     jobs.filter(move |job| job.is_open() && job.node != *custodian && is_away(&job.node))
 }
 
-/// A task that has failed is planned anew.
+/// Fails the task, so that it is planned again.
 fn give_up(job: &Job) -> Planned {
     let (cause, message) = (Cause::TimedOut.to_string(), "its custodian's agent is away".into());
     Planned::propose(Report::new(job.node.clone(), job.id.clone(), JobOutcome::Failed { cause, message, clean: true }))
@@ -74,8 +74,8 @@ pub(super) fn custodian<'a>(view: View<'a>, cluster: &'a Cluster) -> Option<&'a 
     view.state.custodian_among(&cluster.id, |node| view.attached.contains(&node.id))
 }
 
-/// Those that are there and would run out before their node is through: applied again, with a later
-/// end.
+/// The tokens that would expire before their node has joined. They are applied again with a later
+/// expiry.
 fn to_renew<'a>(view: View<'a>, cluster: &'a Cluster) -> impl Iterator<Item = &'a TokenId> + use<'a> {
     let is_there = move |node: &Node| view.attached.contains(&node.id);
     view.state.tokens_to_renew(&cluster.id, view.now_ms, is_there)

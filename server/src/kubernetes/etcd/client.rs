@@ -1,5 +1,5 @@
-//! Asks a cluster's etcd, over its own API: who its members are and how each is, and takes one out.
-//! Every call has an end.
+//! A client for etcd's own API: lists members, checks their health, and removes one. Every call has
+//! a timeout.
 
 use std::{
     collections::BTreeMap,
@@ -30,24 +30,24 @@ use tonic::{
 
 use crate::kubernetes::transport::{self, Target};
 
-/// One member may take this long to let us in, TLS included.
+/// Timeout for connecting to one member, including TLS.
 const CONNECT_WITHIN: Duration = Duration::from_secs(3);
-/// And this long for an answer: etcd itself gives up on a vote after some seconds.
+/// Timeout for a response. etcd itself gives up on a quorum after a few seconds.
 const ANSWER_WITHIN: Duration = Duration::from_secs(4);
-/// A member that is busy for a moment is not sick: it is asked again after this.
+/// A failed health check is repeated after this delay, since the member may just have been busy.
 const SECOND_LOOK_AFTER: Duration = Duration::from_millis(500);
 /// A list of 64 members with long names has a tenth of this.
 const ANSWER_BYTES_MAX: usize = 256 * 1024;
 /// Client URLs of one member that are tried.
 const URLS_TRIED: usize = 2;
 
-/// Why etcd did not do, or say, what was asked.
+/// Why a request to etcd failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum EtcdError {
-    /// No address gave an answer that counts; another try may.
+    /// No address gave a usable response. A retry may succeed.
     #[error("{0}")]
     Unreachable(String),
-    /// Etcd has said no, and will again.
+    /// etcd refused the request. A retry will not help.
     #[error("{0}")]
     Refused(String),
 }
@@ -60,7 +60,7 @@ struct Inner {
     /// Which target answered last.
     good: AtomicUsize,
     tls: TlsConnector,
-    /// Connections that stand. Held for a map operation, never over an await.
+    /// Open connections. Locked only for a map operation, never across an await.
     lines: Mutex<BTreeMap<Target, Channel>>,
 }
 
@@ -72,7 +72,7 @@ impl Client {
         Some(Self(Arc::new(Inner { targets, good: AtomicUsize::new(0), tls, lines: Mutex::default() })))
     }
 
-    /// All members as a majority of etcd lists them, and how each is.
+    /// Lists the members with a linearizable read, and checks the health of each.
     pub(super) async fn look(&self) -> Result<Vec<WatchedMember>, EtcdError> {
         let members = self.0.list().await?;
         let mut looks = JoinSet::new();
@@ -86,7 +86,8 @@ impl Client {
         Ok(looks.join_all().await)
     }
 
-    /// Takes a member out; one that is not there is out already. By the member that answered last.
+    /// Removes a member, through the target that answered last. An unknown member counts as
+    /// removed.
     pub(super) async fn remove(&self, id: &str) -> Result<(), EtcdError> {
         let inner = &self.0;
         let id = u64::from_str_radix(id, 16).map_err(|_| EtcdError::Refused(format!("{id:?} is no member's id")))?;
@@ -103,7 +104,8 @@ impl Client {
     }
 }
 
-/// What an answer to a removal means. Etcd says Unavailable while a voter is away, which may pass.
+/// Classifies the error of a removal. etcd returns Unavailable while a voter is down, which may be
+/// temporary.
 fn of_removal(status: &Status) -> Result<(), EtcdError> {
     let text = limits::clip(status.message());
     match status.code() {
@@ -150,7 +152,7 @@ impl Inner {
                 client.member_list(request).await
             };
             match self.ask(target, asked).await {
-                // Before any of them is dialled: each costs tasks and connections.
+                // Check the count before dialling any member: each costs a task and a connection.
                 Ok(answer) if answer.members.len() > limits::ETCD_MEMBERS_MAX => {
                     let (listed, max) = (answer.members.len(), limits::ETCD_MEMBERS_MAX);
                     let why = format!("it lists {listed} members, more than {max}, which no etcd has");
@@ -211,8 +213,8 @@ impl Inner {
         false
     }
 
-    /// One call over the line to a target, which is made if there is none, and given up if it did
-    /// not carry an answer.
+    /// Makes one call to a target. It connects if necessary, and drops the connection if the call
+    /// fails.
     async fn ask<A>(
         &self,
         target: &Target,
@@ -237,15 +239,15 @@ impl Inner {
     }
 }
 
-/// Before 3.5 etcd has no linearizable list: a member answers with what it knows itself, which is
-/// no evidence.
+/// Whether this etcd version lists members linearizably. Before 3.5 a member returns only its own
+/// view, which proves nothing.
 fn lists_by_majority(version: &str) -> bool {
     let mut numbers = version.split('.').map(str::parse::<u32>);
     matches!((numbers.next(), numbers.next()), (Some(Ok(major)), Some(Ok(minor))) if (major, minor) >= (3, 5))
 }
 
-/// It is the one that is meant (another may have come to its address), it follows somebody, and
-/// nothing is wrong with it.
+/// Whether the status is from the expected member (another may have taken its address), which has a
+/// leader and reports no errors.
 fn is_well(status: &StatusResponse, id: u64) -> bool {
     let is_it = status.header.as_ref().is_some_and(|header| header.member_id == id);
     is_it && status.leader != 0 && status.errors.is_empty()
@@ -260,14 +262,14 @@ fn render(member: Member) -> EtcdMember {
     }
 }
 
-/// Where a URL of a member leads.
+/// The host and port of a member's https URL.
 pub(super) fn target(url: &str) -> Option<Target> {
     let url: Uri = url.parse().ok().filter(|url: &Uri| url.scheme_str() == Some("https"))?;
     let host = url.host()?.trim_start_matches('[').trim_end_matches(']').to_owned();
     Some(Target { host, port: url.port_u16()? })
 }
 
-/// A line to one member, certified by etcd's authority for that address.
+/// Connects to one member, which must present a certificate from etcd's CA for that address.
 pub(super) async fn connect(tls: &TlsConnector, target: &Target) -> Result<Channel, String> {
     let reached = timeout(CONNECT_WITHIN, transport::reach(tls, target)).await;
     let stream = reached.map_err(|_| "no answer in time".to_owned())?.map_err(|err| err.message)?;

@@ -1,4 +1,4 @@
-//! What does not follow a changed cluster file, in sentences for whoever applies it.
+//! Notes for the operator on tokens and nodes that a changed cluster file does not update.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ fn listed(mut names: Vec<String>) -> String {
     if more == 0 { names.join(", ") } else { format!("{} and {more} more", names.join(", ")) }
 }
 
-/// Live tokens of pools that go.
+/// A note on the live tokens of pools that are being removed.
 pub(super) fn tokens(state: &State, cluster: &Cluster, new: &ClusterSpec, now_ms: u64) -> Option<String> {
     let goes = |pool: &str| cluster.spec.pool(pool).is_some() && new.pool(pool).is_none();
     let tokens = state.enrolment_tokens.values().filter(|token| token.cluster == cluster.id && goes(&token.pool));
@@ -25,8 +25,8 @@ pub(super) fn tokens(state: &State, cluster: &Cluster, new: &ClusterSpec, now_ms
     (!live.is_empty()).then(|| format!("live tokens lose their pool, and let no machine in any more: {}", listed(live)))
 }
 
-/// Nodes that are not as the file says, one sentence for each reason. A node keeps the place that
-/// it was let in for.
+/// Notes on nodes that do not match the file, one per reason. A node keeps the pool and name that
+/// it was admitted with.
 pub(super) fn nodes(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Vec<String> {
     let (was_named, is_named) = (named(&cluster.spec), named(new));
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();

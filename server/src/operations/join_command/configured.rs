@@ -1,6 +1,7 @@
-//! Lines for a node that the cluster file says more of than a flag can carry, and lines for a
-//! cluster whose first control plane is not up yet: its authority and the token are made already,
-//! so a machine that runs such a line early waits, and joins when the cluster comes.
+//! Join lines that carry a whole configuration. They are used for a node with settings that have no
+//! kubeadm flag, and for a cluster whose first control plane is not up yet. That cluster's CA and
+//! the token already exist, so a machine can run the line early and joins when the cluster comes
+//! up.
 
 use std::time::Duration;
 
@@ -20,10 +21,11 @@ use crate::operations::{
     payload::{NodeSettings, open_certificate_key, open_token},
 };
 
-/// How long a machine looks for the cluster. kubeadm's own five minutes are for one that is there.
+/// The discovery timeout of a line that waits. kubeadm's default of five minutes assumes a running
+/// cluster.
 const WAITS_FOR: Duration = Duration::from_secs(24 * 3600);
 
-/// What stands in the way of a line that waits.
+/// Checks that a line can wait for its cluster.
 pub(super) fn check(cluster: &Cluster, order: &JoinCommandOrder) -> Result<(), OperationError> {
     let why = if order.node_name.is_none() {
         "a line that waits for it is for one node: name it with --node-name"
@@ -48,7 +50,7 @@ fn place<'a>(cluster: &'a Cluster, record: &'a BootstrapToken) -> Option<(NodeSe
     Some((NodeSettings { spec, pool, name, machine: None }, role))
 }
 
-/// Whether the cluster file says more of the node than its name.
+/// Whether the cluster file has settings for this node beyond its name.
 pub(super) fn is_needed(cluster: &Cluster, record: &BootstrapToken) -> bool {
     place(cluster, record).is_some_and(|(place, _)| {
         let node = place.node_inputs();
@@ -56,8 +58,8 @@ pub(super) fn is_needed(cluster: &Cluster, record: &BootstrapToken) -> bool {
     })
 }
 
-/// The line. Before the cluster is up it has a time limit as well, for which kubeadm has no flag
-/// either.
+/// Renders the line. Before the cluster is up it also sets the discovery timeout, which has no
+/// kubeadm flag.
 pub(super) fn render(
     server: &Server,
     cluster: &Cluster,

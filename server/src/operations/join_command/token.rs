@@ -13,8 +13,8 @@ use tokio::time::timeout;
 use super::cluster as cluster_of;
 use crate::operations::{OperationError, Server, mint_token};
 
-/// How long a custodian or a link may take to make the token known: a second, and a busy API server
-/// some more. The bootstrap signer takes a fraction of one.
+/// How long a custodian or link may take to create the token in the cluster. It normally takes a
+/// second, including the signature; a busy API server takes longer.
 const KNOWN_WITHIN: Duration = Duration::from_secs(25);
 
 /// Tokens of lines for the same node that work, or will.
@@ -27,17 +27,17 @@ pub(super) fn lines_for(server: &Server, cluster: &ClusterId, purpose: &Purpose)
     server.ledger.read(ids)
 }
 
-/// Takes a live token of that kind that nobody has used, or mints one and waits until the cluster
-/// knows it and, where it is linked and the cluster is discovered with it, has signed it. One that
-/// is not known in time is taken back: nobody waits for it any more.
+/// Reuses a live, unused token of that purpose, or mints one. Waits until it exists in the cluster
+/// and, for token discovery in a linked cluster, is signed. A new token that is not ready in time
+/// is revoked.
 pub(super) async fn known_token(
     server: &Server,
     cluster: &Cluster,
     purpose: Purpose,
     ttl_ms: u64,
 ) -> Result<TokenId, OperationError> {
-    // A line that is printed again a moment later is the same one: the first may be pasted
-    // somewhere already.
+    // Printing a line again soon after gives the same token, because the first line may already be
+    // in use.
     let until_ms = server.ledger.now_ms().saturating_add(ttl_ms / 2);
     let is_for_control_plane = purpose.line_role() == Some(Role::ControlPlane);
     let is_known = |token: &Record| token.state == BootstrapTokenState::Present && token.expires_ms >= until_ms;
@@ -96,7 +96,7 @@ async fn certificates(server: &Server, cluster: &Cluster) -> Result<(), Operatio
     })
 }
 
-/// Somebody can make a token known to the cluster now: the link, or a custodian.
+/// Checks that the link or a custodian can create a token in the cluster now.
 fn check_way(server: &Server, cluster: &Cluster) -> Result<(), OperationError> {
     let name = &cluster.spec.name;
     if !cluster.secrets_by_custodian() {
@@ -121,7 +121,7 @@ fn check_way(server: &Server, cluster: &Cluster) -> Result<(), OperationError> {
     }
 }
 
-/// The longest-lived token for this that nobody has used and that is as good as wanted.
+/// The unused token of this purpose that satisfies `is_good` and expires last.
 fn unused(
     server: &Server,
     cluster: &ClusterId,

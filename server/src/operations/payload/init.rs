@@ -14,8 +14,8 @@ use super::{File, Payload, Records, open_certificate_key, open_token, pki_files}
 use crate::operations::Server;
 
 const CONFIG: &str = "init.yaml";
-/// The leader uploads kubeadm-certs through its link, and only while somebody needs it. The second
-/// phase depends on the first: kubeadm refuses to skip one without the other.
+/// The phases skipped in a linked cluster, where the leader uploads kubeadm-certs only while it is
+/// needed. kubeadm refuses to skip the first phase without the second.
 const LINKED_SKIPS: [&str; 2] = ["upload-certs", "show-join-command"];
 
 pub(super) fn render(server: &Server, records: &Records) -> anyhow::Result<Payload> {

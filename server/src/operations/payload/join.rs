@@ -17,7 +17,7 @@ use crate::operations::Server;
 
 const CONFIG: &str = "join.yaml";
 const DISCOVERY: &str = "discovery.conf";
-/// A control plane's own way to the API, from the first step of its join on.
+/// A control plane's own kubeconfig, which exists after the first step of its join.
 const ADMIN: &str = "/etc/kubernetes/admin.conf";
 
 pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyhow::Result<Payload> {
@@ -31,8 +31,8 @@ pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyho
     let mut scrub = vec![Zeroizing::new(token.expose_secret().to_owned())];
     let mut files = Vec::new();
     let found = match kind {
-        // Its own credentials are better than a token that may be gone by now: with
-        // `csrApproval: strict` it is.
+        // Use the node's own credentials, because the token may be gone by now. With
+        // `csrApproval: strict` it always is.
         JobKind::JoinEtcd | JobKind::JoinFinish => {
             DiscoveryInputs { way: Discovery::File { path: ADMIN.into() }, tls_token: None }
         }
@@ -70,13 +70,13 @@ pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyho
     Ok(Payload { files, config_path, scrub, ..Payload::default() })
 }
 
-/// How kubeadm finds the cluster, and what its kubelet shows there at first.
+/// The discovery method, and the token for the kubelet's TLS bootstrap.
 struct DiscoveryInputs {
     way: Discovery,
     tls_token: Option<BootstrapToken>,
 }
 
-/// As the pool says, with the token.
+/// Discovery with the bootstrap token, by the method that the pool specifies.
 fn by_token(
     pool: &Pool,
     ca: &CaCertificate,

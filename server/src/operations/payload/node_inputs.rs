@@ -60,9 +60,10 @@ impl NodeSettings<'_> {
         }
     }
 
-    /// Where its API server listens: the operator's word first, then the machine's first address,
-    /// in the family of the first service subnet where it has one: the API server wants both to be
-    /// of one family. Without either, kubeadm takes the address of the default route.
+    /// Where its API server listens. The addresses in the cluster file take precedence over those
+    /// that the machine reports. The first one in the family of the first service subnet is
+    /// preferred, because the API server requires the same family. Without any address, kubeadm
+    /// uses that of the default route.
     pub(in crate::operations) fn local_api(&self) -> LocalApi {
         let is_ipv6 = subnets::of_services(self.spec).split(',').next().is_some_and(|first| first.contains(':'));
         let named: Vec<IpAddr> = self.named().into_iter().flat_map(NamedNode::addresses).collect();
@@ -77,8 +78,8 @@ impl NodeSettings<'_> {
         self.spec.named_node(self.name).map(|(_, node)| node)
     }
 
-    /// The operator's word for the node, then for its pool. By the node's id and not by its
-    /// hardware's: makers give one UUID to many boards.
+    /// The node's `providerID`: as set for the node, or else as its pool says. Muster's own uses
+    /// the node's id, not the hardware UUID, which vendors sometimes reuse.
     fn provider_id(&self) -> Option<String> {
         if let Some(named) = self.named().filter(|named| !named.provider_id.is_empty()) {
             return Some(named.provider_id.clone());
@@ -92,7 +93,7 @@ impl NodeSettings<'_> {
     }
 }
 
-/// What kubeadm would do, unless the pool says more.
+/// The pool's taints in addition to kubeadm's default ones.
 fn taints(pool: Option<&Pool>) -> Taints {
     let Some(pool) = pool.filter(|pool| !pool.taints.is_empty()) else { return Taints::Default };
     let kubeadms = (pool.role == Role::ControlPlane).then(Taint::of_control_planes);

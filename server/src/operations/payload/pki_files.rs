@@ -21,9 +21,8 @@ pub(super) fn render(server: &Server, cluster: &Cluster) -> anyhow::Result<Vec<F
         transient: false,
     };
     let public = |text: &str| Zeroizing::new(text.as_bytes().to_vec());
-    // An etcd outside of the cluster has an authority of its own. Its certificate came with the PKI
-    // of a cluster that was brought in, or is on the machine, often under the very name of what
-    // Muster has made.
+    // An external etcd has its own CA. That certificate was either imported with the PKI, or is
+    // already on the machine, often under the same file name as the one that Muster generated.
     let is_external = etcd_topology(&cluster.spec.kubeadm) == EtcdTopology::External;
     let is_brought = cluster.keys.contains_key(file::ETCD_CLIENT_KEY);
     let is_wanted = |name: &str| match name {

@@ -35,9 +35,9 @@ pub(super) fn render(server: &Server, records: &Records, task: &Task) -> anyhow:
     }
 }
 
-/// RBAC of Muster's own bootstrap groups, and where the cluster is linked, of the leader's link.
-/// Where Muster does not approve, the cluster itself approves the client certificates of these
-/// groups; such a token may then claim any node name. Where it does, the cluster approves none.
+/// The RBAC for Muster's bootstrap groups and, in a linked cluster, for the leader's link. With
+/// automatic approval, the cluster approves these groups' client certificates, so a token may claim
+/// any node name. If Muster approves, kubeadm's automatic approvals are deleted.
 pub(super) fn custodian(records: &Records) -> anyhow::Result<Payload> {
     let (spec, mut items) = (&records.cluster.spec, Vec::new());
     let approval = match spec.csr_approval() {

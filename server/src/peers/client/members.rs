@@ -1,5 +1,5 @@
-//! Questions beside consensus: announcements of a start, a relay's to a voter, and those for an
-//! operator.
+//! Requests outside Raft: start announcements, a relay's requests to a voter, and requests on
+//! behalf of an operator.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,20 +17,21 @@ use crate::peers::logs::{LogAsk, LogPart, WAIT_MAX};
 use crate::peers::start_check::{Announcement, Start, StartAnswer};
 use crate::web::metrics::PeerCall;
 
-/// How long a process may take to say who it is; one that is up takes milliseconds, and another
-/// server waits for it to start.
+/// Timeout for confirming a start. A running process answers in milliseconds, and another server's
+/// start waits for this.
 const CONFIRM_WITHIN: Duration = Duration::from_secs(1);
-/// What an answer with lines takes beyond what it waits for them.
+/// Extra time for a log request, beyond the time that it may wait for lines.
 const LOG_WITHIN: Duration = Duration::from_secs(2);
 
-/// Some hundred KiB from a disk.
+/// Timeout for reading audit records: a few hundred KiB from disk.
 const AUDIT_WITHIN: Duration = Duration::from_secs(5);
 
-/// All of them fail with [`TransportError`] without an answer; an inner error is the answer.
+/// All these methods fail with [`TransportError`] if there is no response. An inner error is the
+/// other server's response.
 #[expect(clippy::missing_errors_doc, reason = "said once for all")]
 impl Client {
-    /// Says what this server remembers; the answer is whether it may take part, and if so, where
-    /// other members are reached.
+    /// Announces this server's start. The response says whether it may take part, and if so, the
+    /// addresses of other members.
     pub async fn announce_start(
         &self,
         to: ServerId,
@@ -47,8 +48,8 @@ impl Client {
         self.is_connection_to_voter(&(to, lane(PeerCall::AnnounceStart), at.address.clone()))
     }
 
-    /// Asks whether the process that is server `to` at `peer` is this start, whose listener for
-    /// peers is reached at `place`.
+    /// Asks whether the process running as server `to` at `peer` is this start. `place` is this
+    /// start's peer address.
     pub async fn confirm_start(
         &self,
         to: ServerId,
@@ -58,15 +59,15 @@ impl Client {
         self.ask((to, peer, CONFIRM_WITHIN), &Ask::ConfirmStart(start, place.clone()), Vec::new()).await
     }
 
-    /// Says which server of this fleet answers at an address that somebody wrote down; a sentence,
-    /// if none does.
+    /// Returns the id of the fleet's server at a configured address, or a message if none answers
+    /// there.
     pub async fn identify(&self, peer: &Peer) -> Result<ServerId, String> {
         let credentials = self.credentials().ok_or("this server has no certificate yet")?;
         dial::identify(peer, &credentials).await
     }
 
-    /// Asks a voter for what takes one. `A` is what the question's method of
-    /// [`Backend`](crate::peers::backend::Backend) gives.
+    /// Sends a request that only a voter can handle. `A` is the result type of the matching
+    /// [`Backend`](crate::peers::backend::Backend) method.
     pub async fn ask_voter<A: DeserializeOwned>(
         &self,
         to: ServerId,
@@ -88,7 +89,8 @@ impl Client {
         self.ask((to, peer, AUDIT_WITHIN), &Ask::Member(MemberAsk::ReadAudit(after)), Vec::new()).await
     }
 
-    /// Asks a leader how the group is doing; the inner error is who leads, if that one does not.
+    /// Asks the leader for the group's progress. If `to` does not lead, the inner error is the
+    /// leader that it knows.
     pub async fn progress(
         &self,
         to: ServerId,

@@ -110,8 +110,8 @@ impl<M: Machine> Transport<M> for Client {
 }
 
 impl Client {
-    /// Whether the server that answered this call showed a voter's certificate. If not, it is
-    /// called over a new connection next time, on which it may show another one.
+    /// Whether the server that answered this call presented a voter's certificate. If not, the
+    /// connection is dropped, so that the next one sees a new certificate if there is one.
     fn is_to_voter(&self, (to, peer): (ServerId, &Peer), call: PeerCall) -> bool {
         let key = (to, lane(call), self.inner.addresses.of(to, peer).address);
         let is_to_voter = self.is_connection_to_voter(&key);

@@ -13,16 +13,16 @@ use super::{Announcement, Refused, Start, StartAnswer};
 use crate::peers::client::Client;
 use crate::peers::raft_access::RaftAccess;
 
-/// How long one peer may take to answer. Before it does, it may look whether another process is
+/// Timeout for one peer's answer. The peer may first have to check whether another process runs as
 /// this server.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
-/// Before a peer that did not answer is asked again. A server that was down waits so long at most
-/// until those that started before it speak to it.
+/// Pause before asking a silent peer again. It limits how long a returning server waits to hear
+/// from those that started earlier.
 const PAUSE: Duration = Duration::from_millis(300);
-/// How long the others may still object once no more answers are needed. Whoever is up answers
+/// How long the other peers may still object once enough have accepted. A running peer answers
 /// within milliseconds.
 const OBJECTIONS_WITHIN: Duration = Duration::from_millis(500);
-/// How often a server that waits for an answer says so.
+/// How often a server logs that it is still waiting for an answer.
 const SAY_EVERY: Duration = Duration::from_secs(10);
 
 /// Announces this start to each peer until it has answered, and allows Raft's messages with those
@@ -31,11 +31,11 @@ pub struct Announcer<M: Machine> {
     context: Context<M>,
     /// The group, as the log had it at the start.
     members: BTreeMap<ServerId, Member>,
-    /// Whom a task asks, or has asked.
+    /// The peers for which a task was started.
     asked: BTreeSet<ServerId>,
     /// The tasks; each ends with its answer.
     answers: JoinSet<Result<AnnouncementOutcome, StartError>>,
-    /// Find out who is at the addresses that were written down. They end with this.
+    /// Tasks that identify the servers at the configured addresses. They are aborted on drop.
     searches: JoinSet<()>,
 }
 
@@ -51,12 +51,12 @@ struct Context<M: Machine> {
     failures: Arc<Mutex<BTreeMap<ServerId, String>>>,
 }
 
-/// What a task came to.
+/// The result of an announcement task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum AnnouncementOutcome {
     /// That peer accepts this start, or has left the group.
     Accepted(ServerId),
-    /// No other process is this server, as far as one can ask.
+    /// No other process was found running as this server.
     Alone,
 }
 
@@ -72,9 +72,9 @@ pub enum StartError {
 }
 
 impl<M: Machine> Announcer<M> {
-    /// Prepares the announcement to all members that this server's log knows, for server `id` whose
-    /// listener for peers is reached at `place`. No message of Raft's is exchanged with them until
-    /// they have answered.
+    /// Prepares the announcement to all members in this server's log. `id` and `place` are this
+    /// server's id and peer address. No Raft message is exchanged with a member until it has
+    /// answered.
     #[must_use]
     pub fn new(
         client: Client,
@@ -96,10 +96,10 @@ impl<M: Machine> Announcer<M> {
         }
     }
 
-    /// Returns, with Raft's messages allowed, when one other voter has answered: without any there
-    /// is no majority, so there is nothing to hurry for. Where no other server votes, this one is
-    /// the majority and waits for nobody. Those that are up get a moment to object in any case.
-    /// Propose nothing before.
+    /// Waits until one other voter has accepted this start, then allows Raft messages. Without
+    /// another voter there would be no majority anyway. A sole voter needs nobody's acceptance. In
+    /// both cases, running peers get a moment to object. Do not propose anything before this
+    /// returns.
     ///
     /// # Errors
     /// [`StartError`].
@@ -136,7 +136,7 @@ impl<M: Machine> Announcer<M> {
                     !needs_voter
                 }
             };
-            // Whoever has called since all were asked prevents it, and is asked now.
+            // `allow` fails if a new peer has called meanwhile. The next iteration asks it.
             if is_enough && self.context.access.allow(&self.asked) {
                 return Ok(());
             }
@@ -163,7 +163,8 @@ impl<M: Machine> Announcer<M> {
         }
     }
 
-    /// Whoever this server's log does not know came later, and may be a voter by now.
+    /// Whether the peer may be a voter. One that is not in this server's log joined later, and may
+    /// be.
     fn may_vote(&self, id: ServerId) -> bool {
         self.members.get(&id).is_none_or(|member| member.voter)
     }
@@ -185,11 +186,11 @@ impl<M: Machine> Announcer<M> {
     }
 }
 
-/// What a task came to.
+/// Unwraps the result of an announcement task.
 fn answer(
     ended: Result<Result<AnnouncementOutcome, StartError>, JoinError>,
 ) -> Result<AnnouncementOutcome, StartError> {
-    // Nobody aborts these tasks, so one that is gone has panicked, and so does this.
+    // These tasks are never aborted, so a `JoinError` is a panic. Propagate it.
     ended.unwrap_or_else(|gone| std::panic::resume_unwind(gone.into_panic()))
 }
 
@@ -246,8 +247,8 @@ impl<M: Machine> Context<M> {
         Ok(false)
     }
 
-    /// Whether this server must stop if the other refuses it. Whoever took a relay over must not
-    /// keep voters from starting: where others vote, they know all that a relay can know.
+    /// Whether a refusal from that peer stops this server. A relay's refusal counts only if there
+    /// are no other voters, so that a compromised relay cannot keep voters from starting.
     fn must_obey(&self, id: ServerId, at: &Peer) -> bool {
         !self.consensus.others_vote() || self.client.has_announced_to_voter(id, at)
     }
@@ -259,8 +260,8 @@ impl<M: Machine> Context<M> {
         Ok(Announcement { start: self.start, fresh, last_index, vote: Some(vote), knows: version::newest() })
     }
 
-    /// Asks where this server was last whether another process is there, and runs on the data of
-    /// which this one has a copy.
+    /// Checks whether another process runs as this server at its address in the log. If so, this
+    /// one runs on a copy of its data.
     async fn alone(self, logged: Peer) -> Result<AnnouncementOutcome, StartError> {
         match self.client.confirm_start(self.id, &logged, (self.start, &self.place)).await {
             Ok(false) => Err(Refused::Running { address: logged.address }.into()),
@@ -268,8 +269,8 @@ impl<M: Machine> Context<M> {
         }
     }
 
-    /// Finds out who is at an address. Whether that one may be spoken to is for its own answer to
-    /// say.
+    /// Identifies the server at an address and records the address as a hint. The announcement then
+    /// decides whether messages are exchanged.
     async fn search(self, place: Peer) {
         loop {
             match self.client.identify(&place).await {

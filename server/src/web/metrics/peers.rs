@@ -15,19 +15,19 @@ use super::{PEER_BYTES, PEER_FAILURES, PEER_ROUND_TRIP};
 pub enum PeerCall {
     /// Entries, or a heartbeat.
     Append,
-    /// A candidate's question.
+    /// A vote request.
     Vote,
     /// A piece of a snapshot.
     InstallSnapshot,
     /// Commands for the leader.
     Forward,
-    /// A question before a read.
+    /// A request for the read index.
     ReadIndex,
-    /// The word to stand for election.
+    /// A request to start an election.
     Campaign,
     /// What its clock shows.
     ReadClock,
-    /// The first words of a start.
+    /// The announcement of a start.
     AnnounceStart,
     /// Whether a process still runs before another takes its place.
     ConfirmStart,

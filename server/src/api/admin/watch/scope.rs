@@ -83,8 +83,8 @@ impl Scope {
         })
     }
 
-    /// One thing as it is now; `None` if it is gone or not asked for. One short read each: applying
-    /// waits for readers.
+    /// One thing as it is now; `None` if it is gone or not asked for. Each is one short read,
+    /// because readers block the state machine.
     pub(super) fn view(&self, kind: Kind, id: &str, (seen, stale): &Group) -> Option<Item> {
         let (server, ledger) = (&self.server, &self.server.ledger);
         match kind {
@@ -125,8 +125,8 @@ fn permit(state: &State, id: &str) -> Option<Item> {
     Some(Item::Permit(permit::render(state, state.clusters.get(&ClusterId::from(cluster))?, kind)))
 }
 
-/// Differs when a thing is to be sent again. Clocks and places in the log move all the time: they
-/// are no news by themselves.
+/// A digest that changes when a thing must be sent again. Clocks and log positions are left out:
+/// they change all the time.
 pub(super) fn digest(item: &Item) -> [u8; 32] {
     let steady =
         |server: &mut ServerView| (server.index, server.silence_ms, server.clock_offset_ms) = (None, None, None);

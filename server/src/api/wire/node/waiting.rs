@@ -7,8 +7,8 @@ use muster_state::{
     record::{Node, Standing, Suggestion},
 };
 
-/// Adds it to what is shown of every node. A record from a backup gets nothing: its machine enrols
-/// anew, and that entry is approved.
+/// Adds these details to a node's view. A record from a backup gets none: its machine enrols again,
+/// and that new entry is approved.
 pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
     let Standing::Pending { suggested, from, conflict } = &machine.standing else { return shown };
     let (twin, undoable, former) = (state.twin_of(machine), state.undoable(machine), state.returns_as(machine));
@@ -106,14 +106,15 @@ fn like_removed(state: &State, machine: &Node) -> Option<String> {
     Some(format!("a machine with its marks and another key was removed as {} ({})", was.label, was.reason))
 }
 
-/// Of a machine that has proved that the fleet's data was put back.
+/// The note for a machine that has proved a rollback of the fleet's data.
 fn forgotten(state: &State, machine: &Node, twin: Option<Twin<'_>>) -> Option<String> {
     let has_proved = state.rollback.as_ref().is_some_and(|rollback| rollback.keys.contains(&machine.identity.key));
     let lost = if twin.is_some() { "its present key" } else { "this node, which may be at work in its cluster" };
     has_proved.then(|| format!("the fleet's data has gone back in time and has forgotten {lost} (docs/operations.md)"))
 }
 
-/// Where an approval puts it, spelled out; capitals where the operator has to choose.
+/// The options that say where an approval puts the machine. Capitals mark what the operator must
+/// choose.
 fn destination(state: &State, to: Option<&Suggestion>) -> String {
     if let Some((to, cluster)) = to.and_then(|to| Some((to, state.clusters.get(&to.cluster)?))) {
         let name = to.name.as_ref().map(|name| format!(" --name {name}")).unwrap_or_default();
