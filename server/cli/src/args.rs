@@ -1,4 +1,4 @@
-//! What can be typed. Nothing here acts; every field is read by the command in `command`.
+//! The command-line arguments. Nothing here acts; the commands in `command` read these fields.
 
 mod audit;
 mod backup;
@@ -217,8 +217,8 @@ pub enum Command {
 }
 
 impl Command {
-    /// Whether `--stale` may go with it: it sends no secret, changes nothing in the fleet, and
-    /// prints nothing that is meant for machines.
+    /// Whether the command accepts `--stale`. It must send no secret, change nothing in the fleet,
+    /// and print nothing that is pasted on machines.
     pub(crate) fn may_ask_a_relay(&self) -> bool {
         matches!(
             self,

@@ -61,7 +61,8 @@ pub fn read(text: &str, file: &str) -> Result<ClusterSpec, Failure> {
         return Ok(spec);
     }
     let places = places::of(text);
-    // Any line may be the one with the secret, and pipelines keep what is printed.
+    // Do not show source lines: any of them may hold the secret, and CI pipelines keep their
+    // output.
     let has_secret = faults.0.iter().any(|fault| fault.problem == spec_secrets::PROBLEM);
     let source = if has_secret { fault::Source { text: "", file } } else { source };
     let all: Vec<String> =

@@ -70,7 +70,7 @@ pub(super) async fn run(
         Command::Context(command) => contexts::run(&command, &context::file(globals, environment)?, console),
         Command::Completion(args) => help::completion(&args, console),
         Command::Help(args) => help::run(&args, console),
-        // Before there is a fleet, there is one version to tell.
+        // Without a context, only the client's version is shown.
         Command::Version(args) if args.client || !context::is_there(globals, environment) => {
             status::client_version(console)
         }
@@ -83,8 +83,8 @@ pub(super) async fn run(
             let session = Session::accepting(accept, &context, globals.timeout)?;
             session.speak_by(console.words());
             console.detail(&format!("calling {}", session.server()));
-            // No certificate is taken from a relay, and none is asked for by who may just have been
-            // revoked.
+            // Do not renew through a relay, or after an operator command, which may have revoked
+            // the caller.
             let may_renew = accept == Accept::Voters && !matches!(command, Command::Operator(_));
             let outcome = match command {
                 Command::Operator(command) => operator::run(command, &context, &session, console).await,
@@ -93,7 +93,7 @@ pub(super) async fn run(
             if let Err(error) = context::learn(globals, environment, &session.told(), &session.url()) {
                 console.detail(&format!("the fleet's servers were not written down: {error}"));
             }
-            // After the command, which then waits for nobody because of it.
+            // Renew after the command, so that it is not delayed.
             if may_renew && outcome.is_ok() {
                 match session.next_pin() {
                     Some(pin) => follow_root(globals, environment, &context, (&session, pin), console).await,
@@ -105,8 +105,8 @@ pub(super) async fn run(
     }
 }
 
-/// The fleet has another root: the operator's certificate is to lead up to it before the old one is
-/// forgotten, and the context names it.
+/// Follows a root rotation: renews the operator's certificate under the new root, then saves the
+/// new pin in the context.
 async fn follow_root(
     globals: &Globals,
     environment: &Environment,
@@ -127,7 +127,7 @@ async fn follow_root(
     }
 }
 
-/// What can be refused without a server is refused without a context, too.
+/// Runs the checks that need no server, before a context is required.
 fn refuse_early(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Backup(args) => backup::refuse_early(args),

@@ -1,9 +1,9 @@
-//! Where words and data go: data to standard output, words to standard error, questions to whoever
-//! sits at a terminal.
+//! Input and output: data goes to standard output, messages to standard error, and questions to the
+//! terminal.
 //!
-//! Whatever a machine or a server said passes [`plain`] on its way to a terminal: a claimed host
-//! name must not be able to move the cursor over the fingerprint that an operator is about to
-//! compare.
+//! All text from a machine or a server passes through [`plain`] before it is printed. Otherwise a
+//! claimed host name could move the cursor and overwrite a fingerprint that an operator is
+//! comparing.
 
 mod age;
 mod message;
@@ -57,8 +57,7 @@ impl Console {
         Self {
             out: Box::new(std::io::stdout()),
             err: Words::new(std::io::stderr()),
-            // Not locked: what `serve` and `server join` read from it is read elsewhere in this
-            // process.
+            // Not locked: `serve` and `server join` read standard input elsewhere in this process.
             input: Box::new(BufReader::new(std::io::stdin())),
             read_hidden: |_| rpassword::read_password(),
             interactive: std::io::stdin().is_terminal(),
@@ -162,7 +161,7 @@ impl Console {
         self.err.warn(words);
     }
 
-    /// The way to people, for whoever has something to say between.
+    /// A handle on standard error, for other code that prints messages.
     pub(super) fn words(&self) -> Words {
         self.err.clone()
     }
@@ -174,7 +173,7 @@ impl Console {
         }
     }
 
-    /// A line that turns while something takes long; hidden where standard error is no terminal.
+    /// A spinner for a long operation. Hidden if standard error is not a terminal.
     pub(super) fn spinner(&self, words: &'static str) -> ProgressBar {
         let bar = self.progress_bar();
         bar.set_message(words);

@@ -62,14 +62,14 @@ impl Context {
         self.servers.iter().chain(learned).cloned().collect()
     }
 
-    /// Numbers of the servers that were removed from that fleet. One that was restored has the same
-    /// root, and gives some numbers again.
+    /// The ids of the servers removed from that fleet. The fleet id matters because a restored
+    /// fleet keeps its root and reuses server ids.
     pub(crate) fn removed_from(&self, fleet: &str) -> Vec<String> {
         let numbers = self.removed.iter().filter_map(|removed| removed.strip_prefix(fleet)?.strip_prefix('/'));
         numbers.map(str::to_owned).collect()
     }
 
-    /// With paths that count from the folder of the file `path`.
+    /// Resolves relative paths against the folder of the file `path`.
     fn in_file(self, path: &Path) -> Self {
         let folder = path.parent().unwrap_or(Path::new("."));
         Self { certificate: folder.join(&self.certificate), key: folder.join(&self.key), ..self }

@@ -1,12 +1,12 @@
-//! `muster dashboard`: the fleet in this terminal, or with `--web` as pages on this machine's
-//! loopback. Both speak to the servers with the operator's own certificate, so no browser meets the
-//! fleet's private authority, and the loss of a server changes nothing here. A server can serve the
-//! same pages: it brings a [`Gate`] of its own, and its operators' calls come from inside.
+//! `muster dashboard`: shows the fleet in this terminal, or with `--web` as pages on this machine's
+//! loopback. Both call the servers with the operator's own certificate, so browsers need not trust
+//! the fleet's CA, and the loss of one server does not matter. A server can serve the same pages,
+//! with its own [`Gate`] and in-process calls.
 //!
-//! Reading order: `board` is what is known of the fleet and who keeps it up to date; `machines` and
-//! `timeline` are what is made of it; `choices` is what an operator can choose from, and `actions`
-//! does it; `terminal` shows all of it there; `pages` renders, and works without scripts; `gate`
-//! says who may ask, and `sign_in` is the gate of the command.
+//! Reading order: `board` holds and updates the fleet's records; `machines` and `timeline` derive
+//! views from them; `choices` lists what an operator can choose, and `actions` carries it out;
+//! `terminal` is the terminal UI; `pages` renders HTML that works without scripts; `gate` controls
+//! access, and `sign_in` is the gate of this command.
 //!
 //! Absent on purpose: a state of its own. Whatever is shown or done is in the fleet, under the
 //! operator's name.
@@ -41,21 +41,20 @@ use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 use sign_in::SignIn;
 
-/// A fleet, and who calls it.
+/// Opens sessions to a fleet as one operator.
 pub struct Fleet {
     open: Box<dyn Fn() -> Result<Session, Failure>>,
     learn: Box<dyn Fn(&Session)>,
 }
 
 impl Fleet {
-    /// Called by the sessions that `open` gives, each for a few calls.
+    /// Uses the sessions that `open` returns. Each is used for a few calls.
     pub fn called_by(open: impl Fn() -> Result<Session, Failure> + 'static) -> Self {
         Self { open: Box::new(open), learn: Box::new(|_| {}) }
     }
 
-    /// The fleet of the context, with what that says by now: certificates are renewed and servers
-    /// come and go while somebody looks. The servers that are named are written down, so that the
-    /// loss of those that are known now changes nothing.
+    /// Uses the current context. It is read again for each session, because certificates are
+    /// renewed and servers change while the dashboard is open. Reported servers are saved to it.
     fn of_context(globals: &Globals, environment: &Environment) -> Self {
         let (globals, environment) = (globals.clone(), environment.clone());
         let (own, theirs) = (globals.clone(), environment.clone());
@@ -65,7 +64,8 @@ impl Fleet {
             Session::of_context(&context, globals.timeout)
         };
         let learn = move |session: &Session| {
-            // The file may belong to somebody else; the pages go on with the servers that it has.
+            // Ignore a failure: the file may belong to another user, and the known servers still
+            // work.
             drop(context::learn(&own, &theirs, &session.told(), &session.url()));
         };
         Self { open: Box::new(open), learn: Box::new(learn) }
@@ -90,13 +90,13 @@ pub(super) async fn run(
         terminal::refuse_early(environment.is_dumb)?;
     }
     let fleet = Rc::new(Fleet::of_context(globals, environment));
-    // What is wrong with the context is said here, and not on a page.
+    // Report errors in the context here, not on a page.
     fleet.open()?;
     if args.web { serve(args.port, fleet, console).await } else { terminal::run(fleet, console.has_colour()).await }
 }
 
-/// The port on both loopback addresses: a browser tries either for the link's name, and another
-/// user who had one of them would get the link.
+/// Binds the port on both loopback addresses. A browser may use either, and another user who held
+/// one of them would receive the link.
 async fn listen(port: u16) -> io::Result<(TcpListener, Option<TcpListener>)> {
     let first = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await?;
     match TcpListener::bind((Ipv6Addr::LOCALHOST, first.local_addr()?.port())).await {
@@ -116,7 +116,7 @@ async fn serve(port: u16, fleet: Rc<Fleet>, console: &mut Console) -> Result<Exi
     let sign_in = SignIn::new(port, board.clone(), actions)?;
     console.data(sign_in.link())?;
     console.say("Open this link in a browser on this machine: it works once. Ctrl-C ends the pages and changes nothing in the fleet.");
-    // A session belongs to one thread, and pages to any.
+    // Sessions are bound to one thread; the pages may run on any.
     let all = LocalSet::new();
     all.spawn_local(board::follow(Rc::clone(&fleet), board));
     all.spawn_local(actions::run(fleet, asked));

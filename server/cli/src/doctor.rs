@@ -1,11 +1,11 @@
-//! `muster doctor`: what is wrong on this host and in its fleet, why it matters, and what mends it.
+//! `muster doctor`: what is wrong on this host and in its fleet, why it matters, and how to fix it.
 //!
-//! Reading order: [`Diagnosis`]; [`host`], what was measured on this host and what follows from it;
-//! `fleet`, the same of the servers, machines and clusters; `ask`, which asks the servers. `host`
-//! and `fleet` decide and do no I/O.
+//! Reading order: [`Diagnosis`]; [`host`], the measurements of this host and their findings;
+//! `fleet`, the same for servers, machines and clusters; `ask`, which queries the servers. `host`
+//! and `fleet` only decide and do no I/O.
 //!
-//! Absent on purpose: mending anything, and looks at machines: their agents have a preflight of
-//! their own.
+//! Absent on purpose: fixing anything, and checking machines, whose agents have their own
+//! preflight.
 
 mod ask;
 mod clusters;
@@ -23,7 +23,7 @@ use host::{Checked, HostLook, HostRole};
 pub(crate) use ask::{Measurements, NoContext, ask_all};
 pub(crate) use fleet::{Fleet, unanswered};
 
-/// Most lines of one kind: a list of a hundred machines helps nobody at once.
+/// The most names in one list. A list of a hundred machines helps nobody.
 const SHOWN_MAX: usize = 8;
 
 /// How much a finding matters.
@@ -40,7 +40,7 @@ pub(crate) enum Severity {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct Finding {
     pub(crate) severity: Severity,
-    /// What was looked at, in a word.
+    /// What was checked, in a word.
     pub(crate) about: &'static str,
     pub(crate) what: String,
     pub(crate) why: String,
@@ -58,7 +58,7 @@ impl Finding {
     }
 }
 
-/// Something that could not be looked at.
+/// Something that could not be checked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct Unseen {
     pub(crate) about: &'static str,
@@ -77,7 +77,7 @@ pub(crate) struct Diagnosis {
 }
 
 impl Diagnosis {
-    /// What follows from what was measured.
+    /// Derives the findings from the measurements.
     pub(crate) fn of(look: &HostLook, answers: &Measurements) -> Self {
         let mut diagnosis = Self { this_host: HostRole::of(look, &answers.host), ..Self::default() };
         host::judge(look, &answers.host, &mut diagnosis);
@@ -89,7 +89,7 @@ impl Diagnosis {
         diagnosis
     }
 
-    /// Something was looked at, and this was found.
+    /// Records that something was checked, and the findings.
     fn saw(&mut self, about: &'static str, findings: impl IntoIterator<Item = Finding>) {
         if !self.looked_at.contains(&about) {
             self.looked_at.push(about);
@@ -97,7 +97,7 @@ impl Diagnosis {
         self.findings.extend(findings);
     }
 
-    /// The same of a check that may not have been possible.
+    /// Records the result of a check that may have been impossible.
     fn check(&mut self, about: &'static str, checked: &Checked, finding: impl FnOnce(&str) -> Finding) {
         match checked {
             Ok(wrong) => self.saw(about, wrong.as_deref().map(finding)),
@@ -133,7 +133,7 @@ impl Diagnosis {
         self.findings.iter().any(|finding| finding.severity == Severity::Problem)
     }
 
-    /// For people. Names and reasons come from elsewhere, so each line is made harmless for a
+    /// The text for people. Names and reasons are untrusted, so each line is made safe for a
     /// terminal.
     pub(crate) fn render(&self) -> String {
         let mut lines = vec![format!("This host: {}.\n", self.this_host)];
@@ -159,7 +159,7 @@ impl Diagnosis {
     }
 }
 
-/// Looks at everything and says what is wrong. Ends with 3 if something does not work.
+/// Checks everything and prints what is wrong. Exits with 3 if something does not work.
 pub(super) async fn run(
     look: &HostLook,
     globals: &Globals,

@@ -1,5 +1,4 @@
-//! How a command ends: the closed list of exit codes, and the failure that carries one with its
-//! words.
+//! How a command ends: the fixed list of exit codes, and a failure with its code and message.
 
 use std::error::Error as StdError;
 use std::process::ExitCode;
@@ -11,7 +10,8 @@ use tonic::{Code, Status};
 
 use crate::console::plain;
 
-/// Metadata key of a status that carries a closed word for the cause, e.g. `TokenRevoked`.
+/// The gRPC metadata key for the cause of a status, one of a fixed set of words, e.g.
+/// `TokenRevoked`.
 pub const REASON_KEY: &str = "muster-reason";
 
 /// The exit codes of `muster`; `muster help exit-codes` prints them.
@@ -91,8 +91,7 @@ impl Failure {
         self
     }
 
-    /// What a refused call means to the one who typed the command. Text of the server is made safe
-    /// for a terminal.
+    /// Converts the status of a refused call. The server's text is made safe for a terminal.
     pub fn of_status(status: &Status) -> Self {
         if let Some(failure) = Self::of_broken_connection(status) {
             return failure;
@@ -100,7 +99,8 @@ impl Failure {
         let failure = Self::new(exit_of(status), plain(status.message()));
         match failure.exit {
             Exit::Unreachable => failure.with_next("muster status, or try again in a few seconds"),
-            // A refusal with a reason is no matter of who asks, and says itself what to do.
+            // A refusal with a reason does not depend on the caller, and its message says what to
+            // do.
             Exit::NotAllowed if status.metadata().get(REASON_KEY).is_none() => {
                 failure.with_next("use a context whose certificate may do this (--context)")
             }
@@ -108,15 +108,15 @@ impl Failure {
         }
     }
 
-    /// No server that is not sealed was reached; `message` says which and why.
+    /// Every server that was reached is sealed. `message` says which and why.
     pub(super) fn sealed(message: String) -> Self {
         Self::new(Exit::Sealed, message).with_next(
             "give the server its seal key back ([seal] of its settings says from where); it goes on by itself. Then: muster status",
         )
     }
 
-    /// A status that tonic made from a connection that broke or never stood. A TLS 1.3 server
-    /// refuses a client's certificate only after the handshake, so that refusal surfaces here, too.
+    /// Converts a status that tonic made from a broken or failed connection. A TLS 1.3 server
+    /// refuses a client certificate only after the handshake, so that refusal surfaces here, too.
     fn of_broken_connection(status: &Status) -> Option<Self> {
         let source = status.source()?;
         if let Some(failure) = Self::of_tls(source) {
@@ -127,11 +127,11 @@ impl Failure {
             .then(|| Self::new(Exit::Unreachable, format!("the connection broke: {}", plain(&in_one_line(source)))))
     }
 
-    /// A handshake that one end refused, found however deep the error wraps it.
+    /// Converts a refused TLS handshake, however deeply `error` wraps it.
     pub(super) fn of_tls(error: &(dyn StdError + 'static)) -> Option<Self> {
         if let Some(cause) = VerifyError::find(error) {
             let next = match cause {
-                // Like one that is down: the next server is asked.
+                // Treated like a server that is down, so the next server is asked.
                 VerifyError::NotAVoter => {
                     return Some(Self::new(Exit::Unreachable, format!("{cause}; --stale reads from it")));
                 }
@@ -164,14 +164,14 @@ fn exit_of(status: &Status) -> Exit {
     match status.code() {
         Code::Ok => Exit::Done,
         Code::PermissionDenied if reason.is_some_and(|reason| reason == "NeedsAdministrator") => Exit::NotAllowed,
-        // With a reason it is the state's word on what was asked for, and not on who asks.
+        // With a reason, the state machine refused the request itself, not the caller.
         Code::PermissionDenied if reason.is_some() => Exit::Conflict,
         Code::NotFound | Code::AlreadyExists | Code::FailedPrecondition | Code::Aborted => Exit::Conflict,
         Code::InvalidArgument | Code::OutOfRange => Exit::Invalid,
         Code::PermissionDenied | Code::Unauthenticated => Exit::NotAllowed,
         Code::Unavailable => Exit::Unreachable,
-        // A wait has a clock of its own and ends with `Exit::TimedOut`; any other late answer is a
-        // plain failure.
+        // A wait has its own timer and ends with `Exit::TimedOut`. Any other timeout is a plain
+        // failure.
         Code::DeadlineExceeded
         | Code::Cancelled
         | Code::Unknown
@@ -182,12 +182,11 @@ fn exit_of(status: &Status) -> Exit {
     }
 }
 
-/// How rustls words an alert that the other end sent.
+/// The text with which rustls reports an alert from the peer.
 const ALERT: &str = "received fatal alert: ";
 
-/// The TLS alert that ended a connection. Once a connection is up, h2 keeps only the text of what
-/// broke it, so the text is what is looked for; a test with a real handshake fails when rustls
-/// words it otherwise.
+/// The TLS alert that ended a connection. For an established connection h2 keeps only the error's
+/// text, so the text is searched. A test with a real handshake fails if rustls changes the wording.
 fn alert_of(error: &(dyn StdError + 'static)) -> Option<String> {
     causes(error).find_map(|cause| cause.to_string().split_once(ALERT).map(|(_, alert)| plain(alert)))
 }

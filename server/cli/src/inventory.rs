@@ -1,4 +1,4 @@
-//! An inventory: a row for each machine, with the name and the place that it is to have.
+//! An inventory: a row for each machine, with the name and the pool that it should get.
 
 use muster_cluster::{ClusterSpec, NamedNode, NodeName, Role, Selector};
 use serde_json::{Map, Value};
@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 /// One machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Row {
-    /// Its place in the file, for people.
+    /// Its line or entry in the file, for messages.
     place: String,
     /// Empty: the only pool of workers.
     pool: String,
@@ -67,7 +67,7 @@ fn row(place: String, cells: Cells) -> Result<Row, String> {
         match key.as_str() {
             "pool" => pool = value,
             "name" => name = Some(NodeName::parse(&value).map_err(|error| wrong(error.to_string()))?),
-            // Two addresses are one of each family.
+            // Two addresses mean dual stack: one IPv4, one IPv6.
             "address" => address = parts(&value).collect::<Vec<_>>().join(","),
             "providerid" => provider_id = value,
             "mac" => terms.extend(parts(&value).map(|mac| format!("mac={mac}"))),
@@ -87,8 +87,8 @@ fn parts(value: &str) -> impl Iterator<Item = &str> {
     value.split([' ', ',', ';']).filter(|part| !part.is_empty())
 }
 
-/// Names these machines in the pools of a cluster. One that is named there already gets what the
-/// inventory says.
+/// Adds these machines to the pools of a cluster as named nodes. An existing entry of the same name
+/// is replaced.
 ///
 /// # Errors
 /// A sentence that names the row.

@@ -44,8 +44,8 @@ use crate::exit::{Exit, Failure};
 /// What a runner returns; its error may be a [`Failure`], whose exit code is then kept.
 pub type Task<T = ()> = Pin<Box<dyn Future<Output = anyhow::Result<T>>>>;
 
-/// The commands that are no client: given by `main`, so that this module does not depend on the
-/// server's rooms.
+/// The commands that are not API clients. `main` supplies them, so that this crate does not depend
+/// on the server's crates.
 #[derive(Debug, Clone, Copy)]
 pub struct Runners {
     /// Runs a server until it is told to end.
@@ -56,13 +56,13 @@ pub struct Runners {
     pub join: fn(JoinServerArgs) -> Task,
     /// Works on the disk of a server that does not run.
     pub storage: fn(StorageCommand) -> Task,
-    /// Seals all that a server has which does not run to an operator's key.
+    /// Encrypts all data of a stopped server to an operator's key.
     pub backup: fn(StoppedArgs, SealingPublicKey) -> Task<Archive>,
-    /// Measures this host as a server's; told whether there is a file of contexts.
+    /// Inspects this host as a server's host. The flag says whether a context file exists.
     pub look: fn(&DoctorArgs, bool) -> HostLook,
-    /// Fills the data directory of a server that does not run with an opened backup.
+    /// Fills the data directory of a stopped server from a decrypted backup.
     pub restore: fn(RestoreArgs, Contents) -> Task,
-    /// What can be typed after `muster-agent`, for its manual pages.
+    /// The command line of `muster-agent`, for its manual pages.
     pub agent: fn() -> clap::Command,
 }
 
@@ -76,13 +76,14 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
             Err(Failure::new(Exit::Usage, why))
         }
         Command::Serve(args) => {
-            // For the log and the other servers; the server starts more for the rest.
+            // This thread serves the log and the peers. The server starts more threads for the
+            // rest.
             done(block_on(Builder::new_multi_thread().worker_threads(1), (runners.serve)(args)))
         }
         Command::Rehearse(args) => {
             let fleet = args.on_fleet.then(|| context::choose(&cli.globals, &environment)).transpose();
-            // An agent writes its files on the thread that runs it, and here thousands of them
-            // share the threads.
+            // An agent blocks its thread while it writes files, and here thousands of agents share
+            // the threads.
             let mut threads = Builder::new_multi_thread();
             fleet.and_then(|fleet| done(block_on(threads.worker_threads(64), (runners.rehearse)(args, fleet))))
         }
@@ -111,7 +112,7 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
             failure.exit
         }
     };
-    // Nothing is left to tell whoever closed the pipe.
+    // If the pipe was closed, there is nobody left to report the error to.
     let _ = std::io::stdout().flush();
     exit.into()
 }

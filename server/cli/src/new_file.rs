@@ -1,5 +1,5 @@
-//! Files that others must not read, and that never take the place of another: they have no name
-//! before they are whole.
+//! New files that others must not read. They never replace an existing file, and get their name
+//! only when they are complete.
 
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
@@ -24,7 +24,7 @@ pub(crate) fn begin(path: &Path) -> io::Result<NamedTempFile> {
     tempfile::Builder::new().permissions(mode).prefix(".muster").tempfile_in(folder)
 }
 
-/// Gives it its name; it is durable on return, or not there at all.
+/// Gives the file its name. On return it is either durable or absent.
 ///
 /// # Errors
 /// [`io::ErrorKind::AlreadyExists`] if the name was taken meanwhile; those of the disk.
@@ -34,17 +34,16 @@ pub(crate) fn keep(file: NamedTempFile, path: &Path) -> io::Result<()> {
     sync_directory(folder_of(path))
 }
 
-/// Refuses a path where something is already.
+/// Refuses a path that already exists.
 ///
 /// # Errors
 /// With what to do.
 pub(crate) fn refuse_taken(path: &Path, what: &str) -> Result<(), Failure> {
-    // A link that leads nowhere takes a name, too. A folder that can't be looked into is told of by
-    // who writes into it.
+    // A dangling symlink takes the name, too. An unreadable folder is reported later, by the write.
     if path.symlink_metadata().is_ok() { Err(taken(path, what)) } else { Ok(()) }
 }
 
-/// A name that is taken.
+/// The failure for a name that is taken.
 pub(crate) fn taken(path: &Path, what: &str) -> Failure {
     Failure::new(Exit::Conflict, format!("{} is there already, and no {what} is ever overwritten", path.display()))
         .with_next("choose another name")

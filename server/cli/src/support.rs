@@ -1,9 +1,9 @@
-//! `muster support FILE`: how this host and its fleet are, for somebody who is to help.
+//! `muster support FILE`: a support bundle with the state of this host and its fleet.
 //!
-//! Reading order: this file says what goes in; `secrets` takes out what must not leave, wherever it
-//! stands; `names` puts stand-ins for what only the sender should know; `archive` writes the file.
+//! Reading order: this file says what goes in; `secrets` removes secrets from all texts; `names`
+//! replaces private names by stand-ins; `archive` writes the file.
 //!
-//! Absent on purpose: sending it. Whoever sends it should have read it.
+//! Absent on purpose: sending it. The sender should read it first.
 
 mod archive;
 mod collect;
@@ -24,7 +24,7 @@ use crate::exit::{Exit, Failure};
 use crate::new_file;
 use names::Names;
 
-/// What is made, for who reads that its name is taken.
+/// What the file is called in the message that its name is taken.
 const WHAT: &str = "archive";
 
 /// What is never in an archive, and where it is instead.
@@ -57,7 +57,7 @@ struct Missing {
 #[serde(rename_all = "camelCase")]
 struct Bundle {
     files: Vec<Part>,
-    /// What could not be had.
+    /// What could not be collected.
     missing: Vec<Missing>,
     left_out: Vec<Missing>,
 }
@@ -71,7 +71,7 @@ impl Bundle {
         self.missing.push(Missing { what: what.into(), why: why.into() });
     }
 
-    /// Every text of it, names of files included, put through `change`.
+    /// Applies `change` to every text in the bundle, file names included.
     fn rewrite(&mut self, mut change: impl FnMut(&str) -> String) {
         for part in &mut self.files {
             for text in [&mut part.path, &mut part.what, &mut part.text] {
@@ -103,7 +103,7 @@ impl Bundle {
     }
 }
 
-/// Makes the archive of whatever can be had.
+/// Makes the archive from whatever can be collected.
 pub(super) async fn run(
     args: &SupportArgs,
     look: &HostLook,

@@ -1,5 +1,5 @@
-//! Commands that are no call to a server, or hardly: serve, rehearse, storage, pin, snippet,
-//! completion, manual, version, help.
+//! Commands that mostly run without a server: serve, rehearse, storage, pin, snippet, completion,
+//! manual, version, help.
 
 use std::path::PathBuf;
 

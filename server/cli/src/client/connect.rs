@@ -28,19 +28,19 @@ use crate::exit::{Exit, Failure};
 
 /// Longest a handshake may take; a server that is there answers in milliseconds.
 const CONNECT_MAX: Duration = Duration::from_secs(5);
-/// A server that was there a moment ago refuses at once.
+/// How long to wait for a server to reject the certificate. It normally does so at once.
 const REFUSAL_WITHIN: Duration = Duration::from_secs(2);
 /// How often an open stream is probed, so that a watch notices a server that lost its power.
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
 /// How long the answer to a probe may take.
 const KEEP_ALIVE_MAX: Duration = Duration::from_secs(10);
 
-/// Which servers of the fleet are spoken to.
+/// Which of the fleet's servers are accepted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Accept {
-    /// Those whose word counts.
+    /// Only voters.
     Voters,
-    /// Relays too: for commands that send no secret and act on no answer.
+    /// Relays too. For commands that send no secret and do not act on the response.
     RelaysToo,
 }
 
@@ -51,7 +51,7 @@ pub(super) struct Tls {
     verifier: ServerVerifier,
     has_met_relay: AtomicBool,
     pin: Pin,
-    /// Pin of the root that follows the one of the context, once a server has shown it.
+    /// Pin of the successor of the context's root, once a server has presented it.
     successor: OnceLock<Pin>,
 }
 
@@ -139,9 +139,9 @@ pub(super) async fn connect(server: &Uri, tls: Arc<Tls>, limit: Duration) -> Res
     connector.connect(endpoint).await.map_err(|error| failure_of(server, &error))
 }
 
-/// Why a server hangs up on this operator, if it refuses the certificate. It judges that after the
-/// handshake, says so, and closes: who has sent a request by then may read the end and not the
-/// reason. Here nothing is sent.
+/// Finds out whether the server rejects this operator's certificate. A server sends that alert
+/// after the handshake and then closes, so a client that has already sent a request may see only
+/// the close. This connection sends nothing.
 pub(super) async fn refusal(server: &Uri, tls: Arc<Tls>) -> Option<Failure> {
     let listen = async { dial(server, tls.config.clone()).await?.read_u8().await };
     let error = tokio::time::timeout(REFUSAL_WITHIN, listen).await.ok()?.err()?;
@@ -152,7 +152,7 @@ async fn dial(server: &Uri, tls: Arc<ClientConfig>) -> Result<TlsStream<TcpStrea
     let (host, port) = host_and_port(server);
     let stream = TcpStream::connect((host, port)).await?;
     stream.set_nodelay(true)?;
-    // The name proves nothing: a server is known by its certificate's identity and the pin.
+    // The name is not verified: a server is identified by its certificate's SPIFFE id and the pin.
     let name = ServerName::try_from(host.to_owned()).map_err(std::io::Error::other)?;
     match TlsConnector::from(tls).connect(name, stream).await {
         Err(error) if speaks_no_tls(&error) => {

@@ -1,4 +1,4 @@
-//! Ids as people type them: names and unique prefixes become the one thing they mean.
+//! Resolves what people type, a name or a unique prefix of an id, to one record.
 
 use muster_proto::admin::v1::{
     Cluster, Event, ListClustersRequest, ListEventsRequest, ListNodesRequest, ListServersRequest, ListTokensRequest,
@@ -10,8 +10,8 @@ use crate::console::plain;
 use crate::exit::{Exit, Failure};
 
 impl Session {
-    /// The node that is to be changed, by its id, a unique prefix of it, or its name. A host name
-    /// is only what a machine calls itself.
+    /// Finds the node to change by its id, a unique prefix of it, or its name. A host name is not
+    /// accepted, because it is only the machine's own claim.
     ///
     /// # Errors
     /// If there is none, or more than one.
@@ -123,7 +123,7 @@ impl Session {
     }
 }
 
-/// The event without a reason that only a newer server knows: JSON has no word for that.
+/// Drops an event's reason if only a newer server knows it: it has no name in JSON.
 pub(crate) fn readable(event: Event) -> Event {
     Event { reason: event.reason().into(), ..event }
 }
@@ -137,7 +137,7 @@ fn name_of(cluster: &Cluster) -> String {
     cluster.spec.as_ref().map(|spec| spec.read().name).unwrap_or_default()
 }
 
-/// The one that is meant: an exact id or name comes before those that only start so.
+/// Picks the one match. An exact id or name wins over prefix matches.
 fn one<T>(kind: &str, text: &str, mut found: Vec<T>, id_and_name: impl Fn(&T) -> (&str, String)) -> Result<T, Failure> {
     if found.len() > 1 {
         let exact = |item: &T| {

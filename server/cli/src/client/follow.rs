@@ -12,9 +12,9 @@ use crate::exit::{Exit, Failure};
 /// How long a broken stream is opened again and again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Patience {
-    /// As long as an election or a restart takes: twenty attempts in a row.
+    /// Twenty attempts in a row: enough for an election or a restart.
     Short,
-    /// As long as the caller likes, who has a clock of its own.
+    /// Without limit. The caller applies its own timeout.
     Endless,
 }
 
@@ -45,8 +45,8 @@ impl Session {
         }
     }
 
-    /// Opens a stream and reads it until `each` breaks off; a stream that ends or breaks is opened
-    /// again. Whoever calls must expect to see again what it saw before.
+    /// Opens a stream and reads it until `each` returns `Break`. A stream that ends or fails is
+    /// reopened, so the caller may see messages again.
     ///
     /// # Errors
     /// If the first opening fails, later ones fail too often, the server refuses, or `each` fails.
@@ -70,8 +70,8 @@ impl Session {
 
 /// What it means that a stream ended with this status.
 pub(super) fn broken(status: &Status) -> Failure {
-    // No word of the server's, but a connection that broke: the next one says why, if there is a
-    // reason.
+    // A broken connection, not a status from the server. The next connection reports the reason, if
+    // there is one.
     let is_broken = status.code() == Code::Unknown && status.source().is_some();
     let failure = Failure::of_status(status);
     if is_broken { Failure { exit: Exit::Unreachable, ..failure } } else { failure }

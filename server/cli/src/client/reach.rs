@@ -1,5 +1,4 @@
-//! Whether a program listens at an address, and pages in the clear: what can be had without a
-//! certificate.
+//! Probes that need no certificate: whether a port is open, and plain HTTP pages.
 
 use std::fmt;
 use std::io::ErrorKind;
@@ -75,7 +74,7 @@ pub(crate) async fn reach(host: &str, port: u16) -> Reachability {
     Reachability { addresses, connection }
 }
 
-/// The body of a page in the clear, at most `bytes_max` of it; nothing of the operator's is sent.
+/// Fetches a page over plain HTTP, reading at most `bytes_max`. No credentials are sent.
 ///
 /// # Errors
 /// If nobody answers in time.

@@ -1,5 +1,5 @@
-//! An operator's certificate is renewed by the command line that shows it, for the key that is
-//! there: only one file is replaced, so that nothing can come between a key and its certificate.
+//! Renews an operator's certificate for the existing key. Only one file is replaced, so key and
+//! certificate always match.
 
 use std::path::Path;
 
@@ -17,12 +17,12 @@ use crate::console::Console;
 use crate::context::Context;
 use crate::exit::{Exit, Failure};
 
-/// Refuses a certificate that has run out before any server does, which can say no more than that.
+/// Refuses an expired certificate before a server does, to give a more helpful error.
 ///
 /// # Errors
-/// With the one command that brings another.
+/// If it has expired. The error says how to get a new one.
 pub(crate) fn refuse_run_out(context: &Context, now: Timestamp) -> Result<(), Failure> {
-    // What can't be read is told of by whoever needs it.
+    // An unreadable certificate is reported later, when it is needed.
     let Ok((_, peer)) = read(context) else { return Ok(()) };
     let end = end_of(&peer);
     if now <= end {
@@ -57,8 +57,8 @@ fn end_of(peer: &Peer) -> Timestamp {
     Timestamp::from_millisecond(i64::try_from(peer.not_after_ms).unwrap_or(i64::MAX)).unwrap_or(Timestamp::MAX)
 }
 
-/// Renews the certificate if two thirds of its life are over. What goes wrong is said and keeps no
-/// command from its end.
+/// Renews the certificate after two thirds of its lifetime. A failure is printed, but does not fail
+/// the command.
 pub(crate) async fn when_due(context: &Context, session: &Session, console: &mut Console) {
     let now_ms = u64::try_from(console.now().as_millisecond()).unwrap_or_default();
     let Ok((_, peer)) = read(context) else { return };

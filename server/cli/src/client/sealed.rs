@@ -1,5 +1,5 @@
-//! A sealed server has no key for TLS. On its port for operators it answers plain HTTP then, with
-//! its health: why it is sealed.
+//! Detects a sealed server. It has no TLS key, so it answers plain HTTP on its operator port, with
+//! a health page that says why it is sealed.
 
 use std::time::Duration;
 
@@ -9,13 +9,13 @@ use super::reach::page;
 const WITHIN: Duration = Duration::from_secs(2);
 /// Bytes of an answer: a few lines.
 const ANSWER_MAX: u64 = 4096;
-/// How the line begins that says why.
+/// The prefix of the line that gives the reason.
 const LINE: &str = "[-]seal failed: ";
-/// Longest reason that is shown, in characters: nobody vouches for it.
+/// Maximum characters of the reason that are shown. It is unauthenticated.
 const REASON_MAX: usize = 300;
 
-/// Why a server that speaks no TLS is sealed, by its own word, for which nothing vouches. Nothing
-/// of the operator's is sent.
+/// The reason that a sealed server gives. It is unauthenticated, and was fetched without sending
+/// credentials.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the server is sealed: {0} (said without TLS: anybody at that address could say it)")]
 pub(super) struct Sealed(pub(super) String);

@@ -27,11 +27,11 @@ const ANSWER_MAX: Duration = Duration::from_secs(30);
 /// Largest answer in bytes: ten thousand nodes with their facts and steps are about 30 MiB.
 const MESSAGE_MAX: usize = 64 << 20;
 
-/// What a server gets at least of that time: a fail-over takes about a second, an answer on a bad
-/// line a few.
+/// The minimum share of that time for one server. A fail-over takes about a second, a response on a
+/// bad line a few.
 const SHARE_MIN: Duration = Duration::from_secs(5);
 
-/// Stands before all that a relay says, its refusals too.
+/// The warning printed before any response from a relay, including errors.
 const FROM_RELAY: &str = "stale: a relay answers, and no voter vouches for it. It may be old or false: take no command, pin or fingerprint from it";
 
 /// A client of the admin API.
@@ -40,17 +40,18 @@ pub type Client = AdminServiceClient<Channel>;
 /// One call under way. It ends with the metadata of its answer.
 type Calling<'a> = std::pin::Pin<Box<dyn Future<Output = Result<MetadataMap, Status>> + 'a>>;
 
-/// A way to the servers of a context. One connection at a time; the next server is tried when one
-/// says that it cannot serve now.
+/// A client for the servers of a context. It uses one server at a time, and tries the next when
+/// that one is unavailable.
 pub struct Session {
     servers: Vec<Server>,
     current: Cell<usize>,
     tls: Option<Arc<connect::Tls>>,
     timeout: Duration,
     told: RefCell<ResponseMetadata>,
-    /// Who hears that an answer may lie in the past, or is a relay's; nobody if it is none.
+    /// Where to warn that a response may be stale or comes from a relay. With `None`, nothing is
+    /// printed.
     words: RefCell<Option<Words>>,
-    /// Each is said once.
+    /// Each warning is printed once.
     has_said_past: Cell<bool>,
     has_said_relay: Cell<bool>,
 }
@@ -64,12 +65,12 @@ struct Server {
 enum NoAnswer {
     /// It said why, or was not reached.
     Failed(Failure),
-    /// It took the request and said nothing in time. Another server answers the same request id
-    /// once.
+    /// The server took the request but did not answer in time. Retrying on another server is safe,
+    /// because a request id is applied once.
     Silent(Failure),
 }
 
-/// A new name for a changing request. A repeat under the same name is done once.
+/// A new id for a request that changes something. A retry with the same id is applied only once.
 pub fn request_id() -> String {
     uuid::Uuid::new_v4().to_string()
 }
@@ -120,19 +121,19 @@ impl Session {
         }
     }
 
-    /// Over a connection that is there: to the server of this very process, which others know by
-    /// that URL.
+    /// A session over an existing in-process channel to this process's own server. `server` is its
+    /// public URL.
     pub fn inside(server: Uri, channel: Channel) -> Self {
         let channel = tokio::sync::OnceCell::new_with(Some(channel));
         Self { servers: vec![Server { uri: server, channel }], ..Self::new(Vec::new(), None, None) }
     }
 
-    /// Has people hear of an answer that may lie in the past.
+    /// Sets where warnings about stale responses are printed.
     pub(crate) fn speak_by(&self, words: Words) {
         self.words.replace(Some(words));
     }
 
-    /// What the last answer said of the fleet's servers; nothing once a relay has had a word.
+    /// The metadata of the last response. Empty if this session has connected to a relay.
     pub(crate) fn told(&self) -> ResponseMetadata {
         if self.has_met_relay() { ResponseMetadata::default() } else { self.told.borrow().clone() }
     }
@@ -142,8 +143,8 @@ impl Session {
         self.tls.as_ref().is_some_and(|tls| tls.has_met_relay())
     }
 
-    /// The fleet's pin by the context, whatever answers say. Only inside of a server, where there
-    /// is no context, it is `answered`.
+    /// The fleet's pin from the context, whatever responses say. `answered` is used only inside a
+    /// server, which has no context.
     pub(crate) fn pin_or(&self, answered: &str) -> String {
         self.tls.as_ref().map_or_else(|| answered.to_owned(), |tls| tls.pin().to_string())
     }
@@ -171,12 +172,12 @@ impl Session {
         self.servers.get(self.current.get()).map(|server| server.uri.to_string()).unwrap_or_default()
     }
 
-    /// The same as contexts name it.
+    /// The same URL as contexts write it, without the trailing slash.
     pub(crate) fn url(&self) -> String {
         self.server().trim_end_matches('/').to_owned()
     }
 
-    /// Has the next call begin at the server after this one, if this one is next.
+    /// If this server is the next to be called, moves on to the one after it.
     pub(super) fn avoid(&self, server: &str) {
         if self.server() == server {
             self.current.set((self.current.get() + 1) % self.servers.len().max(1));
@@ -218,14 +219,15 @@ impl Session {
                 }
                 Err(NoAnswer::Failed(failure)) => failures.push(failure),
             }
-            // Who has just failed is not to be written down as the one that answers.
+            // A server that has just failed must not be saved as the one that answers.
             self.told.borrow_mut().servers.clear();
             self.current.set((self.current.get() + 1) % self.servers.len());
         }
         Err(silent.unwrap_or_else(|| unreachable(failures)))
     }
 
-    /// The same for what not every server does: one that refuses is left for the next one.
+    /// Like `call`, for requests that only some servers support: a refusal also moves on to the
+    /// next server.
     ///
     /// # Errors
     /// What the last one said.
@@ -267,7 +269,7 @@ impl Session {
         }
     }
 
-    /// The time that one server gets, so that one that stands still leaves some for the others.
+    /// The timeout for one server, so that a hung server leaves time for the others.
     fn share(&self) -> Duration {
         let servers = u32::try_from(self.servers.len()).unwrap_or(u32::MAX).max(1);
         (self.timeout / servers).max(SHARE_MIN).min(self.timeout)
@@ -288,7 +290,7 @@ impl Session {
 
     async fn refused(&self, status: &Status) -> Failure {
         let failure = Failure::of_status(status);
-        // Not a word of the server's: the connection ended.
+        // The connection ended without a status from the server.
         if failure.exit == Exit::Unreachable
             && status.source().is_some()
             && let (Some(server), Some(tls)) = (self.servers.get(self.current.get()), &self.tls)
@@ -303,7 +305,7 @@ impl Session {
     }
 }
 
-/// Without TLS nothing is sent: only the tests' own servers on loopback are called so.
+/// Refuses to connect without TLS. Only tests do that, to their own servers on loopback.
 #[cfg(not(test))]
 async fn plaintext(server: &Uri) -> Result<Channel, Failure> {
     Err(Failure::new(Exit::Invalid, format!("{server} cannot be called without TLS")))
@@ -315,7 +317,7 @@ async fn plaintext(server: &Uri) -> Result<Channel, Failure> {
     connected.map_err(|error| Failure::new(Exit::Unreachable, format!("{server}: {error}")))
 }
 
-/// One failure out of those of all servers.
+/// Combines the failures of all servers into one.
 fn unreachable(mut failures: Vec<Failure>) -> Failure {
     let next = "check that `muster serve` runs there, that a majority of servers is up, and that no firewall is between. Another \
                 voter of the fleet is called with --server https://HOST:9445, or by `muster` on its own host";
@@ -328,7 +330,7 @@ fn unreachable(mut failures: Vec<Failure>) -> Failure {
         Failure::new(exit, format!("no server can be used:\n{}", all.join("\n")))
     };
     match failure.exit {
-        // One that is sealed needs a key and nothing else, and serves alone if it has to.
+        // A sealed server only needs its key, so the usual advice does not apply.
         Exit::Sealed => Failure::sealed(failure.message),
         _ => failure.with_next(next),
     }

@@ -1,5 +1,5 @@
-//! What a server says beside its answers: where the voters are, who was removed, and that no
-//! majority has confirmed what it shows.
+//! The metadata of a response: the voters' addresses, the removed servers, and whether the response
+//! is unconfirmed by a majority.
 
 use tonic::metadata::MetadataMap;
 
@@ -15,13 +15,13 @@ const UNCONFIRMED_KEY: &str = "muster-unconfirmed-ms";
 /// Most servers that are remembered.
 const SERVERS_MAX: usize = 64;
 
-/// What was said beside one answer.
+/// The metadata of one response.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct ResponseMetadata {
     /// The fleet's servers; none if it did not say, or if what it says may be old.
     pub(crate) servers: Vec<String>,
-    /// `FLEET/NUMBER` of each server that was removed. That is for good, so an old answer may say
-    /// it too.
+    /// `FLEET/NUMBER` of each removed server. Removal is permanent, so this is taken from stale
+    /// responses too.
     pub(crate) removed: Vec<String>,
     pub(crate) unconfirmed_ms: Option<u64>,
 }
@@ -39,7 +39,7 @@ impl ResponseMetadata {
         Self { servers: if are_servers { urls } else { Vec::new() }, removed, unconfirmed_ms }
     }
 
-    /// What somebody must know who reads the answer; `None` if a majority stands behind it.
+    /// The warning for a response that may be stale; `None` if a majority has confirmed it.
     pub(super) fn warning(&self) -> Option<String> {
         let age = match self.unconfirmed_ms? {
             u64::MAX => "its last start".to_owned(),

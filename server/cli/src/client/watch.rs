@@ -11,14 +11,14 @@ use super::follow::{broken, reopen};
 use super::{Patience, Session};
 use crate::exit::{Exit, Failure};
 
-/// A server promises `Synced` every two seconds; before the first one it may wait for a majority.
-/// One that sends nothing for this long hangs.
+/// A server sends `Synced` every two seconds, but may wait for a majority before the first. One
+/// that sends nothing for this long is stuck.
 const HEARTBEAT_WITHIN: Duration = Duration::from_secs(15);
 
-/// What keeps a copy of the fleet's records right. Breaks and new lists do not show in it.
+/// An update to a copy of the fleet's records. Reconnects and new lists are hidden from the caller.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Update {
-    /// The thing with this id is like this now; perhaps it was before.
+    /// The current value of the thing with this id. It may be unchanged.
     Put(String, Box<Item>),
     /// A thing that was put is gone, or no longer asked for.
     Removed(Kind, String),
@@ -34,7 +34,7 @@ pub struct Watch {
     server: String,
     /// What the caller has.
     known: BTreeSet<(Kind, String)>,
-    /// What it had before a new list began, and has not been in that list so far.
+    /// The things that were known before a new list began, and have not appeared in it yet.
     unlisted: BTreeSet<(Kind, String)>,
     /// `Synced` has come, and is passed on after the removal of what is `unlisted`.
     is_synced: bool,
@@ -62,7 +62,7 @@ impl Watch {
         }
     }
 
-    /// Has the session ask the server last whose stream has broken.
+    /// Makes the session try the server whose stream broke last of all.
     pub(crate) fn avoid_last_server(&self, session: &Session) {
         session.avoid(&self.server);
     }

@@ -19,7 +19,7 @@ pub(super) struct Source<'a> {
 }
 
 impl Source<'_> {
-    /// What the YAML reader did not like, in our words where they can be better.
+    /// Converts an error of the YAML parser, with a better message where possible.
     pub(super) fn unreadable(&self, error: &Error) -> Failure {
         Failure::new(Exit::Invalid, self.words(error.location(), &of_yaml(error)))
     }
@@ -63,7 +63,7 @@ fn of_yaml(error: &Error) -> String {
     message.lines().map(plain).collect::<Vec<_>>().join(" ")
 }
 
-/// The reader ends its messages with the place, which stands at the front here.
+/// Removes the position from the end of the parser's message. It is printed at the front instead.
 fn without_position(message: &str) -> String {
     match message.rsplit_once(" at line ") {
         Some((message, _)) => message.to_owned(),

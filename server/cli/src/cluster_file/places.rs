@@ -18,7 +18,8 @@ pub(super) fn of(text: &str) -> Spans {
 }
 
 impl Spans {
-    /// Where the value at a path such as `spec.pools[0].name` stands, or what is nearest around it.
+    /// The position of the value at a path such as `spec.pools[0].name`, or else of its nearest
+    /// parent.
     pub(super) fn find(&self, path: &str) -> Option<Location> {
         let (mut inside, mut found) = (self, None);
         for part in path.split(['.', '[']) {

@@ -7,7 +7,7 @@ use crate::client::{Session, request_id};
 use crate::console::{Console, Document, plain, stamp};
 use crate::exit::{Exit, Failure};
 
-/// What is left to do by hand where somebody may have had all keys of a voter.
+/// The manual step that remains if a voter's keys may have been compromised.
 const CLUSTERS: &str = "the keys of clusters' own authorities stay as they are: exchange those by Kubernetes' own way, or build the clusters anew";
 
 pub(super) async fn run(command: &AuthorityCommand, session: &Session, console: &mut Console) -> Result<Exit, Failure> {

@@ -20,7 +20,7 @@ use crate::new_file;
 
 mod key;
 
-/// What is made, for who reads that its name is taken.
+/// The name of the file's content, for the error that the file exists.
 const WHAT: &str = "backup";
 
 /// A path that is taken is refused before anything is asked for.
@@ -31,7 +31,7 @@ pub(super) fn refuse_early(args: &BackupArgs) -> Result<(), Failure> {
     }
 }
 
-/// A backup in the machine interface.
+/// A backup, as printed in JSON and YAML.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct BackupSummary {
@@ -89,7 +89,7 @@ pub(super) async fn run(args: &BackupArgs, session: &Session, console: &mut Cons
         let taken = match part.part {
             Some(Part::Header(header)) => making.header(&header),
             Some(Part::Chunk(chunk)) => making.chunk(&chunk),
-            // A message of a newer server, without which no backup is complete.
+            // An unknown part from a newer server. The backup would be incomplete without it.
             None => Err(unmade(path, &BackupError::Incomplete)),
         };
         taken.map(ControlFlow::<()>::Continue)
@@ -99,7 +99,7 @@ pub(super) async fn run(args: &BackupArgs, session: &Session, console: &mut Cons
     making.keep(console)
 }
 
-/// The same by a server that does not run: `seal` seals what it has to a key that is made here.
+/// Takes a backup of a stopped server. `seal` encrypts its data to a key that is generated here.
 ///
 /// # Errors
 /// Those of `seal`; a file that is there already, or can't be written.
@@ -120,7 +120,7 @@ pub(crate) fn of_stopped(
     making.keep(console)
 }
 
-/// A backup on its way into its file, which has a name of its own until it is whole.
+/// A backup being written. The file has a temporary name until it is complete.
 struct Making<'a> {
     path: &'a Path,
     writer: Writer<BufWriter<NamedTempFile>>,
@@ -147,7 +147,7 @@ impl<'a> Making<'a> {
         self.writer.chunk(chunk).map_err(|error| unmade(self.path, &error))
     }
 
-    /// Durable under its name on return, or not there at all.
+    /// Finishes the file. On return it is durable under its final name, or does not exist.
     fn keep(self, console: &mut Console) -> Result<Exit, Failure> {
         let Self { path, writer, head } = self;
         let failed = |error: std::io::Error| unmade(path, &error.into());

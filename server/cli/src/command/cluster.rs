@@ -51,7 +51,7 @@ async fn list(session: &Session, console: &mut Console) -> Result<(), Failure> {
     get::show(&get::clusters(session, String::new()).await?, false, console)
 }
 
-/// Says how a name is freed that an earlier cluster has.
+/// Adds advice on freeing the name if another cluster has it.
 fn name_is_taken(failure: Failure, name: &str) -> Failure {
     if failure.exit != Exit::Conflict || !failure.message.ends_with("exists already") {
         return failure;
@@ -61,7 +61,7 @@ fn name_is_taken(failure: Failure, name: &str) -> Failure {
     ))
 }
 
-/// Says what a new cluster is known by.
+/// Prints a new cluster's name, endpoint and pins.
 fn made(cluster: &Cluster, outcome: &str, console: &mut Console) -> Result<(), Failure> {
     let name = format!("cluster/{}", plain(&show::cluster_name(cluster)));
     let mut fields = show::Fields::default();

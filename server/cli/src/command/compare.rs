@@ -1,5 +1,5 @@
-//! An operator's word for exactly the keys that were seen: the fingerprint that a server shows is
-//! compared with the one on the other console.
+//! Confirms an approval: the key fingerprint that the fleet shows is compared with the one on the
+//! applicant's console.
 
 use muster_trust::Pin;
 
@@ -42,8 +42,8 @@ pub(super) fn compare(
     console.confirm(&format!("Does the {kind}'s own console show exactly this key fingerprint?"), yes)
 }
 
-/// Refuses unless both are whole and the same. `whose` names the other side in a sentence, `next`
-/// what to do if they differ.
+/// Fails unless both fingerprints are valid and equal. `whose` names the other side in the message,
+/// and `next` is the advice if they differ.
 ///
 /// # Errors
 /// [`Exit::Invalid`] for what is no fingerprint, [`Exit::Conflict`] for another one.

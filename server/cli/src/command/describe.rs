@@ -32,7 +32,8 @@ pub(super) async fn run(
     Ok(Exit::Done)
 }
 
-/// The server that is meant, if one is. Servers are no [`Subject`]: nothing waits for them.
+/// The server id, if the arguments name a server. Servers are not a [`Subject`], because `wait`
+/// does not support them.
 fn server_named(args: &DescribeArgs) -> Option<&str> {
     let (kind, id) = match (&args.id, args.kind.split_once('/')) {
         (Some(id), None) => (args.kind.as_str(), id.as_str()),
@@ -76,7 +77,7 @@ pub(super) async fn describe_cluster(
     console.answer("Cluster", cluster, &format!("cluster/{name}"), &screen)
 }
 
-/// What people see: fields, the last events, the next action. For programs nothing is asked for.
+/// The screen for people: fields, the last events, the next action. Empty for other output formats.
 async fn screen(
     mut fields: Fields,
     request: ListEventsRequest,

@@ -22,12 +22,12 @@ pub(crate) struct EnrolmentEndpoint {
     boot: BootFiles,
 }
 
-/// Where machines find the agent. Without a release, an image must have it.
+/// Where machines download the agent. If there is no release, their image must contain it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct BootFiles {
     /// `http://HOST:PORT` of each server.
     pub(super) urls: Vec<String>,
-    /// Part of the URLs of files whose digest is known.
+    /// The release's name, used in the URLs of files whose digest is known.
     pub(super) release: String,
     /// SHA-256 of each file, by name.
     pub(super) digests: BTreeMap<String, String>,
@@ -80,8 +80,8 @@ impl EnrolmentEndpoint {
         self.pin
     }
 
-    /// The line for one machine. `echo` is a part of every shell, so the token is in no argument
-    /// list of a process.
+    /// The line for one machine. `echo` is a shell built-in, so the token appears in no process's
+    /// arguments.
     pub(crate) fn line(&self, token: &MusterToken) -> Zeroizing<String> {
         let arguments: Vec<String> = self.arguments().iter().map(|argument| quoted(argument)).collect();
         Zeroizing::new(format!("echo {} | muster-agent run {} --token-file -", token.expose(), arguments.join(" ")))
@@ -96,7 +96,7 @@ impl EnrolmentEndpoint {
 }
 
 impl BootFiles {
-    /// All of this goes into files that other programs read.
+    /// Checks that all values are plain text, because they go into files that other programs read.
     fn checked(self) -> Result<Self, Failure> {
         let is_plain =
             |text: &String| text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-:/[]".contains(&byte));
@@ -137,7 +137,7 @@ pub(super) fn print_token(
     if !console.for_people() {
         return console.document(&Document::new(kind, &Made { token: token.expose(), command, stored }));
     }
-    // A line for one node is all that is needed of it.
+    // For a token bound to one node, only the line is printed.
     if console.is_quiet() || stored.node_name.is_empty() {
         console.data(token.expose())?;
     }

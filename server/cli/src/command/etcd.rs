@@ -35,7 +35,7 @@ fn list(cluster: &Cluster, console: &mut Console) -> Result<(), Failure> {
         }
         Format::Table | Format::Wide => console.table(&show::etcd_table(&etcd.members))?,
     }
-    // Words: what is shown may not be what is.
+    // Warn that the list may be out of date.
     if let Some(words) = show::etcd_problem(etcd) {
         console.warn(&plain(&words));
     }
@@ -87,7 +87,7 @@ fn seen(cluster: &Cluster) -> Result<&Etcd, Failure> {
     })
 }
 
-/// The member that is meant: an exact id comes before those that only start so.
+/// Finds the member. An exact id wins over prefix matches.
 fn one<'a>(etcd: &'a Etcd, text: &str) -> Result<&'a EtcdMember, Failure> {
     let text = text.strip_prefix("etcd/").unwrap_or(text).to_ascii_lowercase();
     if let Some(exact) = etcd.members.iter().find(|member| member.id == text) {

@@ -41,7 +41,7 @@ fn before(console: &Console, ago: Duration) -> muster_proto::Timestamp {
     muster_proto::Timestamp { seconds: console.now().as_second().saturating_sub(ago_s), nanos: 0 }
 }
 
-/// Prints events as they come; after a broken connection it goes on behind the last one.
+/// Prints events as they arrive. After a broken connection it resumes after the last one.
 pub(super) async fn watch(
     request: ListEventsRequest,
     session: &Session,

@@ -44,7 +44,8 @@ pub(super) async fn run(
             let fetch = async || {
                 let listed = session.call(async |mut client| client.list_nodes(request.clone()).await).await?;
                 let mut nodes = listed.items;
-                // Those without a name wait for an approval, whose command stands below the table.
+                // Nodes without a name wait for approval. They go last, next to their commands
+                // below the table.
                 nodes.sort_by_cached_key(|node| (node.name.is_empty(), node.cluster.clone(), label(node).to_owned()));
                 Ok(nodes)
             };

@@ -60,7 +60,7 @@ pub(super) async fn run(
     Ok(Exit::Done)
 }
 
-/// What becomes of the machine's certificate request, where that is worth a word.
+/// A note on who approves the machine's certificate request, if one is useful.
 fn approval(word: &str, name: Option<&str>) -> Option<String> {
     match (word, name) {
         ("person", _) => Some(

@@ -29,7 +29,7 @@ pub(crate) enum NodeAction {
 }
 
 impl NodeAction {
-    /// What a question asks, for actions that cannot be taken back.
+    /// The verb of the confirmation question, for actions that cannot be undone.
     fn question(self) -> Option<&'static str> {
         match self {
             NodeAction::Deny => Some("Deny"),
@@ -38,7 +38,7 @@ impl NodeAction {
         }
     }
 
-    /// What a node was after it.
+    /// The action in the past tense.
     pub(crate) fn done(self) -> &'static str {
         match self {
             NodeAction::Deny => "denied",
@@ -78,7 +78,8 @@ impl NodeAction {
     }
 }
 
-/// The fleet forgets where the node was. Whoever removed the wrong one has to know it.
+/// The advice after a removal. It repeats the node's cluster, pool and name, which the fleet
+/// forgets and which are needed to undo a mistake.
 fn after_removal(node: &Node) -> String {
     let asks = "muster get nodes, where its machine asks to be let in again";
     if node.name.is_empty() {

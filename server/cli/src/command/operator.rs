@@ -104,7 +104,7 @@ async fn add(
         csr_der: renewal::request_for(&pair).map_err(|error| failed(&error))?,
     };
     let (certificate, key) = (format!("{}.crt", args.name), format!("{}.key", args.name));
-    // On the disk before the fleet knows it: nobody is added whose key is lost.
+    // Write the key before the operator is added, so that no operator exists whose key is lost.
     files::make_directory(folder, 0o700).map_err(|error| failed(&error))?;
     let key_pem = Zeroizing::new(pair.serialize_pem());
     files::replace(&folder.join(&key), 0o600, key_pem.as_bytes()).map_err(|error| failed(&error))?;

@@ -23,7 +23,7 @@ use crate::exit::{Exit, Failure};
 use crate::muster_token::MusterToken;
 use crate::show;
 
-/// The day on which somebody removes servers is often the one on which too many are gone.
+/// The advice if no majority answers, which is common when servers are being removed.
 const WITHOUT_MAJORITY: &str = "muster status; if a majority of the voters is lost for good, nothing can be removed by this command: stop a \
                                 voter that is left and run there: muster storage lead-alone";
 
@@ -63,7 +63,7 @@ pub(super) async fn list(args: &ListServersArgs, session: &Session, console: &mu
     let warning = show::Voters::of(&listed.items).warning();
     let messages = if console.format == Format::Table { messages(&listed.items) } else { Vec::new() };
     match console.format {
-        // Whole: it says who answered, and whether anybody confirmed it.
+        // Print the whole response: it says who answered and whether a majority confirmed it.
         Format::Json | Format::Yaml => console.document(&Document::new("ServerList", &listed))?,
         Format::Name | Format::Table | Format::Wide => get::show(&listed.items, false, console)?,
     }
@@ -73,7 +73,7 @@ pub(super) async fn list(args: &ListServersArgs, session: &Session, console: &mu
     Ok(())
 }
 
-/// What each waits for, or suffers from. For those that ask to join the table has a command.
+/// Each server's status message. Pending servers are skipped, since a command is shown for them.
 fn messages(servers: &[Server]) -> Vec<String> {
     let told = servers.iter().filter(|server| !server.message.is_empty() && server.state() != ServerState::Pending);
     told.map(|server| format!("server {}: {}", server.id, plain(&server.message))).collect()
@@ -84,7 +84,7 @@ async fn promote(args: &ServerArgs, session: &Session, console: &mut Console) ->
     let after = session.call(async |mut client| client.promote_server(request.clone()).await).await?;
     changed(&after, "is to vote", console)?;
     let request = ListServersRequest { server: 0, stale: false, removed: false };
-    // The promise is made; whoever can't be asked now shows it later.
+    // The promotion is already recorded, so a failure to list the servers is ignored.
     let listed = session.call(async |mut client| client.list_servers(request).await).await;
     let warning = listed.ok().and_then(|listed| show::Voters::after_promotion(&listed.items, args.id).warning());
     warning.iter().for_each(|words| console.say(words));
@@ -171,8 +171,8 @@ struct RootCertificate {
     pem: String,
 }
 
-/// Written anew from what was read, so that nothing else than a certificate comes to standard
-/// output.
+/// Prints the root certificate. It is re-encoded after parsing, so that nothing else reaches
+/// standard output.
 async fn ca(session: &Session, console: &mut Console) -> Result<(), Failure> {
     let status = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
     let root = CertificateDer::from_pem_slice(status.root_certificate.as_bytes()).map_err(|_| {
@@ -189,7 +189,8 @@ async fn ca(session: &Session, console: &mut Console) -> Result<(), Failure> {
     console.answer("RootCertificate", &shown, &shown.pem, &shown.pem)
 }
 
-/// Names the leader that is to step down, so that a retry after a lost answer hands nothing back.
+/// The request names the current leader, so that a retry after a lost response does not transfer
+/// again.
 async fn transfer_leader(args: &TransferLeaderArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let status = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
     let request =

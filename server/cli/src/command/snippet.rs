@@ -78,7 +78,7 @@ impl SnippetInputs<'_> {
     }
 }
 
-/// Where the token can be read by more than root of the machine.
+/// A warning if this kind of snippet exposes the token to users other than the machine's root.
 fn shows_token(kind: SnippetKind) -> Option<&'static str> {
     match kind {
         SnippetKind::KernelArgs

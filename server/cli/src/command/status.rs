@@ -13,13 +13,13 @@ pub(super) async fn run(session: &Session, console: &mut Console) -> Result<Exit
         let request = GetStatusRequest { confirmed, ..GetStatusRequest::default() };
         session.call(async |mut client| client.get_status(request.clone()).await).await
     };
-    // First of whoever has a majority: a server that was cut off from the others is not the fleet.
+    // Prefer a server with a majority: a partitioned server does not represent the fleet.
     let mut status = match ask(true).await {
         Err(failure) if failure.exit == Exit::Unreachable => ask(false).await.map_err(|_| failure)?,
         asked => asked?,
     };
     if session.has_met_relay() {
-        // People and scripts copy these to machines.
+        // Drop these values from a relay's response: people and scripts copy them to machines.
         status.root_pin = session.pin_or("");
         status.root_certificate.clear();
         status.boot_urls.clear();

@@ -73,8 +73,8 @@ async fn create(
     Ok(())
 }
 
-/// Makes a token and has the fleet know its public part. `request` says what it is for; its ids and
-/// its key are set here.
+/// Generates a token and registers its public part. `request` says what it is for; its ids and key
+/// are filled in here.
 ///
 /// # Errors
 /// Why the fleet refused it, or that no server answers.
@@ -86,10 +86,10 @@ pub(crate) async fn make(session: &Session, request: CreateTokenRequest) -> Resu
     Ok((token, stored))
 }
 
-/// What somebody must know of a token whose machines still wait for an approval.
+/// A note if machines with this token will still need an approval.
 pub(crate) fn approval_note(cluster: &Cluster, token: &Token) -> Option<String> {
-    // A token only brings its machine into the queue where the pool says so. One for a named node
-    // lets a worker in where any token would.
+    // Depending on the pool, a token only queues its machine. A token for a named node admits a
+    // worker wherever any token would.
     let spec = show::spec(cluster);
     let pool = spec.pool(&token.pool)?;
     let way = match spec.admission(pool) {

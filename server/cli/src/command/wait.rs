@@ -1,4 +1,4 @@
-//! `muster wait`: until a node or a cluster is as told; says on the way what moves.
+//! `muster wait`: waits until a node or a cluster meets a condition, and prints the progress.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -148,7 +148,7 @@ async fn cluster(
     let request = WatchRequest { cluster: cluster.id.clone(), ..WatchRequest::default() };
     let mut watch = Watch::new(&[Kind::Node, Kind::Cluster], request);
     let bar = console.progress_bar();
-    // What was said of each node, so that only changes of phase are news.
+    // The last printed phase of each node, so that only changes are printed.
     let (mut phases, mut rehearsed) = (BTreeMap::new(), "");
     let watching = async {
         loop {

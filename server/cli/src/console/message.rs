@@ -7,8 +7,8 @@ use crate::exit::{Exit, Failure};
 /// Version of what `-o json` and `-o yaml` print.
 const API_VERSION: &str = "muster/v1";
 
-/// A message under its kind. A message that has a field `kind` of its own (tokens, permits) goes in
-/// its list, where the two cannot be taken for one another.
+/// A message with its `kind`. A message that has its own `kind` field (tokens, permits) is printed
+/// inside a list, so that the two do not collide.
 #[derive(Debug, Serialize)]
 pub(crate) struct Document<'a, T> {
     #[serde(rename = "apiVersion")]

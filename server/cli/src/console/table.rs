@@ -106,8 +106,8 @@ impl Table {
 }
 
 impl Row {
-    /// Colours the cell by finding its text: everything before it is padding and cells of the same
-    /// line, so the first place after the cells before it is the right one.
+    /// Colours the cell by searching for its text. The first match after the preceding cells is the
+    /// right one.
     fn colour(&self, line: &mut String) {
         let Some((index, paint)) = self.paint else { return };
         let mut at = 0;

@@ -1,5 +1,5 @@
-//! The way to people: standard error, shared by all who have something to say; and text from
-//! elsewhere, made harmless for a terminal.
+//! Messages for people on a shared standard error, and the escaping of untrusted text for a
+//! terminal.
 
 use std::cell::RefCell;
 use std::fmt::Write as _;

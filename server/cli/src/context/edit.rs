@@ -1,5 +1,4 @@
-//! The configuration file is changed as a person would: one place in it, and all else stays,
-//! comments included.
+//! Edits the configuration file in place. Everything else in it is preserved, including comments.
 
 use std::fs;
 use std::io;
@@ -36,9 +35,9 @@ pub enum EditError {
     },
 }
 
-/// Changes what the file at `path` says of the context `name`: adds it or changes it, and which one
-/// is current. The file is made with mode 0600 (and its folders with 0700) if it is not there. The
-/// result is read back before it replaces the file, as a whole.
+/// Applies `change` to the context `name` and to the choice of current context in the file at
+/// `path`. A missing file is created with mode 0600, and its folders with 0700. The result is
+/// parsed again before it atomically replaces the file.
 ///
 /// # Errors
 /// If the file cannot be read, understood or written.
@@ -71,12 +70,13 @@ fn edited(before: &str, name: &str, (config, after): (&Config, &Config)) -> Opti
     let mut document: DocumentMut = before.parse().ok()?;
     let whole: DocumentMut = toml::to_string(after).ok()?.parse().ok()?;
     let old: DocumentMut = toml::to_string(config).ok()?.parse().ok()?;
-    // What stands above a line that goes is the head of the file.
+    // If the `current_context` line is removed, keep the comments above it: they are the file's
+    // header.
     let gone = document.key("current_context").filter(|_| after.current_context.is_none());
     let head = gone.and_then(|key| key.leaf_decor().prefix()?.as_str()).unwrap_or_default().to_owned();
     update(document.as_table_mut(), "current_context", old.as_item(), whole.as_item());
     let mut wanted = whole.get("contexts")?.get(name)?.clone();
-    // What stands at the end of the file stays where it is, before what is added.
+    // Text at the end of the file stays before the added context.
     let end = document.trailing().as_str().unwrap_or_default().to_owned();
     let contexts = document.entry("contexts").or_insert_with(unseen_table).as_table_like_mut()?;
     match contexts.get_mut(name) {
@@ -99,7 +99,7 @@ fn edited(before: &str, name: &str, (config, after): (&Config, &Config)) -> Opti
     Some(format!("{head}{document}"))
 }
 
-/// A table that only its sub-tables show.
+/// An implicit table, which has no header of its own.
 fn unseen_table() -> Item {
     let mut table = toml_edit::Table::new();
     table.set_implicit(true);
@@ -119,14 +119,14 @@ fn update(table: &mut dyn TableLike, key: &str, old: &Item, new: &Item) {
     }
 }
 
-/// Says whose list it is, where there is room for a comment.
+/// Adds the comment that Muster maintains the `learned` list, where the layout allows one.
 fn explain_learned(context: &mut Item) {
     if let Some(mut key) = context.as_table_mut().and_then(|table| table.key_mut("learned")) {
         key.leaf_decor_mut().set_prefix(LEARNED);
     }
 }
 
-/// Replaces the file as a whole. Its mode stays, and a link still points to it.
+/// Replaces the file atomically. Its mode is kept, and a symbolic link still points to it.
 fn replace(path: &Path, text: &str) -> io::Result<()> {
     let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
     files::make_directory(files::folder_of(&target), 0o700)?;

@@ -18,9 +18,9 @@ pub enum FirstContext {
     NameTaken,
 }
 
-/// Adds `context` as `name` to the configuration file at `path`; it becomes the current context if
-/// there is none. One that is there, for the same fleet and credentials, gets its learned servers.
-/// `former_pin` is that of the root which the fleet had before.
+/// Adds `context` as `name` to the configuration file at `path`, and makes it current if none is.
+/// An existing context with the same fleet and credentials gets the new list of servers.
+/// `former_pin` is the pin of the fleet's previous root.
 ///
 /// # Errors
 /// If the file cannot be read, understood or written.

@@ -1,5 +1,5 @@
-//! The fleet's servers, kept in the context that a command was run with: the next command finds one
-//! though the first is dead.
+//! Saves the fleet's servers in the context of each command, so that the next command still finds
+//! one if the first is down.
 
 use super::edit::{EditError, edit};
 use super::{name_of, path_of};
@@ -7,12 +7,12 @@ use crate::args::Globals;
 use crate::client::ResponseMetadata;
 use crate::environment::Environment;
 
-/// Writes down the voters that the fleet named, and who was removed, in the context of this
-/// command. `answered` is the one that did: if others had to be tried before it, it comes first
-/// from now on. Gives whether that was news.
+/// Saves the voters and removed servers that the fleet reported in this command's context.
+/// `answered` is the server that responded; it is tried first from now on. Returns whether anything
+/// changed.
 ///
 /// # Errors
-/// If the file can't be changed. Nothing is lost by that but the news.
+/// If the file cannot be changed. Only the update is lost.
 pub(crate) fn learn(
     globals: &Globals,
     environment: &Environment,
@@ -37,7 +37,7 @@ pub(crate) fn learn(
     })
 }
 
-/// Has the context of this command name the root that the fleet has now.
+/// Saves the fleet's new root pin in this command's context.
 ///
 /// # Errors
 /// If the file can't be changed.
@@ -53,8 +53,8 @@ pub(crate) fn follow_root(globals: &Globals, environment: &Environment, pin: &st
     })
 }
 
-/// The list to keep: what the fleet names, in the order that was there, and who answered first. One
-/// that answers is kept although the fleet does not name it: it may be the only way there is.
+/// The new list: the reported servers in their existing order, with `answered` first. That one is
+/// kept even if it was not reported, since it may be the only reachable address.
 fn learned(before: &[String], told: &[String], answered: &str) -> Vec<String> {
     let stays = |url: &&String| told.contains(url) || *url == answered;
     let known = before.iter().filter(stays);

@@ -1,4 +1,4 @@
-//! Several fleets on one machine. Whenever it is in doubt which one is meant, none is commanded.
+//! Several fleets on one machine. If it is unclear which one is meant, the command is refused.
 
 use std::fs;
 use std::path::Path;
@@ -16,9 +16,9 @@ use crate::exit::{Exit, Failure};
 /// The settings in a folder that `muster operator add` has made.
 const IN_FOLDER: &str = "config.toml";
 
-/// Copies an operator's folder into the file `path` and beside it, as the context `name`. A new one
-/// beside others leaves none current: neither a person who means the new fleet nor a script that
-/// means the old one is to reach the other.
+/// Copies an operator's folder into the file `path` and beside it, as the context `name`. Adding a
+/// context next to others leaves none current, so that neither a person nor a script reaches the
+/// wrong fleet by default.
 ///
 /// # Errors
 /// If the folder can't be used, the name is taken and not to be replaced, or the disk refuses.
@@ -79,8 +79,8 @@ pub(crate) fn all(path: &Path) -> Result<Vec<(String, Context, bool)>, Failure> 
     Ok(config.contexts.into_iter().map(one).collect())
 }
 
-/// `cp -r` and `scp -r` put a folder inside of one that is there. Whoever did that believes that
-/// commands go to its fleet now.
+/// Refuses to run if the configuration folder contains another fleet's folder. `cp -r` and `scp -r`
+/// do that when the target exists, and the user then expects commands to go to the new fleet.
 pub(super) fn refuse_folder_inside(path: &Path, config: &Config) -> Result<(), Failure> {
     let fleet_of = |context: Context| Some(renewal::operator(&context).ok()?.spiffe.fleet().to_owned());
     let known = || config.contexts.values().filter_map(|context| fleet_of(context.clone().in_file(path)));

@@ -1,5 +1,5 @@
-//! What an operator can have done from the dashboard. Each action is one call, or one for each
-//! machine, and says what was on the screen.
+//! The actions that an operator can start from the dashboard. Each is one call, or one per machine,
+//! and refers to what was on the screen.
 
 use std::rc::Rc;
 
@@ -15,12 +15,12 @@ use crate::client::{Session, request_id};
 use crate::command::{EnrolmentEndpoint, NodeAction, approval_note, make_token};
 use crate::exit::{Exit, Failure};
 
-/// Actions that wait: people press one at a time.
+/// Capacity of the queue of actions. People start one at a time.
 const WAITING: usize = 16;
 /// The last lines of a machine that a page shows.
 const LINES: usize = 200;
 
-/// One of them.
+/// One action.
 pub(super) enum Action {
     /// Lets these machines in.
     Approve(Vec<ApproveNodeRequest>),
@@ -34,8 +34,8 @@ pub(super) enum Action {
     ReadLog(String),
 }
 
-/// Lets a machine in by what is shown of it: the server refuses it if key or claims are others by
-/// then.
+/// The approval request for the key and facts that are shown. The server refuses it if they have
+/// changed.
 pub(super) fn approval(node: &Node) -> ApproveNodeRequest {
     ApproveNodeRequest {
         request_id: request_id(),
@@ -63,12 +63,12 @@ pub struct ActionRequest {
     reply: oneshot::Sender<Result<ActionOutcome, Failure>>,
 }
 
-/// Has actions done with one operator's rights. Cheap to clone.
+/// Runs actions with one operator's rights. Cheap to clone.
 #[derive(Clone)]
 pub struct Actions(mpsc::Sender<ActionRequest>);
 
 impl Actions {
-    /// Has an action done, and waits for its end.
+    /// Runs an action and waits for its result.
     pub(super) async fn ask(&self, action: Action) -> Result<ActionOutcome, Failure> {
         let gone = || Failure::new(Exit::Failed, "the dashboard is ending");
         let (reply, answer) = oneshot::channel();
@@ -84,8 +84,7 @@ pub fn queue() -> (Actions, mpsc::Receiver<ActionRequest>) {
     (Actions(actions), asked)
 }
 
-/// Does what is asked for, with the rights of whoever calls that fleet, until nobody can ask any
-/// more.
+/// Runs queued actions with the rights of `fleet`'s operator, until the queue is closed.
 pub async fn run(fleet: Rc<Fleet>, mut asked: mpsc::Receiver<ActionRequest>) {
     while let Some(ActionRequest { action, reply }) = asked.recv().await {
         let fleet = Rc::clone(&fleet);
@@ -110,7 +109,7 @@ impl ActionOutcome {
         Self { words: vec![words], ..Self::default() }
     }
 
-    /// The title above what came of an action. A fleet that was not reached has refused nothing.
+    /// The title of an action's result. An unreachable fleet does not count as a refusal.
     pub(super) fn title(done: &Result<Self, Failure>) -> &'static str {
         match done {
             Ok(done) if done.refused.is_empty() => "Done",

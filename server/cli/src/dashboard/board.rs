@@ -31,7 +31,7 @@ const EVENTS_SINCE: Duration = Duration::from_secs(24 * 3600);
 /// A page waits no longer for the first records.
 const FIRST_WITHIN: Duration = Duration::from_secs(3);
 
-/// The records that all pages show, and word of each change. Cheap to clone.
+/// The records that all pages show, with a notification of each change. Cheap to clone.
 #[derive(Clone, Default)]
 pub struct Board {
     records: Arc<RwLock<Records>>,
@@ -48,7 +48,7 @@ pub(super) struct Records {
     /// The latest, oldest first.
     pub(super) events: VecDeque<Event>,
     pub(super) status: Status,
-    /// Of when all this is, if nothing new comes, and the last error.
+    /// While no server answers: the time of the last data, and the last error.
     pub(super) silent: Option<(Timestamp, String)>,
     /// The servers answer, and refuse this operator.
     is_refused: bool,
@@ -72,7 +72,7 @@ impl Board {
         self.changed.send_modify(|version| *version += 1);
     }
 
-    /// Waits until there is something to show, or nobody to say it.
+    /// Waits until the first records have arrived, or no server answers.
     pub(super) async fn first(&self) {
         let mut changed = self.watch();
         let is_there = || {
@@ -80,7 +80,7 @@ impl Board {
             records.silent.is_some() || records.answered.is_some()
         };
         let wait = async { while !is_there() && changed.changed().await.is_ok() {} };
-        // What is missing then comes to the open page.
+        // After the timeout the page is shown anyway, and is updated later.
         let _ = timeout(FIRST_WITHIN, wait).await;
     }
 
@@ -108,7 +108,7 @@ pub async fn follow(fleet: Rc<Fleet>, board: Board) {
     tokio::join!(records, events);
 }
 
-/// A stream that breaks is opened anew, and the pages say that nobody answers until one does.
+/// Reopens a stream whenever it fails. Meanwhile the pages say that no server answers.
 async fn again(board: &Board, mut follow: impl AsyncFnMut() -> Result<(), Failure>) {
     loop {
         if let Err(failure) = follow().await {
@@ -129,7 +129,8 @@ async fn follow_records(fleet: &Fleet, board: &Board, watch: &mut Watch) -> Resu
         board.change(|records| records.update(update));
         let group = is_synced.then(|| board.look().group());
         if is_synced && group != learned {
-            // Where the voters are stands beside an answer, and that of the watch may be old.
+            // The voters' addresses come in the headers of an answer, and those of the watch may be
+            // old.
             let asking = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await);
             if Box::pin(asking).await.is_ok() {
                 fleet.learn(&session);
@@ -182,8 +183,8 @@ impl Records {
         format!("{answering} of {} servers, server {leader_id} leads", servers.len())
     }
 
-    /// What must be known before the rest is believed, and the last error. It stays the same while
-    /// nothing changes, so that it is read out once.
+    /// A warning that the records may be stale, and the last error. The text is stable while
+    /// nothing changes, so that a screen reader reads it once.
     pub(super) fn doubt(&self) -> Option<(String, &str)> {
         match &self.silent {
             Some((since, why)) => {
@@ -201,8 +202,8 @@ impl Records {
         }
     }
 
-    /// What the operator may do who reads these records. Until a server has said it, everything is
-    /// offered, and the server refuses.
+    /// The operator's role. Until a server has reported it, all actions are offered, and the server
+    /// refuses forbidden ones.
     pub(super) fn role(&self) -> Role {
         match self.status.role() {
             OperatorRole::Look => Role::Look,

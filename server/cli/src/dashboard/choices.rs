@@ -9,11 +9,10 @@ use super::gate::Role;
 use crate::command::{self, Fingerprints, Known, NodeAction};
 use crate::show;
 
-/// An answer to a question: the words that are shown, and what they mean. Without a meaning nothing
-/// is chosen yet.
+/// An option: its label and its value. An empty value means that nothing is chosen yet.
 pub(super) type Choice = (String, String);
 
-/// If there are several answers, the first one means nothing: somebody has to choose.
+/// Puts an empty option first if there are several, so that the operator has to choose.
 fn to_choose(mut answers: Vec<Choice>) -> Vec<Choice> {
     if answers.len() > 1 {
         answers.insert(0, ("…".to_owned(), String::new()));
@@ -21,8 +20,8 @@ fn to_choose(mut answers: Vec<Choice>) -> Vec<Choice> {
     answers
 }
 
-/// What it takes to let a machine of that role in, or to unlock it: a control plane gets the keys
-/// of its cluster.
+/// The role needed to approve or unlock such a node. Control planes need more, because they get the
+/// cluster's keys.
 pub(super) fn role_to_admit(role_of_node: &str) -> Role {
     if role_of_node == muster_cluster::Role::ControlPlane.word() { Role::Administer } else { Role::Approve }
 }
@@ -66,7 +65,8 @@ pub(super) fn places(records: &Records, node: &Node, role: Role) -> Vec<Choice> 
     places
 }
 
-/// What a machine is to the node of the same hardware; of a worker that comes back, that is known.
+/// The options for a machine with the same hardware as an existing node. For a returning worker,
+/// the first is preselected.
 pub(super) fn twins(node: &Node) -> Vec<Choice> {
     let answers = if node.undo_as.is_empty() {
         [("is this machine, with new keys", "replace"), ("is another machine, and stays", "beside")]
@@ -95,7 +95,8 @@ pub(super) fn operations(node: &Node, role: Role) -> Vec<NodeAction> {
     operations
 }
 
-/// Machines that wait and that the fleet knows, for that operator.
+/// The waiting machines that the fleet recognises. Those that this role may not approve are left
+/// out.
 pub(super) fn known(records: &Records, role: Role) -> Vec<Known<'_>> {
     let specs: Vec<ClusterSpec> = records.clusters.values().map(show::spec).collect();
     let mut all = command::known(records.nodes.values(), &specs, &Fingerprints::new());

@@ -1,5 +1,5 @@
-//! Who may ask for pages: the rules are the same wherever they are served. Whoever has no cookie
-//! gets the page to sign in, and no other site's page gets anything done.
+//! Access control for the pages. The rules are the same wherever the pages are served. A request
+//! without a session cookie gets the sign-in page, and cross-site requests change nothing.
 
 use axum::extract::{Request, State};
 use axum::middleware::Next;
@@ -10,26 +10,26 @@ use tokio_util::sync::CancellationToken;
 use super::actions::Actions;
 use super::board::Board;
 
-/// What may be loaded, run and sent: these pages' own files alone.
+/// The Content Security Policy: pages may load, run and send to nothing but their own origin.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; form-action 'self'; \
                       base-uri 'none'; frame-ancestors 'none'";
 
-/// A place where pages are served, as browsers and people know it.
+/// The origin at which pages are served, and its cookie.
 #[derive(Clone, Debug)]
 pub struct Site {
     /// `http://` or `https://`.
     pub scheme: &'static str,
-    /// `HOST:PORT` of its own; empty: whatever its certificate is trusted for.
+    /// Its own `HOST:PORT` values. If empty, any host that its certificate is trusted for.
     pub hosts: Vec<String>,
     /// The name of its cookie.
     pub cookie: String,
-    /// What a browser is told of the cookie, from the first semicolon on.
+    /// The cookie's attributes, from the first semicolon on.
     pub attributes: String,
-    /// The command that makes a link to it.
+    /// The command that prints a sign-in link for it.
     pub command: &'static str,
 }
 
-/// What an operator may do; each may do all that the ones before it may.
+/// What an operator may do. Each role includes the rights of those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Role {
     /// May read and watch.
@@ -40,7 +40,7 @@ pub enum Role {
     Administer,
 }
 
-/// The operator who has signed in, on pages that a server has for several.
+/// The signed-in operator, on pages that a server serves to several operators.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operator {
     /// The name that the fleet knows.
@@ -54,18 +54,18 @@ pub struct Operator {
 pub struct Viewer {
     /// The records that the pages show.
     pub board: Board,
-    /// Does what is pressed, with this operator's rights.
+    /// Runs the actions of buttons, with this operator's rights.
     pub actions: Actions,
-    /// None for `muster dashboard --web`: whoever started that command is known to the fleet alone.
+    /// `None` for `muster dashboard --web`: only the fleet knows who started that command.
     pub operator: Option<Operator>,
-    /// Cancelled when this browser is signed out; its open pages then hear of no more changes.
+    /// Cancelled when this browser is signed out. Its open pages then get no more updates.
     pub over: CancellationToken,
 }
 
-/// Why a code lets nobody in.
+/// Why a sign-in code was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotIn {
-    /// It was never made, was used, or has run out.
+    /// The code does not exist, was used before, or has expired.
     #[error("This link was used before, or it has run out.")]
     Unknown,
     /// Too many wrong codes came from that network: somebody may be guessing.
@@ -78,14 +78,13 @@ pub trait Gate: Clone + Send + Sync + 'static {
     /// Where the pages are.
     fn site(&self) -> &Site;
 
-    /// Takes a code, which then works no more, and gives the cookie that stands for whoever showed
-    /// it. `request`: what is known of the request.
+    /// Exchanges a one-time code for a session cookie. `request` holds the request's extensions.
     ///
     /// # Errors
     /// [`NotIn`].
     fn redeem(&self, code: &str, request: &Extensions) -> Result<String, NotIn>;
 
-    /// Who has signed in with that cookie; none if nobody has, or is signed out by now.
+    /// The viewer of that cookie, or `None` if the cookie is unknown or was signed out.
     fn viewer(&self, cookie: &str) -> Option<Viewer>;
 
     /// Signs out whoever has that cookie.
@@ -93,7 +92,7 @@ pub trait Gate: Clone + Send + Sync + 'static {
 }
 
 impl Site {
-    /// What sets the cookie; with an empty value, what removes it.
+    /// The `Set-Cookie` value. An empty `value` deletes the cookie.
     pub(super) fn set(&self, value: &str) -> Option<HeaderValue> {
         let life = if value.is_empty() { "; Max-Age=0" } else { "" };
         HeaderValue::from_str(&format!("{}={value}{}{life}", self.cookie, self.attributes)).ok()
@@ -105,20 +104,19 @@ impl Site {
         pairs.find(|(name, _)| *name == self.cookie).map(|(_, value)| value)
     }
 
-    /// The request is for this very place, and what changes something was sent by one of its own
-    /// pages.
+    /// Whether the request is for this host and, unless it is a GET, comes from this origin.
     fn is_own(&self, request: &Request) -> bool {
         let of = |name| request.headers().get(name).and_then(|value| value.to_str().ok());
         let Some(host) = of(header::HOST) else { return false };
-        // A name of somebody else's can be made to point here.
+        // Against DNS rebinding: somebody else's name can be made to resolve to this host.
         let is_host = self.hosts.is_empty() || self.hosts.iter().any(|own| own == host);
         let is_own_page = |origin: &str| origin.strip_prefix(self.scheme) == Some(host);
         is_host && (request.method() == Method::GET || of(header::ORIGIN).is_some_and(is_own_page))
     }
 }
 
-/// Lets requests through from those who have signed in; others get the page to do so. Browsers are
-/// told to keep no page.
+/// Lets signed-in requests through and redirects the others to the sign-in page. Tells browsers not
+/// to cache any page.
 pub(super) async fn check<G: Gate>(State(gate): State<G>, mut request: Request, next: Next) -> Response {
     let site = gate.site();
     let is_open = ["/sign-in", "/page.css"].contains(&request.uri().path());

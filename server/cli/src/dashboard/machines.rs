@@ -1,4 +1,4 @@
-//! What is counted, grouped and estimated of machines. Pages and terminal only draw it.
+//! Counts, groups and estimates about machines. The pages and the terminal only draw them.
 
 use std::collections::BTreeMap;
 
@@ -11,13 +11,13 @@ use super::board::{Records, now};
 use crate::console::{age_since, plain, span};
 use crate::show;
 
-/// So many equal machines of a pool are one row.
+/// This many equal machines of a pool, or more, are shown as one row.
 const EQUAL_MIN: usize = 8;
-/// A machine that is on its way and in one phase for longer needs a person, too.
+/// A joining machine that stays in one phase for longer than this needs a person, too.
 const STUCK_S: i64 = 15 * 60;
-/// The pace of a cluster is that of the machines that got ready in this time.
+/// A cluster's pace is measured on the machines that became ready within this time.
 const PACE_MS: u64 = 15 * 60 * 1000;
-/// Fewer than these have no pace.
+/// No pace is estimated from fewer machines than this.
 const PACE_MIN: usize = 3;
 
 /// How long ago that was, as kubectl writes it.
@@ -75,7 +75,7 @@ pub(super) fn called(node: &Node) -> String {
     plain(name.unwrap_or_default())
 }
 
-/// When it came into its phase, as a Unix time.
+/// When it entered its phase, in Unix seconds.
 pub(super) fn since(node: &Node) -> i64 {
     node.phase_since.as_ref().or(node.created.as_ref()).map_or(0, |at| at.seconds)
 }
@@ -112,12 +112,12 @@ pub(super) fn waits_for(node: &Node) -> String {
     plain(&node.message) + away
 }
 
-/// Who may do what only one can at a time, since when, and who comes then.
+/// Who holds a permit, since when, and who waits for it.
 pub(super) fn permit(permit: &Permit) -> String {
     let Permit { cluster, kind, holder, holder_name, since, waiting, .. } = permit;
     let holder = match holder_name.as_str() {
         _ if holder.is_empty() => "free".to_owned(),
-        // It was removed, and its record with it.
+        // The holder was removed, and so was its record.
         "" => format!("{holder}, which was removed"),
         name => format!("{name} for {}", age(since.as_ref().map_or(0, |at| at.seconds))),
     };
@@ -132,7 +132,8 @@ pub(super) fn token_place(token: &Token) -> String {
     plain(format!("{cluster}{slash}{pool} {node_name}").trim_end())
 }
 
-/// How many machines of a role a cluster is to have: as many as its file says, or as were let in.
+/// How many machines of a role a cluster should have: the number in its file, or the number
+/// admitted if that is higher.
 pub(super) fn all_of(records: &Records, cluster: &Cluster, role: Role, wanted: u32) -> u32 {
     let name = show::cluster_name(cluster);
     let is_one =
@@ -140,8 +141,8 @@ pub(super) fn all_of(records: &Records, cluster: &Cluster, role: Role, wanted: u
     wanted.max(records.nodes.values().filter(is_one).count().try_into().unwrap_or(u32::MAX))
 }
 
-/// When the machines that are on their way will be ready, at the pace of the last ones. Nobody
-/// knows when a person decides.
+/// Estimates when the joining machines will be ready, from the pace of the last ones. Machines that
+/// wait for a person get no estimate.
 pub(super) fn outlook(records: &Records, cluster: &Cluster) -> String {
     let name = show::cluster_name(cluster);
     let own = records.nodes.values().filter(|node| node.cluster == name);
@@ -181,7 +182,7 @@ fn needs_person(node: &Node, now: i64) -> bool {
     }
 }
 
-/// Who waits for a person, the longest first.
+/// The machines that wait for a person, longest wait first.
 pub(super) fn needs(records: &Records) -> Vec<&Node> {
     let now = now().as_second();
     sorted(records.nodes.values().filter(|node| needs_person(node, now)).collect())
@@ -192,11 +193,11 @@ fn sorted(mut asking: Vec<&Node>) -> Vec<&Node> {
     asking
 }
 
-/// What somebody looks for; an empty part means all.
+/// A search filter. An empty field matches everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(default)]
 pub(super) struct Search {
-    /// Words, each of which a machine has in its name, numbers, addresses or pool.
+    /// Words that must all occur in a machine's name, serial numbers, addresses or pool.
     #[serde(rename = "q")]
     pub(super) text: String,
     pub(super) phase: String,
@@ -210,7 +211,7 @@ pub(super) struct Search {
 }
 
 impl Search {
-    /// Finds the machines that are one row with that one, and no others.
+    /// A search for exactly the machines that share a row with `node`.
     pub(super) fn equal_to(node: &Node) -> Self {
         let Node { cluster, pool, .. } = node;
         Self {
@@ -222,7 +223,7 @@ impl Search {
         }
     }
 
-    /// Leaves the row of equal machines that it was limited to.
+    /// Drops the restriction to one row of equal machines.
     pub(super) fn leave_row(&mut self) {
         (self.pool, self.waits_for) = (None, None);
     }
@@ -240,7 +241,7 @@ impl Search {
     }
 }
 
-/// Whether a word in lower case stands in what is known of a machine.
+/// Whether a lower-case word occurs in a machine's data.
 fn has(node: &Node, word: &str) -> bool {
     let has = |text: &str| text.to_lowercase().contains(word);
     has(&node.name)
@@ -252,12 +253,12 @@ fn has(node: &Node, word: &str) -> bool {
         })
 }
 
-/// One line of a table: machines of a pool that are equally far, or one.
+/// One row of a table: one machine, or the machines of a pool that are in the same state.
 pub(super) type Row<'a> = Vec<&'a Node>;
 
-/// What a search finds, each row with the title of its part: who waits for a person first, one by
-/// one and the longest first, then who is on the way, then who is ready. Equal ones are one row,
-/// unless somebody looks for some of them or wants them `apart`.
+/// The rows that a search finds, each with the title of its section. First come the machines that
+/// wait for a person, one per row and longest wait first; then the joining ones; then the ready
+/// ones. Equal machines share a row, unless the search has a text or a pool, or `apart` is set.
 pub(super) fn table<'a>(records: &'a Records, search: &Search, apart: bool) -> Vec<(&'static str, Row<'a>)> {
     let now = now().as_second();
     let (asking, others): (Vec<_>, Vec<_>) = search.found(records).partition(|node| needs_person(node, now));

@@ -1,8 +1,8 @@
-//! The pages, rendered here: they can be read without scripts, and a small one only fetches them
-//! anew when something has changed.
+//! The pages, rendered on the server. They work without scripts; a small script only reloads them
+//! when something has changed.
 //!
-//! All that machines and servers say is strangers' text: maud escapes it, and [`plain`] shows what
-//! would move its neighbours.
+//! Text from machines and servers is untrusted: maud escapes it, and [`plain`] makes control
+//! characters visible.
 
 mod access;
 mod approve;
@@ -40,19 +40,19 @@ use crate::console::plain;
 use crate::exit::{Exit, Failure};
 use parts::page;
 
-/// Between two words to a page that something has changed: an eye sees no more.
+/// The least time between two change notifications to a page. Nobody would see faster updates.
 const PACE: Duration = Duration::from_millis(500);
-/// Bytes of a page, with ten thousand rows and more.
+/// The largest page in bytes, enough for more than ten thousand rows.
 const PAGE_MAX: usize = 64 * 1024 * 1024;
-/// Bytes of the one form that anybody may send: it holds a code.
+/// The largest sign-in form in bytes. Anybody may send that form, and it holds only a code.
 pub const SIGN_IN_BYTES_MAX: usize = 1024;
-/// Life of a token that is made here, seconds.
+/// The lifetime of a token that is made here, in seconds.
 const TOKEN_TTL: u64 = 24 * 3600;
 
-/// A page opens without its log after this: the rest of it is known here.
+/// How long a machine's page waits for the log. The rest of the page needs no server.
 const LOG_WITHIN: Duration = Duration::from_secs(2);
 
-/// What somebody sees. Not to be held over an await.
+/// What a viewer sees. It holds a lock, so do not keep it across an await.
 struct View<'a> {
     records: RwLockReadGuard<'a, Records>,
     operator: Option<&'a Operator>,
@@ -65,12 +65,12 @@ impl Viewer {
 }
 
 impl View<'_> {
-    /// That of whoever has signed in, or has started the command.
+    /// The role of the signed-in operator, or else of the operator who started the command.
     fn role(&self) -> Role {
         self.operator.map_or_else(|| self.records.role(), |operator| operator.role)
     }
 
-    /// Whether to offer what takes that role.
+    /// Whether to offer actions that need that role.
     fn may(&self, role: Role) -> bool {
         self.role() >= role
     }
@@ -84,7 +84,7 @@ impl Deref for View<'_> {
     }
 }
 
-/// The pages, for whoever that gate lets in.
+/// The pages, behind the given gate.
 pub fn router<G: Gate>(gate: G) -> Router {
     Router::new()
         .route("/", get(async |Extension(it): Extension<Viewer>, Query(asked)| fleet::page(&it.view(), &asked)))
@@ -108,8 +108,7 @@ pub fn router<G: Gate>(gate: G) -> Router {
         .with_state(gate)
 }
 
-/// Sends nothing to a page that is open already and shows all that would be sent: pages ask often,
-/// from telephones, too.
+/// Answers 304 if an open page already shows what would be sent. Pages ask often, also from phones.
 async fn only_if_changed(request: Request, next: Next) -> Response {
     let Some(shown) = request.headers().get(header::IF_NONE_MATCH).cloned() else { return next.run(request).await };
     let (mut head, body) = next.run(request).await.into_parts();
@@ -136,7 +135,7 @@ async fn ask_to_sign_in<G: Gate>(State(gate): State<G>, Query(Code { code }): Qu
     sign_in_page(&gate, &code, None)
 }
 
-/// With a button, because some programs open links before a person does.
+/// Signing in takes a button press, because some programs open links before a person does.
 fn sign_in_page<G: Gate>(gate: &G, code: &str, refused: Option<NotIn>) -> Markup {
     parts::bare(
         "Muster",
@@ -185,7 +184,7 @@ fn with_cookie<G: Gate>(gate: &G, value: &str, next: &str) -> Response {
 }
 
 async fn show_machine(Extension(it): Extension<Viewer>, Path(id): Path<String>, headers: HeaderMap) -> Response {
-    // On a page that is open already, it stays as it is.
+    // A page that is already open keeps the log that it has.
     let log = if headers.contains_key(header::IF_NONE_MATCH) {
         Ok(ActionOutcome::default())
     } else {
@@ -242,12 +241,12 @@ async fn approve_all(Extension(it): Extension<Viewer>, RawForm(form): RawForm) -
     answer(&it, done)
 }
 
-/// Nobody has chosen in that field, and nothing is chosen for anybody.
+/// The failure for a field in which nothing was chosen. There is no default.
 fn not_chosen(field: &str) -> Failure {
     Failure::new(Exit::Invalid, format!("No {field} was chosen. Go back and choose one."))
 }
 
-/// What is made for another machine.
+/// The form that asks for a token or a join line.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct AccessForm {
@@ -287,14 +286,15 @@ async fn make_join_line(Extension(it): Extension<Viewer>, Form(wanted): Form<Acc
     answer(&it, it.actions.ask(Action::MakeJoinLine(request)).await)
 }
 
-/// What came of an action, on a page of its own: it says so once, and a secret is on no other page.
+/// Shows the result of an action on its own page. So it is shown once, and a secret appears on no
+/// other page.
 fn answer(it: &Viewer, done: Result<ActionOutcome, Failure>) -> Response {
     let title = ActionOutcome::title(&done);
     let (status, ActionOutcome { words, refused, secret }, next) = match done {
         Ok(done) if done.refused.is_empty() => (StatusCode::OK, done, None),
         Ok(done) => (StatusCode::CONFLICT, done, None),
         Err(Failure { message, next, exit }) => {
-            // Whoever came by a link has no contexts to choose from.
+            // An operator who signed in by a link has no contexts to choose from.
             let next = next.filter(|_| it.operator.is_none() || exit != Exit::NotAllowed);
             (StatusCode::CONFLICT, ActionOutcome { refused: vec![message], ..ActionOutcome::default() }, next)
         }
@@ -313,8 +313,7 @@ fn answer(it: &Viewer, done: Result<ActionOutcome, Failure>) -> Response {
     (status, page(title, &it.view(), &content)).into_response()
 }
 
-/// One word for each change, and no more than two in a second, until whoever hears them is signed
-/// out.
+/// A server-sent event for each change, at most two per second, until the viewer is signed out.
 async fn changes(Extension(it): Extension<Viewer>) -> Sse<impl Stream<Item = Result<Event, Infallible>>> {
     let events = stream::unfold(it.board.watch(), async |mut changed| {
         tokio::time::sleep(PACE).await;

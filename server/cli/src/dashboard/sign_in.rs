@@ -1,6 +1,6 @@
-//! The gate of `muster dashboard --web`: whoever has the link that the command printed. Other users
-//! of this machine reach the port as well, and so does every page that the operator's browser
-//! shows.
+//! The gate of `muster dashboard --web`: it admits whoever has the link that the command printed. A
+//! gate is needed because other users of this machine can reach the port, and so can every page in
+//! the operator's browser.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -12,12 +12,12 @@ use super::board::Board;
 use super::gate::{Gate, NotIn, Site, Viewer};
 use crate::exit::{Exit, Failure};
 
-/// Bytes of a code and of a cookie: nobody guesses them.
+/// Random bytes in a code and in a cookie, too many to guess.
 const SECRET_BYTES: usize = 32;
-/// Hexadecimal digits of the host name: nobody guesses them either, and a DNS label holds 63.
+/// Random hexadecimal digits in the host name, too many to guess. A DNS label holds up to 63.
 const NAME_DIGITS: usize = 32;
 
-/// The code of the link, which works once, and the cookie that takes its place. Cheap to clone.
+/// The link's one-time code, and the cookie that it is exchanged for. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct SignIn {
     site: Site,
@@ -39,9 +39,8 @@ impl SignIn {
             aws_lc_rs::rand::fill(&mut bytes).map_err(|_| Failure::new(Exit::Failed, "no randomness is to be had"))?;
             Ok::<_, Failure>(hex::encode(bytes))
         };
-        // A browser sends a cookie to every port of its host (RFC 6265, 8.5), so the host has a
-        // name that nobody else knows. All names below `localhost` are this machine (RFC 6761,
-        // 6.3).
+        // A browser sends a cookie to every port of its host (RFC 6265, 8.5), so the host gets a
+        // secret name. All names below `localhost` resolve to this machine (RFC 6761, 6.3).
         let host = format!("{}.localhost:{port}", &secret()?[..NAME_DIGITS]);
         let site = Site {
             scheme: "http://",
@@ -68,7 +67,7 @@ impl Gate for SignIn {
 
     fn redeem(&self, shown: &str, _: &Extensions) -> Result<String, NotIn> {
         let mut code = self.code.lock().unwrap_or_else(PoisonError::into_inner);
-        // Nobody can guess a part of 256 random bits, however long a comparison takes.
+        // The comparison need not take constant time: nobody can guess a part of 256 random bits.
         code.take_if(|code| code == shown).map(|_| self.cookie.to_string()).ok_or(NotIn::Unknown)
     }
 
@@ -82,6 +81,6 @@ impl Gate for SignIn {
         (*cookie == *self.cookie).then(viewer)
     }
 
-    /// It ends with the command.
+    /// Does nothing: the session ends with the command.
     fn sign_out(&self, _: &str) {}
 }

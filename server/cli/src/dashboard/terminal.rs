@@ -1,9 +1,9 @@
-//! `muster dashboard`: the fleet in a terminal, with the same records, reckoning and actions as the
-//! pages.
+//! `muster dashboard`: the fleet in a terminal, with the same records, calculations and actions as
+//! the pages.
 //!
 //! Reading order: `screen` is what is shown and what keys do; `fleet` and `list`, `machine`,
-//! `time`, `access` and `known` are its parts; `form` asks before something is done. All of them
-//! are tried without a terminal. This file has the terminal.
+//! `time`, `access` and `known` are its parts; `form` asks before an action. All of them are tested
+//! without a terminal. This file handles the terminal itself.
 
 mod access;
 mod fleet;
@@ -36,20 +36,20 @@ use super::board::{self, Board};
 use crate::exit::{Exit, Failure};
 use screen::{Screen, Wish};
 
-/// Between two looks for what has changed: an eye sees no more.
+/// How often to check for changes. Nobody would see faster updates.
 const BEAT: Duration = Duration::from_millis(250);
-/// Between two looks at the log of a machine that is on the screen.
+/// How often the log of the machine on the screen is fetched.
 const LOG_EVERY: Duration = Duration::from_secs(2);
-/// Ages grow although nothing changes.
+/// How often the screen is refreshed without a change, because ages grow.
 const AGES_EVERY: Duration = Duration::from_secs(1);
-/// Keys and answers that wait: people press one at a time.
+/// The capacity of the queues of keys and answers. People press one key at a time.
 const WAITING: usize = 64;
 
-/// What came of an action, or the log of the machine that is named.
+/// The result of an action or, if a machine is named, that machine's log.
 type ActionResult = (Option<String>, Result<ActionOutcome, Failure>);
 
 /// # Errors
-/// If this is no terminal that can show it, with what can be used instead.
+/// If the terminal can't show the dashboard. The failure names the alternatives.
 pub(super) fn refuse_early(is_dumb: bool) -> Result<(), Failure> {
     if !is_dumb && stdin().is_terminal() && stdout().is_terminal() {
         return Ok(());
@@ -73,7 +73,7 @@ pub(super) async fn run(fleet: Rc<Fleet>, colour: bool) -> Result<Exit, Failure>
         let mut terminal = TerminalGuard::take()?;
         tokio::select! {
             ended = show(&mut terminal, &board, &actions, colour) => ended,
-            // They end by a panic alone, which has given the terminal back already.
+            // These tasks end only by a panic, whose hook has already restored the terminal.
             _ = kept => Err(Failure::new(Exit::Failed, "the dashboard has lost its view of the fleet")),
             _ = done => Err(Failure::new(Exit::Failed, "the dashboard can do nothing any more")),
         }
@@ -81,25 +81,26 @@ pub(super) async fn run(fleet: Rc<Fleet>, colour: bool) -> Result<Exit, Failure>
     ended.await
 }
 
-/// The terminal, while it is this program's: dropping it gives it back as it was. So does a panic.
+/// The terminal while this program controls it. Dropping the guard restores it, and so does a
+/// panic.
 struct TerminalGuard(DefaultTerminal);
 
 impl TerminalGuard {
     fn take() -> Result<Self, Failure> {
         let tell = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |panic| {
-            // ratatui's own hook, which runs before this one, gives back the rest. There may be no
-            // terminal left to tell.
+            // ratatui's own hook runs before this one and restores the rest. The terminal may be
+            // gone, so errors are ignored.
             let _ = execute!(stdout(), DisableBracketedPaste, Show);
             tell(panic);
         }));
         let terminal = ratatui::try_init().map_err(|error| {
-            // It may have got half-way.
+            // The initialisation may have been partly done.
             let _ = ratatui::try_restore();
             broken(error)
         })?;
         let held = Self(terminal);
-        // So that a text that somebody pastes is no row of commands.
+        // So that pasted text is not taken for a series of commands.
         execute!(stdout(), EnableBracketedPaste).map_err(broken)?;
         Ok(held)
     }
@@ -107,7 +108,7 @@ impl TerminalGuard {
 
 impl Drop for TerminalGuard {
     fn drop(&mut self) {
-        // Whoever closed the terminal needs nothing back.
+        // If the terminal was closed, there is nothing to restore.
         let _ = give_back();
     }
 }
@@ -117,7 +118,7 @@ fn give_back() -> io::Result<()> {
     ratatui::try_restore().and(shown)
 }
 
-/// Keys come from a thread of their own, since reading them waits. It ends with the process.
+/// Keys are read on their own thread, because reading blocks. The thread ends with the process.
 fn keys() -> mpsc::Receiver<io::Result<Event>> {
     let (sender, keys) = mpsc::channel(WAITING);
     std::thread::spawn(move || {
@@ -138,7 +139,7 @@ async fn show(terminal: &mut TerminalGuard, board: &Board, actions: &Actions, co
     let ask = |machine: Option<String>, action: Action| {
         let (actions, tell) = (actions.clone(), tell.clone());
         spawn_local(async move {
-            // Nobody listens any more when the dashboard ends.
+            // The receiver is gone when the dashboard ends.
             let _ = tell.send((machine, actions.ask(action).await)).await;
         });
     };
@@ -164,7 +165,8 @@ async fn show(terminal: &mut TerminalGuard, board: &Board, actions: &Actions, co
                 None
             }
             _ = beat.tick() => {
-                // An error would say that nobody writes the records any more, which `run` sees.
+                // An error means that the task that writes the records has ended. `run` notices
+                // that.
                 if changes.has_changed().unwrap_or(false) || aged.elapsed() >= AGES_EVERY {
                     changes.mark_unchanged();
                     aged = Instant::now();
@@ -186,7 +188,7 @@ async fn show(terminal: &mut TerminalGuard, board: &Board, actions: &Actions, co
     }
 }
 
-/// Ctrl-Z, as everywhere: the shell has the terminal until `fg`.
+/// Ctrl-Z, as usual: the shell has the terminal until `fg`.
 fn pause(terminal: &mut TerminalGuard) -> Result<(), Failure> {
     give_back().map_err(broken)?;
     kill_process(getpid(), Signal::TSTP).map_err(|error| broken(error.into()))?;

@@ -1,5 +1,5 @@
-//! A picture of time before it is drawn: a row for each machine and a bar for each phase, so that
-//! one sees what ran in parallel and what held up the rest.
+//! The timeline chart before it is drawn: a row for each machine and a bar for each phase. It shows
+//! what ran in parallel and what held up the rest.
 
 use std::collections::BTreeMap;
 
@@ -9,17 +9,17 @@ use muster_proto::enrolment::v1::Phase;
 use super::board::Records;
 use super::machines::{called, now_ms};
 
-/// Machines that came further apart than this are compared from their own starts.
+/// If machines started further apart than this, each row begins at its own start.
 const TOGETHER_MS: u64 = 6 * 3600 * 1000;
 
 /// The timelines of some machines, on one scale.
 pub(super) struct Picture {
     pub(super) rows: Vec<Timeline>,
-    /// So many machines have a timeline; some may stand for the others.
+    /// How many machines have a timeline. `rows` may be only a sample of them.
     pub(super) all: usize,
     /// The longest row, milliseconds; not 0.
     pub(super) span: u64,
-    /// Where all rows begin; none: each begins where its machine came.
+    /// The time at which all rows begin. `None`: each row begins at its machine's start.
     first: Option<u64>,
 }
 
@@ -29,7 +29,7 @@ pub(super) struct Timeline {
     pub(super) bars: Vec<Bar>,
 }
 
-/// A phase, from when to when: Unix milliseconds.
+/// A phase with its start and end, in Unix milliseconds.
 pub(super) struct Bar {
     pub(super) phase: Phase,
     pub(super) from: u64,
@@ -52,7 +52,7 @@ impl Picture {
     /// The timelines of the machines of a cluster, or of all if `cluster` is empty; about
     /// `rows_max` at the most. None if no machine has begun.
     pub(super) fn of(records: &Records, cluster: &str, begin: Begin, rows_max: usize) -> Option<Self> {
-        // How long a person takes says nothing of the others.
+        // Machines that are not admitted yet are left out: they only wait for a person.
         let has_begun = |node: &&Node| !node.assurance.is_empty() && (cluster.is_empty() || node.cluster == cluster);
         let timelines = records.nodes.values().filter(has_begun).map(|node| (node, bars(&node.timeline)));
         let timelines: Vec<MachineBars<'_>> = timelines.filter(|(_, bars)| !bars.is_empty()).collect();
@@ -75,13 +75,13 @@ impl Picture {
         Some(picture)
     }
 
-    /// Where a time of a row stands, between 0 and `span`.
+    /// The position of a time in a row, between 0 and `span`.
     pub(super) fn at(&self, row: &Timeline, time: u64) -> u64 {
         let origin = self.first.or(row.bars.first().map(|bar| bar.from));
         time.saturating_sub(origin.unwrap_or(time))
     }
 
-    /// Which machines are there, if not all.
+    /// Says which machines are shown, if only a sample is.
     pub(super) fn caption(&self) -> String {
         match self.rows.len() {
             shown if shown < self.all => {
@@ -120,7 +120,8 @@ fn took(bars: &[Bar]) -> u64 {
     bars.last().map_or(0, |bar| bar.to).saturating_sub(first)
 }
 
-/// All machines, or evenly many of each pool: the quickest, the slowest, and some between.
+/// All machines, or a proportional sample of each pool: the quickest, the slowest, and some
+/// between.
 fn chosen(timelines: Vec<MachineBars<'_>>, rows_max: usize) -> Vec<Timeline> {
     let all = timelines.len();
     let mut pools: BTreeMap<(&str, &str), Vec<MachineBars<'_>>> = BTreeMap::new();

@@ -1,5 +1,5 @@
-//! Asks the fleet, and the server on this host, for what a diagnosis needs. One that does not
-//! answer is an answer, too.
+//! Queries the fleet, and the server on this host, for a diagnosis. A missing answer is a result,
+//! too.
 
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt as _;
@@ -25,7 +25,7 @@ use crate::show;
 
 /// How long one server may take for its answer, unless `--timeout` gives less.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
-/// Endpoints of clusters that are tried.
+/// The most cluster endpoints that are tried.
 const ENDPOINTS_MAX: usize = 32;
 
 /// What this host and its fleet answered.
@@ -41,8 +41,7 @@ pub(crate) struct Measurements {
 #[derive(Debug)]
 pub(crate) struct NoContext {
     pub(crate) failure: Failure,
-    /// There is a file of contexts, or an option that wants one: something is wrong, and not only
-    /// missing yet.
+    /// A context file exists, or an option needs one. So the context is broken, not just missing.
     pub(crate) is_wanted: bool,
 }
 
@@ -76,8 +75,8 @@ pub(crate) async fn ask_all(
     Measurements { host, fleet, session }
 }
 
-/// The context, if its certificate and key can be used. Otherwise each server would be blamed for
-/// that.
+/// The context, if its certificate and key are usable. Without this check, a bad context would look
+/// like a fault of every server.
 fn usable_context(globals: &Globals, environment: &Environment, now: Timestamp) -> Result<Context, Failure> {
     let context = context::choose(globals, environment)?;
     renewal::refuse_run_out(&context, now)?;
@@ -93,7 +92,7 @@ async fn ask_host(look: &HostLook) -> HostAnswers {
     HostAnswers { health, metrics, advertised: addresses(&host.advertised).await }
 }
 
-/// Who listens on all addresses is asked on loopback.
+/// A listener on all addresses is reached on loopback.
 fn to_ask(listens: SocketAddr) -> std::net::IpAddr {
     match listens {
         SocketAddr::V4(address) if address.ip().is_unspecified() => std::net::Ipv4Addr::LOCALHOST.into(),
@@ -108,7 +107,7 @@ async fn ask_fleet(context: &Context, timeout: Option<Duration>, now: Timestamp)
     let mut asked = ask_all(context.all_servers()).await;
     let mut fleet = Fleet { now, operator: operator(context), ..Fleet::default() };
     fleet.status = best(&asked);
-    // Those that the context does not know yet.
+    // Also ask the servers that the context does not know yet.
     let servers = fleet.status.iter().flat_map(|status| &status.servers);
     let known = |urls: &[String]| urls.iter().any(|url| asked.iter().any(|asked| is_same(&asked.url, url)));
     let unknown =
@@ -171,7 +170,7 @@ async fn ask(context: &Context, url: String, within: Duration) -> ServerProbe {
     ServerProbe { url, reached, answer }
 }
 
-/// The word of a server that has a majority behind it, or else of any.
+/// The status from a server that has a quorum, or else from any server.
 fn best(asked: &[ServerProbe]) -> Option<Status> {
     let statuses = || asked.iter().filter_map(|asked| asked.answer.as_ref().ok());
     statuses().find(|status| !status.stale).or_else(|| statuses().next()).cloned()

@@ -1,4 +1,4 @@
-//! Clusters: their endpoints, links, members of etcd, and the ends of certificates.
+//! Clusters: their endpoints, links, etcd members, and certificate expiry.
 
 use std::net::IpAddr;
 
@@ -10,9 +10,9 @@ use crate::client::reach::Connection;
 use crate::console::span;
 use crate::show::{cluster_name, etcd_problem};
 
-/// To exchange an authority takes weeks of planning.
+/// Replacing a CA takes weeks of planning.
 const AUTHORITY_SOON_S: i64 = 180 * 86_400;
-/// A client certificate of a kubeconfig is exchanged in an hour.
+/// A kubeconfig's client certificate can be replaced within an hour.
 const CREDENTIALS_SOON_S: i64 = 30 * 86_400;
 
 impl Fleet {
@@ -35,7 +35,7 @@ impl Fleet {
         at.map(|at| at.seconds - self.now.as_second())
     }
 
-    /// An authority that ends: `fleet/root` is Muster's own, `prod/ca.crt` a cluster's.
+    /// A CA that expires soon. `fleet/root` is Muster's own, `prod/ca.crt` a cluster's.
     fn authority(&self, end: &CertificateExpiry) -> Option<Finding> {
         let left = self.left_s(end.not_after.as_ref()).filter(|left| *left < AUTHORITY_SOON_S)?;
         let what = format!("{} {}", end.name, ends(left));
@@ -84,7 +84,7 @@ fn endpoint(endpoint: &Endpoint) -> Option<Finding> {
             Some(Finding::warning("clusters", what, why, record))
         }
         Connection::Accepted => None,
-        // Nobody is there yet who could answer.
+        // No control plane exists yet that could answer.
         _ if !initialised => None,
         connection => {
             let addresses: Vec<String> = reached.addresses.iter().map(ToString::to_string).collect();
@@ -119,7 +119,7 @@ fn link(cluster: &Cluster) -> Option<Finding> {
     Some(Finding::problem("clusters", what, "joins there wait until it can, and go on by themselves", fix))
 }
 
-/// A member that fails now would not be noticed.
+/// Warns if etcd's members can't be listed: a member that fails now would not be noticed.
 fn etcd_unseen(cluster: &Cluster) -> Option<Finding> {
     let problem = etcd_problem(cluster.etcd.as_ref()?)?;
     let name = cluster_name(cluster);

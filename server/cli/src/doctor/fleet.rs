@@ -1,4 +1,4 @@
-//! The fleet's servers and machines: what they said, and what follows from it.
+//! The fleet's servers and machines: their answers, and the findings from them.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -17,29 +17,29 @@ use crate::show::{Voters, label};
 const DAY_S: i64 = 86_400;
 /// The command line renews an operator's certificate four months before its end.
 const OPERATOR_SOON_S: i64 = 60 * DAY_S;
-/// Between a clock that people do not notice and one that certificates do.
+/// A clock offset above this is reported. People may not notice it, but certificate checks do.
 const CLOCK_OFF_S: i64 = 60;
-/// An agent that was restarted is back long before.
+/// A restarted agent reconnects in much less time than this.
 const AWAY_S: i64 = 600;
-/// A machine without fault is judged long before.
+/// A healthy machine passes preflight in much less time than this.
 const UNFIT_S: i64 = 60;
 /// A backup should not be older than this.
 const BACKUP_S: i64 = 30 * DAY_S;
 
-/// What was heard of a fleet.
+/// The answers from a fleet.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Fleet {
     pub(crate) now: Timestamp,
     pub(crate) operator: Operator,
     /// Each server on its own.
     pub(crate) asked: Vec<ServerProbe>,
-    /// The word of the one that knows most.
+    /// The best status that a server gave.
     pub(crate) status: Option<Status>,
     pub(crate) clusters: Vec<Cluster>,
     pub(crate) nodes: Vec<Node>,
     pub(crate) events: Vec<Event>,
     pub(crate) endpoints: Vec<Endpoint>,
-    /// Lists that did not come.
+    /// The lists that could not be fetched.
     pub(crate) unseen: Vec<Unseen>,
 }
 
@@ -52,7 +52,7 @@ pub(crate) struct Operator {
     pub(crate) key_is_open: bool,
 }
 
-/// Where a cluster's API is to be.
+/// A cluster's API endpoint.
 #[derive(Debug, Clone)]
 pub(crate) struct Endpoint {
     pub(crate) cluster: String,
@@ -90,7 +90,7 @@ impl Fleet {
         diagnosis.not_looked_at.extend(self.unseen.iter().cloned());
     }
 
-    /// Whether that list came: clusters, machines or events.
+    /// Whether that list was fetched: clusters, machines or events.
     pub(crate) fn has(&self, list: &str) -> bool {
         self.status.is_some() && self.unseen.iter().all(|unseen| unseen.about != list)
     }
@@ -117,7 +117,7 @@ impl Fleet {
         self.asked.iter().find(|asked| server.operator_urls.iter().any(|url| is_same(url, &asked.url)))
     }
 
-    /// What is wrong with one server, by the word of the leader and by what it said itself.
+    /// What is wrong with one server, according to the leader and to the server itself.
     fn server(&self, server: &Server) -> Option<Finding> {
         let (id, asked) = (server.id, self.asked_of(server));
         let name = format!("server {id} ({})", server.address);
@@ -134,7 +134,7 @@ impl Fleet {
         let matters = if is_relay { LOST_LEARNER } else { LOST };
         if let Some(ServerProbe { answer: Err(failure), reached, .. }) = asked
             && reached.connection == Connection::Accepted
-            // A relay is asked nothing: the leader says how it is.
+            // A relay refuses operators' calls, so only the leader's view of it counts.
             && !(is_relay && failure.exit == Exit::Unreachable)
         {
             let fix = failure
@@ -144,7 +144,7 @@ impl Fleet {
             return Some(Finding::problem("servers", format!("{name} refuses: {}", failure.message), matters, fix));
         }
         let connection = asked.map(|asked| &asked.reached.connection);
-        // A follower that answers in place of the leader can't say who else is there.
+        // A follower that answers instead of the leader does not know the state of the others.
         let is_lost = server.state() == ServerState::Unreachable
             || (server.state() == ServerState::Unknown && connection != Some(&Connection::Accepted));
         if is_lost {
@@ -168,7 +168,7 @@ impl Fleet {
         })
     }
 
-    /// Addresses in the context at which no server is any more.
+    /// Addresses in the context that no longer belong to a server.
     fn unknown_addresses<'a>(&'a self, servers: &'a [Server]) -> impl Iterator<Item = Finding> + 'a {
         let is_known = |asked: &&ServerProbe| {
             servers.iter().flat_map(|server| &server.operator_urls).any(|url| is_same(url, &asked.url))
@@ -269,7 +269,7 @@ impl Fleet {
         findings
     }
 
-    /// Only where there is something to lose.
+    /// Warns of a missing backup, but only if there are clusters to lose.
     fn backup(&self, diagnosis: &mut Diagnosis) {
         let age = |event: &Event| event.at.as_ref().map_or(0, |at| self.now.as_second() - at.seconds);
         let is_recent = |event: &Event| event.reason() == Reason::BackupReleased && age(event) < BACKUP_S;
@@ -285,12 +285,12 @@ impl Fleet {
     }
 }
 
-/// Why a server that is not there matters.
+/// Why a lost voter matters.
 const LOST: &str = "the fleet stops when no majority of its voters is left";
-/// The same of one that does not vote.
+/// Why a lost learner matters.
 const LOST_LEARNER: &str = "the machines that it served burden the others";
 
-/// How a server is that does not answer the leader, and what brings it back.
+/// Describes a server that does not answer the leader, and how to bring it back.
 fn lost(server: &Server, connection: Option<&Connection>) -> (String, String) {
     let id = server.id;
     let replace = format!("if it is lost for good: muster server remove {id}, and let another one join");
@@ -313,7 +313,7 @@ fn lost(server: &Server, connection: Option<&Connection>) -> (String, String) {
     }
 }
 
-/// One of the servers, where none answers.
+/// The finding for one server, when no server answers.
 fn silent(asked: &ServerProbe) -> Finding {
     let ServerProbe { url, reached, answer } = asked;
     let start = "on its host: systemctl start muster; journalctl -u muster -n 50 says why it ended";

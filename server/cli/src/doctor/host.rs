@@ -1,4 +1,4 @@
-//! A host where a server runs or is to run: what was measured there, and what follows from it.
+//! A host where a server runs or will run: its measurements, and the findings from them.
 
 use std::fmt;
 use std::io::ErrorKind;
@@ -10,28 +10,28 @@ use serde::Serialize;
 
 use super::{Diagnosis, Finding, Severity};
 
-/// Less than this on a disk, and the server soon ends.
+/// With less free disk space than this, the server will soon stop.
 const FREE_MIN_BYTES: u64 = 256 << 20;
-/// The log, its snapshots and the history of a large fleet fit several times.
+/// Several times the size of the log, snapshots and history of a large fleet.
 const FREE_ENOUGH_BYTES: u64 = 2 << 30;
-/// What etcd asks of a disk, too.
+/// The fsync time that etcd asks of a disk, too.
 const SYNC_GOOD: Duration = Duration::from_millis(10);
-/// One for each agent, one for each file of the log, and some.
+/// One descriptor for each agent and each log file, and some to spare.
 const OPEN_FILES_ENOUGH: u64 = 4096;
-/// What helps where this user may not read a server's files.
+/// The advice for a user who may not read a server's files.
 pub const AS_SERVER: &str = "type this as root, or as the server's user: sudo -u muster muster doctor";
 
-/// What a look at this host gave.
+/// The result of inspecting this host.
 #[derive(Debug, Clone)]
 pub enum HostLook {
-    /// It has no data of a server, and a context: an operator's own machine, whichever packages are
+    /// It has a context and no server data. So it is an operator's machine, whichever packages are
     /// installed.
     NoServer,
     /// The settings can't be used, for this reason.
     BadSettings(String),
     /// This user may not read the settings.
     HiddenSettings(String),
-    /// A server runs here, or is to.
+    /// A server runs here, or will.
     Server(Box<Host>),
 }
 
@@ -53,7 +53,8 @@ impl HostRole {
         match look {
             HostLook::NoServer => Self::Operator,
             HostLook::BadSettings(_) | HostLook::HiddenSettings(_) => Self::Server,
-            // Without data here, it is another server that has these ports.
+            // Without data on this host, the answer comes from another server that uses these
+            // ports.
             HostLook::Server(host) if host.has_data && answers.health.is_some() => Self::RunningServer,
             HostLook::Server(host) if host.has_data => Self::StoppedServer,
             HostLook::Server(_) => Self::NewServer,
@@ -73,7 +74,7 @@ impl fmt::Display for HostRole {
     }
 }
 
-/// What is wrong, if anything; the error says why that can't be known.
+/// What is wrong, if anything. An error says why the check was impossible.
 pub type Checked = Result<Option<String>, String>;
 
 /// What was measured on a host.
@@ -87,7 +88,7 @@ pub struct Host {
     pub has_data: bool,
     /// Why `muster serve` would refuse this data directory.
     pub refusal: Checked,
-    /// Why the seal key does not open what is there.
+    /// Why the seal key can't decrypt the stored data.
     pub sealed: Checked,
     /// The credential with the seal key that the systemd unit wants, if it is missing.
     pub missing_credential: Option<PathBuf>,
@@ -95,14 +96,14 @@ pub struct Host {
     pub advertised: String,
     /// What each listener binds.
     pub ports: Vec<Port>,
-    /// Where health and metrics of its server are.
+    /// The address of its server's health and metrics pages.
     pub http: SocketAddr,
-    /// Where the log lies.
+    /// The disk that holds the log.
     pub disk: Disk,
-    /// Whether the kernel's clock follows another one; `None` if nobody can say.
+    /// Whether the kernel's clock is synchronised; `None` if that is unknown.
     pub clock_is_set: Option<bool>,
-    /// How many open files a server would have that is started from here; `None` where the service
-    /// manager starts it.
+    /// The open-file limit of a server started from this shell; `None` if the service manager
+    /// starts it.
     pub open_files: Option<u64>,
 }
 
@@ -126,11 +127,11 @@ pub struct Disk {
     pub kind: Option<DiskKind>,
     /// Bytes that a server may still write.
     pub free_bytes: Option<u64>,
-    /// The median of some small writes with an fsync, or why there were none.
+    /// The median time of a few small writes with fsync, or why it was not measured.
     pub sync: Result<Duration, String>,
 }
 
-/// Kinds of disks that a log should not lie on.
+/// Kinds of disks that are unsuitable for the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DiskKind {
     /// Gone after a reboot.
@@ -139,14 +140,14 @@ pub enum DiskKind {
     Network,
 }
 
-/// What the server on this host answered, and the resolver.
+/// The answers of the server on this host and of the DNS resolver.
 #[derive(Debug, Clone)]
 pub(crate) struct HostAnswers {
     /// `/readyz?verbose` of the server that runs here.
     pub(crate) health: Option<String>,
     /// `/metrics` of it.
     pub(crate) metrics: Option<String>,
-    /// The addresses of the name that others are told.
+    /// The addresses that the advertised name resolves to.
     pub(crate) advertised: Result<Vec<IpAddr>, String>,
 }
 
@@ -196,7 +197,7 @@ fn clock() -> Finding {
     )
 }
 
-/// A line of `/readyz?verbose` that says that something is not well.
+/// The finding for a failed check in `/readyz?verbose`.
 fn health(line: &str) -> Option<Finding> {
     let (check, why) = line.strip_prefix("[-]")?.split_once(" failed: ")?;
     let (about, matters, fix) = match check {
@@ -326,7 +327,7 @@ fn disk(disk: &Disk) -> Vec<Finding> {
     findings
 }
 
-/// What others are told must lead here.
+/// Checks that the advertised name resolves, and not only to loopback.
 fn name(host: &Host, leads_to: &Result<Vec<IpAddr>, String>) -> Option<Finding> {
     let (name, file) = (&host.advertised, host.file.display());
     let matters = "machines, operators and other servers are told to reach this server there";

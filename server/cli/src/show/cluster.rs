@@ -64,7 +64,7 @@ fn link(cluster: &Cluster) -> String {
     }
 }
 
-/// Who may read it, and where it differs, who should.
+/// Who may read `cluster-info`, and who should if that differs.
 fn cluster_info(cluster: &Cluster, spec: &ClusterSpec) -> String {
     match (cluster.cluster_info.as_str(), spec.has_closed_cluster_info()) {
         ("", true) => "to be closed".into(),

@@ -26,7 +26,7 @@ pub(crate) fn etcd_table(members: &[EtcdMember]) -> Table {
     table
 }
 
-/// Why what is shown may not be what is; `None` if it is.
+/// Why the shown members may be out of date; `None` if they are current.
 pub(crate) fn etcd_problem(etcd: &Etcd) -> Option<String> {
     if etcd.problem.is_empty() {
         return None;

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use crate::console::plain;
 
-/// Narrowest column of names, so that the screens of one command look alike.
+/// The least width of the name column, so that the screens of one command look alike.
 const NAME_MIN: usize = 16;
 
 /// Lines of names and values.

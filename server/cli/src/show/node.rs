@@ -61,8 +61,8 @@ pub(crate) fn shown_phase(node: &Node) -> String {
     format!("{}{mark}", node.phase().as_str_name())
 }
 
-/// Also says where no agent is attached, since what it reported last may be no longer so. Before it
-/// was ever attached, and while it is locked, the phase says so itself.
+/// The phase, marked if no agent is attached, since its last report may be out of date. No mark is
+/// needed before the first attach or while the node is locked: the phase says it.
 fn phase_in_table(node: &Node) -> String {
     let has_agent = !matches!(
         node.phase(),
@@ -120,7 +120,7 @@ pub(crate) fn node_fields(node: &Node, now: Timestamp) -> Fields {
     fields
 }
 
-/// The chain from bootstrap token to certificate request, as it was judged.
+/// The node's certificate requests, each with its bootstrap token and the decision about it.
 fn requests(fields: &mut Fields, node: &Node) {
     if node.requests.is_empty() {
         return;

@@ -1,5 +1,5 @@
-//! Parts of clusters that are listed on their own: pools, and permits, of which nodes hold one
-//! while they do a serial step.
+//! Parts of clusters that have their own lists: pools and permits. A node holds a permit during a
+//! step that only one node may do at a time.
 
 use jiff::Timestamp;
 use muster_cluster::{Admission, Pool};

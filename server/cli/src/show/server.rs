@@ -11,7 +11,7 @@ const COLUMNS: Columns = Columns {
     narrow: 8,
 };
 
-/// What is shown of a member's place where the server that answered does not know it.
+/// Shown for a member's term, index or lag if the answering server does not know it.
 const UNKNOWN: &str = "unknown";
 
 /// `server/ID`.
@@ -46,7 +46,7 @@ fn cells(server: &Server, now: Timestamp) -> [String; 13] {
     ]
 }
 
-/// Where a member is; nothing for a server that is no member.
+/// A member's term, index or lag. Empty for a server that is not a member.
 fn place(server: &Server, number: Option<u64>) -> String {
     match number {
         Some(number) => number.to_string(),

@@ -83,8 +83,7 @@ fn expires_in(certificate: &CertificateExpiry, now: Timestamp) -> String {
     }
 }
 
-/// Clocks that differ are a common cause of "not yet valid"; a second is the noise of the call
-/// itself.
+/// Clock skew is a common cause of "not yet valid". One second is within the noise of the call.
 fn clock(status: &Status, now: Timestamp) -> String {
     let Some(server) = &status.server_time else { return String::new() };
     match server.seconds - now.as_second() {

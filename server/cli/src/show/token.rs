@@ -9,8 +9,7 @@ use crate::console::{Paint, Table, age, span};
 const COLUMNS: Columns =
     Columns { all: "ID KIND STATE IN-CLUSTER CLUSTER POOL NODE USES TTL ROLE NODE-ID AGE SELECTOR", narrow: 9 };
 
-/// How often a token may still be used, of how often at first; nothing for one that has no such
-/// limit.
+/// The remaining and the initial number of uses. Empty for a token without such a limit.
 pub(crate) fn uses(token: &Token) -> String {
     if token.uses == 0 { String::new() } else { format!("{}/{}", token.uses_left, token.uses) }
 }
@@ -41,7 +40,7 @@ pub(crate) fn token_table(tokens: &[Token], wide: bool, now: Timestamp) -> Table
     table
 }
 
-/// Time left; never an expiry date that looks alive.
+/// The time left, not the expiry date, so that an expired token can't look valid.
 fn ttl(token: &Token, now: Timestamp) -> String {
     match &token.expires {
         None => "never".to_owned(),
@@ -60,7 +59,7 @@ fn paint(token: &Token) -> Option<Paint> {
     }
 }
 
-/// Where the two stores differ.
+/// Highlights a token whose state in the cluster differs from Muster's record.
 fn paint_store(token: &Token) -> Option<Paint> {
     ["missing", "foreign", "unsigned", "unreadable"].contains(&token.in_cluster.as_str()).then_some(Paint::Bad)
 }

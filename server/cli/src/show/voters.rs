@@ -2,7 +2,7 @@
 
 use muster_proto::admin::v1::{Server, server::State as ServerState};
 
-/// How the voters of a fleet stand.
+/// How many voters a fleet has, and how many of them answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Voters {
     count: usize,
@@ -19,24 +19,24 @@ impl Voters {
         Self { count: voters().count(), answering }
     }
 
-    /// Those that are to vote once server `promoted` does, as if all of them answered.
+    /// The voters after server `promoted` has been promoted, assuming that all of them answer.
     pub(crate) fn after_promotion(servers: &[Server], promoted: u64) -> Self {
         let count = servers.iter().filter(|server| server.wanted == "voter" || server.id == promoted).count();
         Self { count, answering: Some(count) }
     }
 
-    /// Of so many that answer: how many more may be lost before nothing can be decided any more;
-    /// `None` if it is so already.
+    /// How many more of the `answering` voters may fail before the quorum is lost; `None` if it is
+    /// lost already.
     fn spare(self, answering: usize) -> Option<usize> {
         answering.checked_sub(self.count / 2 + 1)
     }
 
-    /// A sentence and what to do, while there is something better to have.
+    /// A warning with advice, if the set of voters could be better.
     pub(crate) fn warning(self) -> Option<String> {
         self.advice().map(|(what, fix)| format!("{what}; {fix}"))
     }
 
-    /// The two parts of it.
+    /// The warning and the advice, separately.
     pub(crate) fn advice(self) -> Option<(String, String)> {
         let (count, answering) = (self.count, self.answering?);
         let more = "muster server promote makes one more of the servers a voter";

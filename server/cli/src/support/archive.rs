@@ -26,7 +26,7 @@ pub(super) fn write(path: &Path, bundle: &Bundle, now: Timestamp) -> Result<u64,
     written.map_err(|error| failed(path, &error))
 }
 
-/// Writes a text that belongs to it and stays here.
+/// Writes a text file that belongs to the archive but is not to be sent.
 ///
 /// # Errors
 /// As [`write`].

@@ -1,4 +1,5 @@
-//! What goes into the archive. A part that can't be had is a line in its list, and never an error.
+//! What goes into the archive. A part that can't be collected is listed as missing; it is never an
+//! error.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -25,10 +26,10 @@ use crate::doctor::{Diagnosis, Fleet, Measurements};
 use crate::exit::Failure;
 use crate::show::{Fields, claims, label};
 
-/// Last lines of a log in the journal, and bytes of one in a file.
+/// How much of a log is taken: lines from the journal, or bytes from a file.
 const LOG_LINES: &str = "--lines=10000";
 const LOG_BYTES: u64 = 4 << 20;
-/// Machines of which the last words of kubeadm are taken.
+/// The most failed machines whose kubeadm output is collected.
 const FAILED_MAX: usize = 20;
 
 pub(super) fn diagnosis(diagnosis: &Diagnosis, bundle: &mut Bundle) -> Result<(), Failure> {
@@ -78,7 +79,7 @@ pub(super) fn host(args: &SupportArgs, look: &HostLook, answers: &HostAnswers, b
     }
 }
 
-/// The end of a log, in whole lines: half of a secret is not known for one.
+/// The end of a log, in whole lines: half of a secret would not be recognised as one.
 pub(super) fn last_of(path: &Path) -> Result<String, String> {
     let read = || {
         let mut file = File::open(path)?;
@@ -93,7 +94,7 @@ pub(super) fn last_of(path: &Path) -> Result<String, String> {
     read().map_err(|error| format!("{}: {error}", path.display()))
 }
 
-/// Without the columns of the journal: they name the host.
+/// The log from the journal, without the journal's prefix, which names the host.
 fn journal() -> Result<String, String> {
     const INSTEAD: &str = "name a file with --log-file";
     let asked =
@@ -108,7 +109,8 @@ fn journal() -> Result<String, String> {
     Ok(text)
 }
 
-/// Gives the lists that did not come, of which `names` therefore knows nothing.
+/// Collects the fleet's data. Returns the lists that could not be fetched, whose names `names`
+/// therefore does not know.
 pub(super) async fn fleet(
     answers: &Measurements,
     bundle: &mut Bundle,
@@ -154,7 +156,7 @@ fn server_on(fleet: &Fleet, host: &str) -> String {
     servers.find(urls).map_or_else(|| host.to_owned(), |server| server.id.to_string())
 }
 
-/// Where machines boot from, which are voters, and the same port of each relay.
+/// The HTTP URLs of all servers: the voters' boot URLs, and the same port on each relay.
 fn http_urls(status: &Status) -> Vec<String> {
     let port = status.boot_urls.first().and_then(|url| url.rsplit(':').next());
     let relays = status.servers.iter().filter(|server| server.role == "learner");
@@ -162,7 +164,8 @@ fn http_urls(status: &Status) -> Vec<String> {
     status.boot_urls.iter().cloned().chain(relays).collect()
 }
 
-/// Health and metrics of every server: in the clear, and often closed to an operator's machine.
+/// Collects health and metrics of every server. They are plain HTTP, and often not reachable from
+/// an operator's machine.
 async fn pages(fleet: &Fleet, bundle: &mut Bundle) {
     let ask = async |url: &String| {
         let uri = address::parse(url.trim_start_matches("http://")).map_err(|failure| failure.message)?;
@@ -182,7 +185,7 @@ async fn pages(fleet: &Fleet, bundle: &mut Bundle) {
     }
 }
 
-/// What the diagnosis has fetched already.
+/// Adds the lists that the diagnosis has already fetched.
 fn lists(fleet: &Fleet, bundle: &mut Bundle) -> Result<(), Failure> {
     if fleet.status.is_none() {
         return Ok(());
@@ -217,7 +220,8 @@ fn lists(fleet: &Fleet, bundle: &mut Bundle) -> Result<(), Failure> {
     Ok(())
 }
 
-/// What the diagnosis has no need of. Gives the operators, if that list came.
+/// Adds the lists that the diagnosis does not need. Returns the operators, if they could be
+/// fetched.
 async fn more_lists(
     session: &Session,
     fleet: &Fleet,

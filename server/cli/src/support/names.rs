@@ -1,5 +1,5 @@
-//! Stand-ins for what only the sender should know: names, addresses, serial numbers. The same thing
-//! has the same one everywhere.
+//! Replaces private data by stand-ins: names, addresses, serial numbers. The same value gets the
+//! same stand-in everywhere.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write as _;
@@ -18,7 +18,7 @@ use crate::doctor::host::HostLook;
 use crate::environment::Environment;
 use crate::show;
 
-/// Words that everything is full of; a thing that is called so stays what it is.
+/// Common words that are never replaced, even if something has such a name.
 const ORDINARY: [&str; 10] = [
     "muster",
     "muster-operator",
@@ -31,7 +31,7 @@ const ORDINARY: [&str; 10] = [
     "true",
     "false",
 ];
-/// Words in a row that may be one name: an IPv6 address has eight, host names rarely more.
+/// The most segments of one name. An IPv6 address has eight, and host names rarely have more.
 const SEGMENTS_MAX: usize = 12;
 
 /// What has a stand-in.
@@ -42,7 +42,7 @@ pub(super) struct Names {
 }
 
 impl Names {
-    /// Learns what is called what in a fleet.
+    /// Learns the names that are used in a fleet.
     pub(super) fn learn(&mut self, fleet: &Fleet, operators: &[Operator]) {
         for cluster in &fleet.clusters {
             let spec = show::spec(cluster);
@@ -66,7 +66,7 @@ impl Names {
             node.facts.iter().for_each(|facts| self.add_claims(facts.identities()));
             node.preflight.iter().for_each(|report| self.add_claims(report.identities()));
         }
-        // Some are gone, and their events are not.
+        // Events may name nodes and clusters that no longer exist.
         for event in &fleet.events {
             self.add("node", &event.node_name);
             self.add("cluster", &event.cluster);
@@ -77,7 +77,7 @@ impl Names {
         people.for_each(|operator| self.add("operator", &operator.name));
         let of_events = fleet.events.iter().filter_map(reasons::of_event);
         for reason in of_events.chain(fleet.nodes.iter().filter_map(reasons::of_node)) {
-            // As it will stand in texts and in JSON, once secrets are out of both.
+            // Every form that the reason has in text and in JSON after secrets were removed.
             let json = serde_json::Value::from(reason).to_string();
             for form in [reason, &plain(reason), &json] {
                 self.add("reason", &without(form));
@@ -93,7 +93,7 @@ impl Names {
         }
     }
 
-    /// Of a machine that may not have come yet.
+    /// Learns the values of a selector, whose machine may not have enrolled yet.
     fn add_selector(&mut self, selector: &Selector) {
         let Selector { hostname, uuid, serial, board_serial, asset, labels, .. } = selector.clone();
         self.add_claims(Facts { hostname, uuid, serial, board_serial, asset, labels, ..Facts::default() }.identities());
@@ -151,7 +151,7 @@ impl Names {
     }
 
     fn add(&mut self, kind: &'static str, name: &str) {
-        // Machines say what they like: a sign alone would take the text apart.
+        // Machines can claim any name. Replacing bare punctuation would destroy the text.
         let name = name.trim_matches(|c| !is_letter(c));
         let is_number = name.len() < 4 && name.bytes().all(|byte| byte.is_ascii_digit());
         if !name.is_empty() && !is_number && !ORDINARY.contains(&name) && !self.stand_ins.contains_key(name) {
@@ -195,7 +195,8 @@ impl Names {
         out
     }
 
-    /// The longest thing with a stand-in that `text` begins with, or else its first word, as it is.
+    /// The stand-in and length of the longest known name at the start of `text`. If there is none,
+    /// the length of its first word.
     fn longest(&mut self, text: &str) -> (Option<String>, usize) {
         let mut ends = Vec::new();
         let mut inside = false;
@@ -239,7 +240,7 @@ impl Names {
     }
 }
 
-/// The text with the stand-in wherever the name is no part of a longer word.
+/// Replaces `name` by its stand-in wherever it is not part of a longer word.
 fn replace_whole(text: &str, name: &str, stand_in: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut done = 0;
@@ -267,7 +268,7 @@ fn is_part(c: char) -> bool {
     is_letter(c) || matches!(c, '-' | '.' | ':' | '_')
 }
 
-/// Addresses and hardware's numbers are known by their form. Loopback says nothing of anybody.
+/// Recognises IP addresses, MACs and UUIDs by their form. Loopback addresses are not private.
 fn kind_of(word: &str) -> Option<&'static str> {
     let groups = |separator: char, lengths: &[usize]| {
         let mut parts = word.split(separator);

@@ -1,5 +1,5 @@
-//! Where the servers' sentences have what somebody wrote after `--reason`.
-//! `tests/tests/scenarios/free_text.rs` holds this against a server.
+//! Finds the free text of `--reason` in the servers' messages. `tests/tests/scenarios/free_text.rs`
+//! checks this against a real server.
 
 use muster_proto::admin::v1::{Event, Node, event::Reason};
 use muster_proto::enrolment::v1::Phase;
@@ -22,7 +22,7 @@ pub(super) fn of_node(node: &Node) -> Option<&str> {
     }
 }
 
-/// Not what stands there when nobody gave a reason.
+/// The reason, unless it is one of the default texts for "no reason given".
 fn written(reason: &str) -> Option<&str> {
     let none = ["no reason given", "by an operator", "locked by an operator", "removed by an operator"];
     (!none.contains(&reason)).then_some(reason)

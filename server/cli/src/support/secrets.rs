@@ -1,17 +1,18 @@
-//! Takes secrets out of texts. No server sends any and no log has one; this is for what people and
-//! other programs wrote into them.
+//! Removes secrets from texts. Servers do not send or log secrets; this is for text that people and
+//! other programs wrote.
 
 use std::sync::LazyLock;
 
 use regex::Regex;
 use serde_json::Value;
 
-/// What stands where something was.
+/// What replaces a removed value.
 const MARK: &str = "(left out)";
-/// Words in the name of a field that say that its value is nobody's business.
+/// A field whose name contains one of these words holds a secret.
 const SECRET_WORDS: [&str; 5] = ["token", "password", "passwd", "secret", "key"];
 
-/// How secrets look. What the groups hold stays, so that it can be seen what was there.
+/// Patterns of secrets. The captured groups are kept, so that a reader sees what kind of value was
+/// there.
 static SECRETS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
     let mut patterns = Vec::new();
     // `password=…`, `"clientSecret": "…"`, `--token …`, also in JSON within JSON. Of a token the
@@ -57,23 +58,23 @@ pub(super) fn without(text: &str) -> String {
     text
 }
 
-/// The letter of an escape such as `\n`, after which a word begins, and what follows it; `None`
-/// where `from` does not go on with one.
+/// If `from` starts with the letter of an escape such as `\n`, returns that letter and the rest,
+/// where a new word begins. Otherwise `None`.
 pub(super) fn escape<'a>(before: &str, from: &'a str) -> Option<(&'a str, &'a str)> {
     let backslashes = before.bytes().rev().take_while(|byte| *byte == b'\\').count();
     let letter = from.chars().next().map_or(0, char::len_utf8);
     (backslashes % 2 == 1).then(|| from.split_at(letter))
 }
 
-/// The text without the bodies of PEM blocks of a kind, also where line ends are escaped as in
-/// JSON. Of one that is cut off, all that may belong to it goes.
+/// The text without the bodies of PEM blocks of one kind, also if line ends are escaped as in JSON.
+/// For a truncated block, everything that may belong to it is removed.
 pub(super) fn without_pem(text: &str, kind: &str) -> String {
     let edge = format!("{kind}-----");
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(at) = rest.find(&edge) {
         let (head, body) = rest.split_at(at + edge.len());
-        // The end of one whose beginning is missing.
+        // The end of a block whose beginning is missing.
         if let Some(end) = head.rfind("-----END").filter(|end| !head[*end..].contains("-----BEGIN")) {
             out.push_str(MARK);
             out.push_str(&head[end..]);
@@ -92,7 +93,7 @@ pub(super) fn without_pem(text: &str, kind: &str) -> String {
     out
 }
 
-/// Marks what is called a secret in fields that people write freely: kubeadm's.
+/// Replaces the values of fields with secret-like names, in kubeadm's free-form configuration.
 pub(super) fn mark(value: &mut Value) {
     match value {
         Value::Array(items) => items.iter_mut().for_each(mark),

@@ -57,7 +57,7 @@ pub(super) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
     Ok(())
 }
 
-/// The inner error says what would be lost: the server wants to hear that this is meant.
+/// Applies the spec. The inner error says what would be lost; the server then needs a confirmation.
 async fn apply(
     request: &ApplyClusterRequest,
     session: &Session,

@@ -43,7 +43,7 @@ pub(super) async fn run(args: &DeleteClusterArgs, session: &Session, console: &m
 
 /// Everything that an operator loses by it, and what stays.
 fn what_goes(cluster: &Cluster, nodes: &[Node], tokens: &[Token]) -> String {
-    // Machines that wait to be sent there are not its nodes, and have no name yet.
+    // Pending machines have no name yet, and are not nodes of the cluster.
     let nodes: Vec<&Node> = nodes.iter().filter(|node| !node.name.is_empty()).collect();
     let ready = nodes.iter().filter(|node| node.phase() == Phase::Ready).count();
     let live = tokens

@@ -33,7 +33,7 @@ pub(super) fn check(args: &ImportArgs) -> Result<(), Failure> {
             return Err(usage("--endpoint HOST:PORT and --kubernetes VERSION are needed").with_next(next));
         }
     }
-    // What is left out is the cluster's own.
+    // Omitted values come from the cluster, so placeholders are checked instead.
     let (endpoint, version) = (args.endpoint.as_deref(), args.kubernetes.as_deref());
     let subnets = [&args.pod_subnet, &args.service_subnet];
     check_settings(
@@ -118,7 +118,7 @@ pub(super) async fn replace_credentials(
     Ok(())
 }
 
-/// Without pools: the server gives it those that it can have.
+/// The spec has no pools: the server adds the ones that the cluster supports.
 fn spec(args: ImportArgs, is_linked: bool) -> ClusterSpec {
     let kubernetes = Kubernetes {
         version: args.kubernetes.unwrap_or_default(),
@@ -145,8 +145,8 @@ fn read_kubeconfig(path: &Path, console: &mut Console) -> Result<Kubeconfig, Fai
     Ok(kubeconfig)
 }
 
-/// What new control planes need of a PKI directory, checked before any of it leaves this machine.
-/// Files of one machine stay where they are.
+/// Reads the shared files of a PKI directory, and checks them before they are sent.
+/// Machine-specific files are not sent.
 fn read_pki(folder: &Path, console: &mut Console) -> Result<Vec<PkiFile>, Failure> {
     let invalid = |message: String| Failure::new(Exit::Invalid, message);
     let files = pki::read_dir(folder).map_err(|error| invalid(format!("cannot read the PKI: {error}")))?;

@@ -1,6 +1,6 @@
-//! Machines that a cluster file knows by name: each gets a token that admits it alone, once. All
-//! are made here before the file is applied; their hashes travel with it, so that either all that
-//! is needed exist afterwards, or none.
+//! Tokens for the nodes that a cluster file names: one single-use token each. They are generated
+//! here, and their hashes are sent with the file, so either all needed tokens exist afterwards or
+//! none.
 
 use std::collections::BTreeMap;
 
@@ -57,7 +57,8 @@ impl NodeTokens {
         self.tokens.iter().map(message).collect()
     }
 
-    /// Prints a line for each that was taken, given the one that is live for each node.
+    /// Prints a line for each token that the server accepted. `live` maps each node to its live
+    /// token.
     pub(super) fn show(
         self,
         live: &BTreeMap<String, String>,

@@ -1,5 +1,5 @@
-//! `muster cluster rbac`: what an administrator applies where the kubeconfig of a cluster that was
-//! brought in may not.
+//! `muster cluster rbac`: the objects that an administrator must apply if an imported cluster's
+//! kubeconfig may not.
 
 use muster_kubeadm::{
     group::GroupError,

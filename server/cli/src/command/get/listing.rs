@@ -12,13 +12,13 @@ use crate::console::{Console, Document, Table, json_line, plain, yaml};
 use crate::exit::Failure;
 use crate::show::{self, PoolItem};
 
-/// Commands shown below a table: more than a rack would push the table off the screen.
+/// Maximum commands shown below a table, so that they do not push it off the screen.
 const NEXT_SHOWN: usize = 8;
 
 /// Something that is listed.
 pub(in crate::command) trait Item: Serialize + Clone {
-    /// What one is called in JSON and YAML; empty for what has a field `kind` of its own, which
-    /// always stands in a list.
+    /// Its `kind` in JSON and YAML. Empty for a type with its own `kind` field, which is always
+    /// printed in a list.
     const KIND: &'static str;
     /// What a list of them is called there.
     const LIST: &'static str;
@@ -37,7 +37,7 @@ pub(in crate::command) trait Item: Serialize + Clone {
 
     fn table(items: &[Self], wide: bool, now: Timestamp) -> Table;
 
-    /// The command that moves it on, if it waits for an operator.
+    /// The command that an operator should run next, if any.
     fn next(&self) -> &str {
         ""
     }
@@ -246,7 +246,7 @@ pub(in crate::command) fn show<T: Item>(items: &[T], single: bool, console: &mut
     }
 }
 
-/// The command that moves on each of those that wait for an operator, ready to be pasted.
+/// Prints the next command for each item that waits for an operator.
 fn say_what_waits<T: Item>(items: &[T], console: &mut Console) {
     items.iter().filter_map(Item::note).take(NEXT_SHOWN).for_each(|note| console.say(&plain(&note)));
     let commands: Vec<&str> = items.iter().map(Item::next).filter(|next| !next.is_empty()).collect();

@@ -1,4 +1,5 @@
-//! `muster node approve`: an approval names what was seen, and is refused if that has changed.
+//! `muster node approve`. The request names the key and facts that the operator saw, and is refused
+//! if they have changed.
 
 use muster_cluster::names::check_subdomain;
 use muster_proto::admin::v1::{ApproveNodeRequest, Cluster, Node};

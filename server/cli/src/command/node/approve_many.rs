@@ -1,5 +1,5 @@
-//! `muster node approve --matching` and `--returned`: all machines that wait and that the fleet
-//! knows, in one look.
+//! `muster node approve --matching` and `--returned`: approves all waiting machines that the fleet
+//! recognises, with one confirmation.
 
 use std::path::Path;
 
@@ -15,7 +15,7 @@ use crate::console::{Console, Table, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;
 
-/// Of a file of fingerprints: ten thousand lines with the longest names.
+/// Maximum size of a fingerprint file: ten thousand lines with the longest names.
 const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
 pub(super) async fn run(

@@ -1,5 +1,5 @@
-//! Machines that wait and that the fleet knows, and which of them may be let in together. The
-//! command line and both dashboards ask here.
+//! Finds the waiting machines that the fleet recognises, and which of them may be approved
+//! together. Used by the command line and both dashboards.
 
 use std::collections::BTreeMap;
 
@@ -13,13 +13,13 @@ use crate::client::request_id;
 /// Key fingerprints by node name, as an operator has read them from the machines.
 pub(crate) type Fingerprints = BTreeMap<String, Pin>;
 
-/// A machine that waits, and what it would be.
+/// A waiting machine, and the node that it would become.
 pub(crate) struct Known<'a> {
     pub(crate) machine: &'a Node,
     pub(crate) name: &'a str,
     /// It takes the place of the node that it was.
     pub(crate) replaces: bool,
-    /// In what it is not as it should be; empty if it is.
+    /// How it differs from what is expected; empty if it does not.
     pub(crate) differs: String,
     /// What shows that it is that node; `None` if only its own claims do.
     pub(crate) proof: Option<&'static str>,
@@ -27,7 +27,7 @@ pub(crate) struct Known<'a> {
     pub(crate) left_out: Option<String>,
 }
 
-/// Workers that are to be again what they were, and machines that a cluster file names; by cluster
+/// The waiting machines that are returning workers or named in a cluster file, ordered by cluster
 /// and name.
 pub(crate) fn known<'a>(
     nodes: impl Iterator<Item = &'a Node> + Clone,
@@ -55,7 +55,7 @@ pub(crate) fn known<'a>(
     by_place.into_values().flatten().collect()
 }
 
-/// Of several machines for one name, only one that alone has a proof is let in.
+/// If several machines claim one name, all are left out unless exactly one has a proof.
 fn leave_out_rivals(rivals: &mut [Known<'_>]) {
     let is_proved = |rival: &Known<'_>| rival.proof.is_some() && rival.left_out.is_none();
     let (all, proved) = (rivals.len(), rivals.iter().filter(|rival| is_proved(rival)).count());
@@ -65,8 +65,8 @@ fn leave_out_rivals(rivals: &mut [Known<'_>]) {
 }
 
 impl Known<'_> {
-    /// `is_listed`: whether its key is the one that the operator gave for its name, if there is
-    /// one.
+    /// Why it cannot be approved with others. `is_listed` says whether its key matches the
+    /// fingerprint that the operator gave, if any.
     fn obstacle(&self, is_listed: Option<bool>, is_name_taken: bool) -> Option<String> {
         let machine = self.machine;
         let why = if is_listed == Some(false) {
@@ -94,7 +94,8 @@ impl Known<'_> {
         left_out.into_iter().chain(differs).collect::<Vec<_>>().join("; ")
     }
 
-    /// By what was on the screen: a machine that says something else by now is refused.
+    /// The approval request, for the key and facts that were shown. It is refused if they have
+    /// changed since.
     pub(crate) fn approval(&self) -> ApproveNodeRequest {
         let Self { machine, name, replaces, .. } = self;
         ApproveNodeRequest {
@@ -111,7 +112,7 @@ impl Known<'_> {
     }
 }
 
-/// Beyond what picked it.
+/// How the machine differs from its entry in the cluster file, beyond the selector that matched it.
 fn from_file(node: &Node, specs: &[ClusterSpec]) -> Option<String> {
     let name = NodeName::parse(&node.suggested_name).ok()?;
     let (_, named) = specs.iter().find(|spec| spec.name == node.cluster)?.named_node(&name)?;
@@ -125,7 +126,8 @@ fn from_file(node: &Node, specs: &[ClusterSpec]) -> Option<String> {
     (!all.is_empty()).then(|| all.join("; "))
 }
 
-/// Its marks are claims, and who can claim one of them may not know the others.
+/// How the machine's hardware identifiers differ from the former node's. They are only claims, and
+/// an impostor may know just some of them.
 fn from_former(was: &Facts, is: &Facts) -> String {
     let (was_macs, is_macs) = (was.macs.join("+"), is.macs.join("+"));
     let marks = [

@@ -1,6 +1,6 @@
-//! For what boots a machine: the agent comes as one more initramfs, whatever the image is.
-//! `KERNEL`, `IMAGE` and `ARGUMENTS` stand for what people have already. Files without a digest are
-//! asked for as `current`, so that these lines outlive every upgrade.
+//! Snippets for boot loaders. The agent is loaded as an extra initramfs, so it works with any
+//! image. `KERNEL`, `IMAGE` and `ARGUMENTS` are placeholders for the operator's own. Files without
+//! a digest use the release `current`, so these lines still work after an upgrade.
 
 use muster_common::boot::archive;
 use serde_json::json;
@@ -37,9 +37,9 @@ pub(super) fn terraform(told: &SnippetInputs<'_>) -> String {
     format!("locals {{\n  muster_args   = [{}]\n  muster_initrd = {archive:?}\n}}", args.join(", "))
 }
 
-/// For an initramfs that has the agent in it, and the arguments too. It stays on a disk, so what
-/// goes into it is checked: all of it stands in one pair of parentheses, because a shell forgets
-/// `set -e` in those that an `&&` follows.
+/// Builds an initramfs that contains the agent and its arguments. It stays on disk, so the download
+/// is verified. Everything is in one subshell, because a shell ignores `set -e` in a subshell that
+/// is followed by `&&`.
 pub(super) fn dracut(told: &SnippetInputs<'_>) -> String {
     format!(
         "(set -e; mkdir -p /run/muster/root; cd /run/muster; {}; cd root; zcat ../$(uname -m).cpio.gz | cpio -idu\n\

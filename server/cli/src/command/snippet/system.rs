@@ -24,9 +24,9 @@ fn install(told: &SnippetInputs<'_>) -> Vec<String> {
     words
 }
 
-/// For a POSIX shell: fetches a file of this release into the present folder and checks it. Its
-/// name has the architecture between `before` and `after`. The digests were printed here, and do
-/// not come the way of the file.
+/// A POSIX shell command that downloads a file of this release into the current folder and verifies
+/// it. The file's name is `before`, the architecture, and `after`. The digests are part of the
+/// snippet, so they do not travel with the file.
 pub(super) fn fetch(told: &SnippetInputs<'_>, before: &str, after: &str) -> String {
     let boot = told.endpoint.boot();
     let from = |url| format!("curl -fsSgO {url}/boot/{}/{before}$(uname -m){after}", boot.release);
@@ -53,8 +53,8 @@ pub(super) fn cloud_init(told: &SnippetInputs<'_>) -> String {
     text + &format!("runcmd:\n  - [sh, -c, '{}']", shell(told))
 }
 
-/// Ignition refuses brackets, blanks and quotation marks in these URLs, so nothing but letters,
-/// digits and what never means anything stays.
+/// Ignition rejects brackets, spaces and quotes in these URLs, so everything except letters, digits
+/// and `-._` is percent-encoded.
 fn data_url(text: &str) -> String {
     let encoded = text.bytes().map(|byte| match byte {
         b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' => char::from(byte).to_string(),
@@ -108,8 +108,8 @@ pub(super) fn ansible(told: &SnippetInputs<'_>) -> String {
     let of_release = |url| format!("{url}/boot/{}/{AGENT}{{{{ ansible_architecture }}}}", boot.release);
     let url = boot.urls.first().map(of_release).unwrap_or_default();
     let sum = format!("sha256:{{{{ {{{}}}[ansible_architecture] }}}}", digests.join(", "));
-    // Ansible shows the first line of a task that fails and the two before it, whatever `no_log`
-    // says: the token stands in none of them.
+    // Ansible prints the first line of a failed task and the two lines before it, despite `no_log`.
+    // So the token must be in none of them.
     let token = told.token.map(|token| {
         format!(
             "- no_log: true\n  ansible.builtin.copy:\n    content: {}\n    dest: {TOKEN_PATH}\n    mode: \"0600\"\n",

@@ -1,5 +1,4 @@
-//! Who may do what only one can at a time, tokens and certificates, and how another machine gets
-//! in.
+//! The access page: permits, tokens, certificates, and forms to add another machine.
 
 use maud::{Markup, html};
 use muster_proto::admin::v1::token::State as TokenState;

@@ -1,5 +1,5 @@
-//! Letting machines in: one after a look at its key, or all that the fleet knows. What was on the
-//! screen goes with it.
+//! Approving machines: one after comparing its key, or all that the fleet knows. The request
+//! carries what the screen showed.
 
 use maud::{Markup, html};
 use muster_proto::admin::v1::{ApproveNodeRequest, Node};
@@ -12,10 +12,10 @@ use crate::dashboard::actions::approval;
 use crate::dashboard::choices::{known, places, twins};
 use crate::dashboard::machines::called;
 
-/// Between the parts of what a form says of one machine: no name, id or fingerprint has one.
+/// Separates the form values of one machine. No name, id or fingerprint contains it.
 const SEPARATOR: char = '|';
 
-/// What a form holds of an approval. The server refuses it if key or claims are others by then.
+/// An approval as a form value. The server refuses it if the key or the claims have changed.
 fn packed(request: &ApproveNodeRequest) -> String {
     let ApproveNodeRequest { node, key_fingerprint, facts_revision, cluster, pool, name, replace, .. } = request;
     let replace = if *replace { "replace" } else { "" };
@@ -38,7 +38,7 @@ fn unpacked(text: &str) -> Option<ApproveNodeRequest> {
     })
 }
 
-/// The approvals that a form asks for. Of a single machine, its own fields say where it goes.
+/// The approvals that a form asks for. For a single machine, the form's fields say where it goes.
 pub(super) fn parse(form: &[u8]) -> Option<Vec<ApproveNodeRequest>> {
     let fields: Vec<(String, String)> = serde_urlencoded::from_bytes(form).ok()?;
     let mut all = Vec::new();
@@ -61,7 +61,7 @@ pub(super) fn parse(form: &[u8]) -> Option<Vec<ApproveNodeRequest>> {
     Some(all)
 }
 
-/// For a machine that waits.
+/// The approval form for a waiting machine.
 pub(super) fn form(view: &View<'_>, node: &Node) -> Markup {
     html! {
         section.card {
@@ -78,7 +78,7 @@ pub(super) fn form(view: &View<'_>, node: &Node) -> Markup {
     }
 }
 
-/// All machines that wait and that the fleet knows, and in what each differs from what is known.
+/// All waiting machines that the fleet knows, and how each differs from what is known.
 pub(super) fn page(view: &View<'_>) -> Markup {
     let (back, listed): (Vec<_>, Vec<_>) = known(view, view.role()).into_iter().partition(|known| known.replaces);
     let content = html! {

@@ -10,12 +10,12 @@ use crate::dashboard::gate::Role;
 use crate::dashboard::machines::{self, Row, Search, age, called, outlook, since, waits_for};
 use crate::show;
 
-/// Rows of the table at first; a rack fits on a screen, and ten thousand don't.
+/// How many rows the table shows at first. A rack fits on a screen, ten thousand machines don't.
 const ROWS: usize = 100;
-/// Machines that wait for a person and are named one by one.
+/// At most this many of the machines that wait for a person are named.
 const NAMED: usize = 6;
 
-/// What is to be seen of the table.
+/// Which part of the table to show.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(default)]
 pub(super) struct TableQuery {
@@ -27,7 +27,7 @@ pub(super) struct TableQuery {
 
 impl TableQuery {
     fn link(&self) -> String {
-        // Texts and a number always have a form.
+        // Strings and a number can always be serialised.
         format!("?{}", serde_urlencoded::to_string(self).unwrap_or_default())
     }
 }
@@ -72,7 +72,7 @@ fn bar(name: &str, ready: u32, wanted: u32) -> Markup {
     }
 }
 
-/// Who waits for a person, the longest first, and what helps.
+/// The machines that wait for a person, longest wait first, and what to do about them.
 fn needs(view: &View<'_>) -> Markup {
     let all = machines::needs(view);
     let known = all.iter().filter(|node| !node.suggested_name.is_empty() || !node.returns_as.is_empty()).count();
@@ -145,7 +145,7 @@ fn line(row: &Row<'_>) -> Markup {
     let longest = row.iter().map(|node| since(node)).min().unwrap_or_default();
     let equal = TableQuery { search: Search::equal_to(node), rows: 0 }.link();
     html! {
-        // A row stays the same one while machines come to it and leave it.
+        // A group's row keeps its id while machines enter and leave the group.
         tr #{ @if row.len() == 1 { "m-" (node.id) } @else { "g-" (equal) } } {
             th scope="row" {
                 @if row.len() == 1 {

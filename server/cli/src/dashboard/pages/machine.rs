@@ -13,7 +13,7 @@ use crate::dashboard::gate::Role;
 use crate::dashboard::machines::{self, age, called, for_ms, now_ms, since};
 use crate::exit::Failure;
 
-/// So many events are shown, the latest.
+/// How many of the latest events are shown.
 const EVENTS: usize = 20;
 
 pub(super) fn page(view: &View<'_>, node: &Node, log: &Result<ActionOutcome, Failure>) -> Markup {

@@ -20,7 +20,7 @@ fn head(title: &str) -> Markup {
     }
 }
 
-/// A page without anything of the fleet.
+/// A page without any data of the fleet.
 pub(super) fn bare(title: &str, content: &Markup) -> Markup {
     html! {
         (DOCTYPE)
@@ -79,14 +79,14 @@ fn class(kind: Kind) -> &'static str {
     }
 }
 
-/// The phase of a machine, with a mark for who tells no colours apart.
+/// The phase of a machine, with a symbol for people who can't tell colours apart.
 pub(super) fn phase(node: &Node) -> Markup {
     let kind = Kind::of(node.phase());
     html! { span class=(class(kind)) { span aria-hidden="true" { (kind.mark()) " " } (plain(&show::shown_phase(node))) } }
 }
 
-/// A field to choose from. Where the first answer means nothing, a browser sends no form before
-/// somebody has chosen.
+/// A select field. If the first option is empty, the browser does not send the form until another
+/// one is chosen.
 pub(super) fn select(name: &str, answers: &[Choice]) -> Markup {
     html! {
         select name=(name) required { @for (shown, meant) in answers { option value=(meant) { (plain(shown)) } } }

@@ -1,4 +1,4 @@
-//! The picture of time as SVG.
+//! The timeline chart as SVG.
 
 use maud::{Markup, PreEscaped, html};
 use muster_proto::admin::v1::Node;
@@ -12,7 +12,7 @@ use crate::dashboard::machines::for_ms;
 use crate::dashboard::timeline::{Begin, Picture};
 use crate::show;
 
-/// Rows of a picture; of more machines some stand for the others.
+/// The most rows of a chart. With more machines, a sample is shown.
 const ROWS_MAX: usize = 40;
 /// Sizes in the picture's own units, which are pixels when it is saved.
 const WIDTH: u64 = 1000;
@@ -56,12 +56,12 @@ pub(super) fn page(view: &View<'_>, asked: &TimelineQuery) -> Markup {
     parts::page("Time", view, &content)
 }
 
-/// On a narrow screen a picture is moved to and fro, so that its words can be read.
+/// On a narrow screen the chart scrolls sideways, so that its text stays readable.
 pub(super) fn frame(picture: &Markup) -> Markup {
     html! { div.scroll tabindex="0" role="region" aria-label="Picture of time" { (picture) } }
 }
 
-/// The picture alone, as SVG that needs nothing else.
+/// The chart alone, as a self-contained SVG.
 pub(super) fn picture(records: &Records, asked: &TimelineQuery) -> Markup {
     let begin = match asked.from.as_str() {
         "clock" => Begin::Clock,
@@ -113,7 +113,7 @@ fn draw(picture: Option<&Picture>) -> Markup {
     }
 }
 
-/// maud takes `title` for that of a page; here it is what a pointer over a bar shows.
+/// maud treats `title` as the page's title. Here it is the tooltip of a bar.
 fn title(text: &str) -> Markup {
     html! { (PreEscaped("<title>")) (plain(text)) (PreEscaped("</title>")) }
 }

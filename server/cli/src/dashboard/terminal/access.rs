@@ -1,4 +1,4 @@
-//! Who may do what only one can at a time, tokens, certificates and servers.
+//! The access page: permits, tokens, certificates and servers.
 
 use ratatui::text::Line;
 
@@ -26,7 +26,7 @@ pub(super) fn lines(records: &Records, room: usize) -> Lines {
     lines
 }
 
-/// Cells of these widths, and the last one as it is.
+/// Cells padded to these widths. A width of 0 leaves the cell as it is.
 fn row<const N: usize>(cells: [&str; N], widths: [usize; N]) -> String {
     let cells = cells.into_iter().zip(widths);
     cells.map(|(text, width)| if width == 0 { plain(text) } else { column(text, width - 2) + "  " }).collect()

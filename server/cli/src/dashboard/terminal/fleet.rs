@@ -14,10 +14,10 @@ use crate::show;
 
 /// From this width on a cluster is one line.
 const WIDE: usize = 140;
-/// Lines for what the chosen machine waits for, in full.
+/// How many lines show the full message of the selected machine.
 const WORDS: usize = 2;
 
-/// What is known of the clusters, as of the last refresh: it takes a look at all machines.
+/// The outlook of each cluster. Computed only at a refresh, because it scans all machines.
 pub(super) fn outlooks(records: &Records) -> Vec<String> {
     records.clusters.values().map(|cluster| outlook(records, cluster)).collect()
 }

@@ -1,5 +1,4 @@
-//! A question before something is done: what it is about, as it was on the screen then, and fields
-//! to fill in.
+//! A dialog before an action: its subject as the screen showed it, and fields to fill in.
 
 use muster_proto::admin::v1::{ApproveNodeRequest, Node, NodeRequest};
 use ratatui::Frame;
@@ -17,9 +16,9 @@ use crate::dashboard::board::Records;
 use crate::dashboard::choices::{self, places, twins};
 use crate::dashboard::machines::{Kind, called, printable};
 
-/// No wider than that: lines stay readable.
+/// The widest dialog, so that lines stay readable.
 const WIDTH: u16 = 100;
-/// Letters of a typed answer.
+/// The longest typed answer.
 const TYPED_MAX: usize = 253;
 
 /// A question that covers the screen until it is answered.
@@ -33,7 +32,7 @@ pub(super) struct Form {
     operation: &'static str,
     what: What,
     fault: &'static str,
-    /// All of it was on the screen, so that somebody can answer.
+    /// Whether the whole dialog fitted on the screen. It can be answered only then.
     fits: bool,
 }
 
@@ -43,9 +42,9 @@ struct Field {
 }
 
 enum FieldValue {
-    /// What was typed, and the hint that stands there while it is empty.
+    /// The typed text, and the hint that is shown while it is empty.
     Typed(String, String),
-    /// What can be chosen, and the place of what is chosen.
+    /// The choices, and the index of the selected one.
     Chosen(Vec<choices::Choice>, usize),
 }
 
@@ -55,7 +54,7 @@ enum What {
     Decide(NodeAction, String),
 }
 
-/// What came of a key.
+/// The result of a key press.
 pub(super) enum FormOutcome {
     NotYet,
     No,
@@ -63,7 +62,7 @@ pub(super) enum FormOutcome {
 }
 
 impl Form {
-    /// Lets a machine in, by what the form shows of it.
+    /// Approves a machine with the data that the form shows.
     pub(super) fn approve(records: &Records, node: &Node) -> Self {
         let hint = if node.suggested_name.is_empty() { "made from pool and id" } else { &node.suggested_name };
         let mut fields = vec![
@@ -82,7 +81,7 @@ impl Form {
         Self::new(format!("Let {} in", called(node)), about, fields, "let it in", What::Approve(approval(node)))
     }
 
-    /// Lets all of them in, each as it stands on the page behind the form.
+    /// Approves all of them, each as shown on the page behind the form.
     pub(super) fn approve_all(all: Vec<ApproveNodeRequest>) -> Self {
         let about =
             vec![("", "Each gets the name that the list shows, and only with the key that it shows.".to_owned())];
@@ -161,8 +160,7 @@ impl Form {
         FormOutcome::NotYet
     }
 
-    /// Puts a pasted text into the field where somebody is, or else into the first one that takes a
-    /// text.
+    /// Puts pasted text into the current field, or else into the first text field.
     pub(super) fn paste(&mut self, letters: impl Iterator<Item = char>) {
         let takes_text = |field: &Field| matches!(field.answer, FieldValue::Typed(..));
         if !self.fields.get(self.at).is_some_and(takes_text) {
@@ -242,7 +240,7 @@ impl Form {
 }
 
 impl Field {
-    /// Whether it has to be chosen still.
+    /// Whether nothing has been chosen yet.
     fn is_open(&self) -> bool {
         matches!(&self.answer, FieldValue::Chosen(all, at) if all.get(*at).is_some_and(|(_, meant)| meant.is_empty()))
     }
@@ -262,7 +260,7 @@ impl Field {
     }
 }
 
-/// Whether a box with all of these lines can be read there.
+/// Whether a box with all these lines fits on the screen.
 fn has_room(screen: Rect, lines: &[Line<'_>]) -> bool {
     lines.len() + 2 <= usize::from(screen.height) && screen.width >= 40
 }

@@ -1,5 +1,5 @@
-//! Machines that wait and that the fleet knows, as they were when this page was opened: they are
-//! let in by what it shows.
+//! The waiting machines that the fleet knows, as they were when this page was opened. They are
+//! approved with the data that the page shows.
 
 use muster_proto::admin::v1::ApproveNodeRequest;
 use ratatui::text::{Line, Span};
@@ -10,10 +10,10 @@ use crate::dashboard::board::Records;
 use crate::dashboard::choices::known;
 use crate::dashboard::machines::{Kind, called};
 
-/// The machines, and what lets each of them in.
+/// The machines and their approval requests.
 pub(super) struct Known {
     pub(super) approvals: Vec<ApproveNodeRequest>,
-    /// For each: its claimed name, and in what it differs from what is known.
+    /// For each machine: its claimed name, and how it differs from what is known.
     words: Vec<(String, String)>,
     /// A line for each machine that is not let in with them.
     left_out: Vec<String>,

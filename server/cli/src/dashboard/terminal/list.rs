@@ -1,4 +1,4 @@
-//! All machines as lines that one can go through: who needs a person first, equal ones together.
+//! The scrollable list of machines. Those that need a person come first; equal ones share a line.
 
 use std::collections::BTreeMap;
 
@@ -21,13 +21,13 @@ const WIDE: usize = 110;
 pub(super) struct List {
     pub(super) search: Search,
     lines: Vec<Entry>,
-    /// So many machines were found.
+    /// How many machines were found.
     found: usize,
     /// How many machines are in each phase.
     phases: BTreeMap<Phase, usize>,
     at: usize,
     top: usize,
-    /// So many lines are in sight.
+    /// How many lines are visible.
     page: usize,
 }
 
@@ -44,7 +44,7 @@ enum Entry {
 }
 
 impl List {
-    /// Looks again, and stays with the machine that was chosen.
+    /// Rebuilds the list and keeps the selected machine selected.
     pub(super) fn refresh(&mut self, records: &Records) {
         let chosen = self.lines.get(self.at).cloned();
         let table = table(records, &self.search, false);
@@ -71,7 +71,7 @@ impl List {
         self.step(0);
     }
 
-    /// Moves by so many lines, over titles.
+    /// Moves the selection by this many lines, skipping titles.
     pub(super) fn step(&mut self, lines: isize) {
         let last = self.lines.len().saturating_sub(1);
         self.at = self.at.saturating_add_signed(lines).min(last);
@@ -85,7 +85,7 @@ impl List {
         self.step(pages.saturating_mul(isize::try_from(self.page.saturating_sub(1).max(1)).unwrap_or(1)));
     }
 
-    /// The machine that is chosen, if it is still there and no group.
+    /// The selected machine, if it still exists and the line is not a group.
     pub(super) fn machine<'a>(&self, records: &'a Records) -> Option<&'a Node> {
         match self.lines.get(self.at)? {
             Entry::Machines { id, count: 1, .. } => records.nodes.get(id),
@@ -102,7 +102,7 @@ impl List {
         }
     }
 
-    /// Goes on to the next phase that machines are in, then to all.
+    /// Filters by the next phase that has machines; after the last one, shows all.
     pub(super) fn next_phase(&mut self, records: &Records) {
         let phases: Vec<String> = self.phases.keys().map(|phase| phase.as_str_name().to_owned()).collect();
         self.search.phase = after(&phases, &self.search.phase);
@@ -146,8 +146,8 @@ impl List {
 
     pub(super) fn draw(&mut self, records: &Records, paint: Paint, area: Rect, buffer: &mut Buffer) {
         self.page = usize::from(area.height);
-        // With its title, if that is all that is above it; and no room stays empty that lines above
-        // could have.
+        // Show the title too if it is the only line above the selection. Leave no empty rows at the
+        // bottom while lines above are hidden.
         let first = if self.at <= 1 { 0 } else { self.at.min(self.lines.len().saturating_sub(self.page)) };
         self.top = self.top.min(first).max((self.at + 1).saturating_sub(self.page));
         let columns = Columns::of(usize::from(area.width));

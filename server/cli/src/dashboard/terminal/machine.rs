@@ -10,10 +10,10 @@ use crate::dashboard::board::Records;
 use crate::dashboard::machines::{CLAIMS, Kind, age, called, claims, for_ms, identity, since};
 use crate::show;
 
-/// So many events are shown, the latest.
+/// How many of the latest events are shown.
 const EVENTS: usize = 8;
 
-/// Lines of its log, or why there are none; none while they are on their way.
+/// The lines of its log, or why there are none. `None` while they are being fetched.
 pub(super) type Log = Option<Result<Vec<String>, String>>;
 
 type Lines = Vec<Line<'static>>;

@@ -1,5 +1,4 @@
-//! What somebody at the terminal sees and what keys do. No fleet and no terminal is needed to try
-//! it.
+//! What the terminal shows and what the keys do. It can be tested without a fleet or a terminal.
 
 mod draw;
 
@@ -21,7 +20,7 @@ use crate::dashboard::machines::{Search, called};
 use crate::dashboard::timeline::{Begin, Picture};
 use crate::exit::Failure;
 
-/// Rows of the picture of time; of more machines some stand for the others.
+/// The most rows of the timeline chart. With more machines, a sample is shown.
 const ROWS_MAX: usize = 40;
 
 /// A page of the terminal.
@@ -38,7 +37,7 @@ enum PageKind {
 const PLACES: [(PageKind, &str); 3] =
     [(PageKind::Fleet, "Fleet"), (PageKind::Time, "Time"), (PageKind::Access, "Access")];
 
-/// The key for a action, and its word in the last line.
+/// The key for an action, and its label in the last line.
 fn key(operation: NodeAction) -> (&'static str, &'static str) {
     match operation {
         NodeAction::Deny => ("d", "deny"),
@@ -52,12 +51,12 @@ fn key(operation: NodeAction) -> (&'static str, &'static str) {
 /// What a key asks for that the screen can't do itself.
 pub(super) enum Wish {
     End,
-    /// Give the terminal back to the shell until this goes on.
+    /// Give the terminal back to the shell until the process is resumed.
     Pause,
     Do(Action),
 }
 
-/// All that the terminal shows, and where somebody is in it.
+/// Everything that the terminal shows, and the user's position in it.
 pub(super) struct Screen {
     paint: Paint,
     place: PageKind,
@@ -75,7 +74,7 @@ pub(super) struct Screen {
     /// What went wrong, below a title; each stays until a key is pressed.
     faults: VecDeque<(&'static str, Vec<String>)>,
     helps: bool,
-    /// What came of the last key, until the next one.
+    /// The result of the last key press, shown until the next one.
     said: String,
 }
 
@@ -100,7 +99,8 @@ impl Screen {
         }
     }
 
-    /// Takes in what has changed. Costs a look at every machine, so it is not done for each key.
+    /// Updates the screen from the records. This scans every machine, so it is not done for each
+    /// key.
     pub(super) fn refresh(&mut self, records: &Records) {
         self.list.refresh(records);
         self.outlooks = fleet::outlooks(records);
@@ -120,7 +120,7 @@ impl Screen {
         }
     }
 
-    /// Shows what came of an action.
+    /// Shows the result of an action.
     pub(super) fn take(&mut self, done: Result<ActionOutcome, Failure>) {
         let title = ActionOutcome::title(&done);
         let words = match done {
@@ -155,8 +155,8 @@ impl Screen {
             };
         }
         if key.modifiers.contains(KeyModifiers::ALT) {
-            // So terminals send Esc and a key that follows at once: whoever leaves a question must
-            // not answer it.
+            // Terminals report Esc followed at once by a key as Alt + key. Somebody who leaves a
+            // dialog must not answer it by accident.
             self.press(KeyCode::Esc.into(), records);
             return self.press(key.code.into(), records);
         }
@@ -180,12 +180,11 @@ impl Screen {
         self.command(key.code, records)
     }
 
-    /// A pasted text goes to where somebody can type, and nowhere else: its letters are no
-    /// commands.
+    /// Pasted text goes only into a text field. Its letters are never taken as commands.
     fn paste(&mut self, text: &str) {
         let text = text.chars().filter(|letter| !letter.is_control());
         if !self.faults.is_empty() || self.helps {
-            // That covers all else.
+            // A message or the help covers everything else.
         } else if let Some(form) = &mut self.form {
             form.paste(text);
         } else if self.is_typing {
@@ -193,7 +192,7 @@ impl Screen {
         }
     }
 
-    /// Types into the search; false if the key is none for that.
+    /// Types into the search field. Returns false if the field does not use that key.
     fn type_letter(&mut self, key: KeyCode) -> bool {
         match key {
             KeyCode::Char(letter) => self.list.search.text.push(letter),

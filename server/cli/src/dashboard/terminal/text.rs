@@ -43,9 +43,9 @@ pub(super) fn width(text: &str) -> usize {
     Span::raw(text).width()
 }
 
-/// Harmless, and no wider than that; what is missing is shown.
+/// The text, made safe for a terminal and cut to `room` columns. An ellipsis marks the cut.
 pub(super) fn cut(text: &str, room: usize) -> String {
-    // A letter may have no width: a long text is not measured whole.
+    // Limits the work for a long text. The factor allows for characters of zero width.
     let mut text: String = plain(text).chars().take(room * 4 + 1).collect();
     if width(&text) <= room {
         return text;
@@ -56,14 +56,14 @@ pub(super) fn cut(text: &str, room: usize) -> String {
     if room > 0 { text + "…" } else { text }
 }
 
-/// As [`cut`], and as wide as that.
+/// Like [`cut`], but padded to `room` columns.
 pub(super) fn column(text: &str, room: usize) -> String {
     let mut text = cut(text, room);
     text.extend(std::iter::repeat_n(' ', room.saturating_sub(width(&text))));
     text
 }
 
-/// Harmless lines no wider than that, broken between words where there are any.
+/// Lines of at most `room` columns, safe for a terminal, broken between words where possible.
 pub(super) fn wrap(text: &str, room: usize) -> Vec<String> {
     let (room, mut lines, mut line) = (room.max(2), Vec::new(), String::new());
     for word in plain(text).split_whitespace() {
@@ -84,7 +84,7 @@ pub(super) fn wrap(text: &str, room: usize) -> Vec<String> {
     lines
 }
 
-/// Harmless lines no wider than that, with all blanks: for what programs print.
+/// Lines of at most `room` columns, safe for a terminal, with all spaces kept. For program output.
 pub(super) fn fold(text: &str, room: usize) -> Vec<String> {
     let (room, mut lines, mut line, mut used) = (room.max(2), Vec::new(), String::new(), 0);
     for letter in plain(text).chars() {
@@ -103,7 +103,7 @@ pub(super) fn fold(text: &str, room: usize) -> Vec<String> {
 /// `name  value`, the value on as many lines as it needs.
 pub(super) fn field(name: &str, value: &str, room: usize) -> Vec<Line<'static>> {
     let names = (width(name) + 1).max(14);
-    // A key is compared whole: it stays on one line where there is one for it.
+    // People compare a key as a whole, so it gets a line of its own if it fits there.
     let own_line = width(value) + names > room && width(value) + 2 <= room && !value.contains(' ');
     let mut lines = Vec::new();
     if own_line {
@@ -122,16 +122,16 @@ pub(super) fn field(name: &str, value: &str, room: usize) -> Vec<Line<'static>> 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Scroll {
     top: usize,
-    /// Lines in sight, as of the last draw.
+    /// Visible lines, as of the last draw.
     page: usize,
-    /// Whether what comes later at the end is to be seen.
+    /// Whether the view follows lines that are added at the end.
     at_end: bool,
 }
 
 impl Scroll {
     pub(super) const END: Self = Self { top: 0, page: 0, at_end: true };
 
-    /// Moves by so many lines; [`Scroll::draw`] knows where the end is.
+    /// Moves by this many lines. [`Scroll::draw`] limits the position to the end.
     pub(super) fn by(&mut self, lines: isize) {
         self.top = self.top.saturating_add_signed(lines);
         self.at_end = false;
@@ -141,12 +141,12 @@ impl Scroll {
         self.by(pages.saturating_mul(isize::try_from(self.page.saturating_sub(1).max(1)).unwrap_or(1)));
     }
 
-    /// Draws what is in sight, and marks where there is more.
+    /// Draws the visible lines, and marks where there are more.
     pub(super) fn draw(&mut self, lines: &[Line<'_>], area: Rect, buffer: &mut Buffer) {
         let height = usize::from(area.height);
         let last = lines.len().saturating_sub(height);
         self.page = height;
-        // Who has come to the end stays there.
+        // A view that has reached the end stays at the end.
         self.at_end |= self.top > 0 && self.top >= last;
         self.top = if self.at_end { last } else { self.top.min(last) };
         for (line, y) in lines.iter().skip(self.top).zip(area.top()..area.bottom()) {
@@ -161,10 +161,10 @@ impl Scroll {
     }
 }
 
-/// A bar of so many of so many, and the numbers.
+/// A progress bar for `ready` of `wanted`, followed by the numbers.
 pub(super) fn bar(ready: u32, wanted: u32, room: usize) -> String {
     let wanted = wanted.max(ready);
-    // No more than the room, which is a few cells.
+    // At most `room`, which is small.
     let full = (u64::from(ready) * room as u64 / u64::from(wanted.max(1))) as usize;
     format!("{}{} {ready} of {wanted}", "█".repeat(full), "░".repeat(room - full))
 }

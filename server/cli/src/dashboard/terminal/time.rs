@@ -1,4 +1,4 @@
-//! The picture of time: a row for each machine, a bar for each phase.
+//! The timeline chart: a row for each machine, a bar for each phase.
 
 use muster_proto::admin::v1::Node;
 use muster_proto::enrolment::v1::Phase;
@@ -14,7 +14,7 @@ const NAMES: usize = 22;
 const TOOK: usize = 8;
 const TICKS: usize = 4;
 
-/// What stands above the rows: legend, which machines are there, and the scale.
+/// The lines above the rows: legend, caption and scale.
 pub(super) fn head(picture: Option<&Picture>, paint: Paint, room: usize) -> Vec<Line<'static>> {
     let Some(picture) = picture else { return vec![Line::styled("No machine has begun yet.", QUIET)] };
     let mut lines = legend(picture, paint, room);
@@ -58,7 +58,7 @@ fn scale(span: u64, width: usize) -> String {
     text
 }
 
-/// Each cell shows the phase that most of its time went to: that which it had in its middle.
+/// Each cell shows the phase at the middle of its time span.
 fn bars(picture: &Picture, row: &Timeline, paint: Paint, width: usize) -> Vec<Span<'static>> {
     let mut spans: Vec<(Option<Phase>, usize)> = Vec::new();
     for cell in 0..width as u64 {

@@ -1,4 +1,4 @@
-//! Draws the screen: what stands above and below, and between them the page that somebody looks at.
+//! Draws the screen: header, footer, and the current page between them.
 
 use muster_proto::admin::v1::Node;
 use ratatui::Frame;
@@ -16,11 +16,11 @@ use crate::dashboard::terminal::form::dialog;
 use crate::dashboard::terminal::text::{CHOSEN, QUIET, STRONG, wrap};
 use crate::dashboard::terminal::{access, fleet, help, machine, time};
 
-/// Lines for what makes all others doubtful.
+/// The most lines for the warning that the data may be out of date.
 const DOUBT: usize = 3;
 /// From this width on a machine has two columns.
 const WIDE: u16 = 140;
-/// So many lines of its log are shown below the rest of a machine.
+/// How many log lines are shown below the rest of a machine's page.
 const LOG_TAIL: usize = 12;
 
 impl Screen {
@@ -123,7 +123,7 @@ impl Screen {
         Line::from(spans)
     }
 
-    /// What came of the last key, or which ones help now.
+    /// The result of the last key press, or else the keys that apply now.
     fn foot(&self, records: &Records) -> Line<'static> {
         if !self.said.is_empty() {
             return Line::styled(plain(&self.said), STRONG);
