@@ -1,5 +1,6 @@
-//! Which commands go into the audit log: all that give or take power, and all that hand out a
-//! secret. What machines can repeat without end does not, so that nobody fills it.
+//! Which commands go into the audit log: all that grant or revoke rights, and all that hand out a
+//! secret. Commands that machines can repeat without limit are left out, so that nobody can flood
+//! the log.
 
 use crate::{
     ClusterId, Command, Digest, NodeId, Reply, Request, State, TokenId, limits,
@@ -23,8 +24,8 @@ impl Action {
         Self::new(format!("a machine at {from} with key {key}"), "Enrol", format!("enrolment token {token}"))
     }
 
-    /// The words for a command, before it has changed what they name. None for one that is not
-    /// audited.
+    /// Describes a command for the audit log. Call it before the command is applied, while the
+    /// things that it names still exist. `None` for a command that is not audited.
     pub(crate) fn of(state: &State, request: Option<&Request>, command: &Command) -> Option<Self> {
         let cluster = |id: &ClusterId| state.clusters.get(id).map_or_else(|| id.to_string(), |it| it.spec.name.clone());
         let node = |id: &NodeId| {
@@ -124,7 +125,7 @@ impl Action {
 }
 
 impl State {
-    /// Adds what was done to the audit log, unless a machine has come in vain.
+    /// Adds the action to the audit log, unless it is an enrolment that did not admit the machine.
     pub(crate) fn audit(&mut self, action: Action, reply: &Reply) {
         if !matches!(reply, Reply::Enrol(enrolled) if !enrolled.admitted) {
             self.add_audit_record(action);

@@ -5,7 +5,7 @@ use std::fmt;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _, ser::Error as _};
 
-/// Bytes of no further meaning to the state (a certificate, a public key, a ciphertext).
+/// Bytes that the state does not interpret (a certificate, a public key, a ciphertext).
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Bytes(pub Vec<u8>);
 
@@ -58,7 +58,7 @@ impl fmt::Debug for Digest {
 
 impl Serialize for Digest {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        // Without an allocation: each record of the audit log has one, and each token.
+        // Avoids an allocation, because every audit record and every token has a digest.
         let mut digits = [0; 64];
         hex::encode_to_slice(self.0, &mut digits).map_err(S::Error::custom)?;
         serializer.serialize_str(std::str::from_utf8(&digits).map_err(S::Error::custom)?)
@@ -73,9 +73,9 @@ impl<'de> Deserialize<'de> for Digest {
     }
 }
 
-/// A secret as the log and the state hold it: ciphertext under the data key of an epoch. Opening it
-/// needs the associated data (fleet, cluster, kind, object, revision, epoch, format), so it can't
-/// be moved elsewhere.
+/// A secret as the log and the state hold it: ciphertext under the data key of an epoch. Decryption
+/// needs the associated data (fleet, cluster, kind, object, revision, epoch, format), so a
+/// ciphertext can't be moved to another place.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Sealed {

@@ -1,9 +1,9 @@
 //! The only ways in which the state changes: one command per file, each with its input, its reply
 //! and its rule.
 //!
-//! A command checks first and changes after, so that a refusal leaves no trace. To add one: a file
-//! here, a `mod` line, a line in `commands!` with what it does to the size of the state, a golden
-//! encoding.
+//! A command makes all its checks before it changes anything, so a refusal leaves no trace. To add
+//! one: a file here, a `mod` line, a line in `commands!` with its effect on the size of the state,
+//! and a golden encoding.
 
 use serde::{Deserialize, Serialize};
 
@@ -78,7 +78,7 @@ mod sweep;
 mod unlock_node;
 mod update_cluster;
 
-/// Who asked, so that a retry is told apart from a new request.
+/// The idempotency key of a request, which tells a retry from a new request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Request {
@@ -91,7 +91,7 @@ pub struct Request {
 }
 
 impl Request {
-    /// Refuses what would make two requests look alike, or fill the state.
+    /// Refuses a caller or id that would make two requests' keys equal, or that is too long.
     pub(crate) fn check(&self) -> Result<(), Refusal> {
         let is_fit = |text: &str| text.len() <= limits::REQUEST_TEXT_MAX && !text.contains(char::is_control);
         if is_fit(&self.caller) && is_fit(&self.id) && !self.id.is_empty() {
@@ -135,8 +135,7 @@ pub trait TypedCommand: Into<Command> + Clone + Send + 'static {
     /// Carries it out.
     fn apply(self, state: &mut State, context: Context) -> Result<Self::Reply, Refusal>;
 
-    /// Takes the typed reply out of the one that travelled through the log; `None` for another
-    /// command's.
+    /// Extracts the typed reply from the general one; `None` if it belongs to another command.
     fn reply(reply: Reply) -> Option<Self::Reply>;
 }
 

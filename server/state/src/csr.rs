@@ -1,8 +1,8 @@
 //! Which certificate requests of a cluster are to be approved: a pure function of the state and the
 //! request.
 //!
-//! What a request says is a claim. What counts is who the API server says has made it, and what the
-//! state knows of that token or node. The names of Kubernetes are those of
+//! The content of a request is only a claim. What counts is the requester that the API server
+//! authenticated, and what the state knows about that token or node. Kubernetes' names are those of
 //! pkg/apis/certificates/helpers.go.
 
 mod detached;
@@ -20,9 +20,9 @@ use crate::{
 
 pub use strict::NextAction;
 
-/// Signs what a kubelet shows to API servers.
+/// The signer of kubelet client certificates.
 pub const CLIENT_SIGNER: &str = "kubernetes.io/kube-apiserver-client-kubelet";
-/// Signs what a kubelet shows to who calls it.
+/// The signer of kubelet serving certificates.
 pub const SERVING_SIGNER: &str = "kubernetes.io/kubelet-serving";
 /// What the user name of a bootstrap token begins with.
 const TOKEN_USER: &str = "system:bootstrap:";
@@ -43,10 +43,10 @@ pub struct CsrClaim {
     pub groups: BTreeSet<String>,
     /// `spec.usages`.
     pub usages: BTreeSet<String>,
-    /// What the PKCS#10 asks for; `None` if it is none, or its signature is wrong.
+    /// What the PKCS#10 asks for; `None` if it is malformed or its signature is wrong.
     pub content: Option<CsrContent>,
-    /// A Node of the name that its join line is for is there and Ready: looked at for such requests
-    /// alone.
+    /// A Node with the name of the request's join line exists and is Ready. Checked only for
+    /// requests from such lines.
     pub node_is_ready: bool,
 }
 
@@ -78,8 +78,8 @@ pub enum CsrDecision {
     Wait(String),
     /// It is none of Muster's business.
     Ignore,
-    /// It is right, and it has to be seen first that its token is in no other hands; for this
-    /// reason it can't be now.
+    /// The request is valid, but is held until it is certain that nobody else has its token. The
+    /// text says what it waits for.
     Hold(String),
 }
 
@@ -89,9 +89,9 @@ pub(crate) struct Judgement {
     pub(crate) decision: CsrDecision,
     pub(crate) node: Option<NodeId>,
     pub(crate) token: Option<TokenId>,
-    /// The token is in two hands.
+    /// Somebody else has the token, too.
     pub(crate) stolen: bool,
-    /// How far it is in the strict mode.
+    /// The request's stage in strict mode.
     pub(crate) hold: Hold,
 }
 
@@ -102,8 +102,8 @@ pub fn bootstrap_group(cluster: &str, role: Role) -> String {
 }
 
 impl CsrClaim {
-    /// As it may be stored. What is longer than any honest request is as good as unreadable, so
-    /// that nobody fills a command.
+    /// The claim within the state's size limits. A request that is larger than any honest one is
+    /// treated as unreadable, so that nobody can bloat a command.
     #[must_use]
     pub fn bounded(mut self) -> Self {
         if !self.is_bounded() {

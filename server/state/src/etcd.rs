@@ -1,5 +1,5 @@
-//! Rules on etcd's members: who may be taken out, and who stands in the way of a join. Pure, so
-//! that the decision in the log and the look right before the action are the same rule.
+//! Rules for etcd's members: which may be removed, and which block a join. They are pure, so that
+//! the decision in the log and the check right before the action use the same rule.
 
 use std::net::IpAddr;
 
@@ -11,12 +11,12 @@ use crate::{
 /// Where kubeadm lets etcd listen for its peers.
 const PEER_PORT: u16 = 2380;
 
-/// Voters that must agree, out of so many.
+/// The quorum of this many voters.
 pub const fn quorum(voters: usize) -> usize {
     voters / 2 + 1
 }
 
-/// Whether etcd goes on after a member was taken out by an operator's word.
+/// Checks that etcd keeps working if an operator removes this member.
 ///
 /// # Errors
 /// In a sentence, what it would cost and what to do instead.
@@ -60,7 +60,7 @@ pub fn is_peer_url_of(url: &str, address: &str) -> bool {
     port.parse() == Ok(PEER_PORT) && both.is_some_and(|(a, b)| same(a, b))
 }
 
-/// It listens, or is to listen, at one of these addresses.
+/// Whether the member's peer URL has one of these addresses.
 fn is_at(watched: &WatchedMember, addresses: &[String]) -> bool {
     watched.member.peer_urls.iter().any(|url| addresses.iter().any(|address| is_peer_url_of(url, address)))
 }
@@ -74,14 +74,15 @@ pub(crate) fn addresses(cluster: &Cluster, node: &Node) -> Vec<String> {
     if declared.is_empty() { node.facts.addresses.clone() } else { declared }
 }
 
-/// That machine is where the permit's last holder was, whose node was removed or whose machine was
-/// reset.
+/// Whether the node has an address of the permit's last holder, whose node was removed or whose
+/// machine was reset.
 pub fn comes_after(cluster: &Cluster, permit: &Permit, node: &Node) -> bool {
     permit.abandoned && addresses(cluster, node).iter().any(|address| permit.addresses.contains(address))
 }
 
-/// The member that a permit's holder left behind: a learner that never started, at its address,
-/// after the machine was reset or its node was removed. Nobody else's, and none that ever ran.
+/// The member that a permit's holder left behind: a learner that never started, at the holder's
+/// address, after its machine was reset or its node was removed. Never another node's member, and
+/// never one that has run.
 pub fn left_behind<'a>(cluster: &'a Cluster, permit: &Permit) -> Option<&'a WatchedMember> {
     let is_over = permit.holder.is_some() && permit.evidence_wanted && permit.abandoned;
     let view = cluster.etcd.as_ref().filter(|_| is_over)?;
@@ -89,9 +90,9 @@ pub fn left_behind<'a>(cluster: &'a Cluster, permit: &Permit) -> Option<&'a Watc
 }
 
 impl State {
-    /// The member that must be gone before this node may join etcd: it runs, or ran, at the
-    /// machine's address, and its data are not on the machine any more. A learner that never
-    /// started is no hindrance: kubeadm goes on with it.
+    /// The member that must be removed before this node may join etcd: it runs or ran at the
+    /// machine's address, and its data is no longer on the machine. A learner that never started
+    /// does not count, because kubeadm continues with it.
     pub fn former_member<'a>(&'a self, node: &Node) -> Option<&'a WatchedMember> {
         let cluster = self.clusters.get(&node.placement()?.cluster)?;
         let addresses = addresses(cluster, node);
@@ -99,7 +100,7 @@ impl State {
         members.iter().find(|watched| !watched.is_unstarted_learner() && is_at(watched, &addresses))
     }
 
-    /// The member that is that node's by its address or its name, and ran.
+    /// The started member that belongs to that node, by address or name.
     pub(crate) fn member_of<'a>(&'a self, node: &Node) -> Option<&'a WatchedMember> {
         let place = node.placement()?;
         let members = &self.clusters.get(&place.cluster)?.etcd.as_ref()?.members;
@@ -126,8 +127,9 @@ impl State {
         Some(format!("etcd member {} is being taken out first", pending.member))
     }
 
-    /// The learner that keeps the permit has never run, and its machine is back with empty memory
-    /// and at its turn: kubeadm goes on with such a learner, so nobody needs to take it out.
+    /// Whether this learner, which blocks the permit, has never run and its machine is back, wiped,
+    /// and waiting for the permit. kubeadm continues with such a learner, so it need not be
+    /// removed.
     pub(crate) fn is_awaited(&self, cluster: &Cluster, learner: &EtcdMember) -> bool {
         let permit = cluster.permit(PermitKind::EtcdJoin);
         let is_its = |address: &String| learner.peer_urls.iter().any(|url| is_peer_url_of(url, address));
@@ -135,9 +137,9 @@ impl State {
         learner.name.is_empty() && permit.addresses.iter().any(is_its) && self.nodes_of(&cluster.id).any(is_back)
     }
 
-    /// Notes that a permit's holder has ended otherwise than as a voter: the permit stays until
-    /// etcd is seen to have no learner, by a look that began after this. `abandoned`: its machine
-    /// was reset, or its node was removed.
+    /// Records that a permit's holder ended without becoming a voter. The permit stays until a
+    /// later member list shows no learner. `abandoned` means that its machine was reset or its node
+    /// was removed.
     pub(crate) fn want_etcd_evidence(&mut self, cluster: &ClusterId, holder: &NodeId, abandoned: bool) {
         let last_event = self.last_event;
         let Some(record) = self.clusters.get_mut(cluster) else { return };

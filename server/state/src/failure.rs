@@ -16,7 +16,7 @@ pub enum Rule {
     StopAndAsk,
 }
 
-/// What mends it: time, new credentials, a reset, or only an operator.
+/// What fixes the cause: time, new credentials, a reset, or only an operator.
 fn rule_of(cause: Cause) -> Rule {
     match cause {
         Cause::PinMismatch

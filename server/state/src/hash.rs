@@ -7,8 +7,8 @@ use sha2::{Digest as _, Sha256};
 
 use crate::{Change, State};
 
-/// Parts of the state, one for each window of the log: after so many windows all of it was
-/// compared.
+/// The state is hashed in this many parts, one per log window. After that many windows all of it
+/// has been compared.
 pub(crate) const PARTS: u64 = 64;
 
 impl State {

@@ -1,6 +1,6 @@
-//! What is looked up for every machine that enrols, so that ten thousand that boot at once don't
-//! each walk through all the others. Follows from the nodes, is not stored, and is rebuilt with a
-//! snapshot.
+//! Indexes for the lookups of an enrolment, so that ten thousand machines that boot at once don't
+//! each scan all the others. They are derived from the nodes, not stored, and rebuilt when a
+//! snapshot is loaded.
 
 mod removed;
 
@@ -16,17 +16,17 @@ use crate::{
     record::{Node, RemovedNode, Role, Standing},
 };
 
-/// Nodes by what tells one from another.
+/// Nodes by key, name and hardware.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Index {
     /// By their key, their next key and those they had.
     keys: BTreeMap<Digest, NodeId>,
     names: BTreeMap<(ClusterId, NodeName), NodeId>,
-    /// Who may become custodian, looked for whenever a node waits for one.
+    /// The possible custodians. Looked up whenever a node waits for one.
     control_planes: BTreeMap<ClusterId, BTreeSet<NodeId>>,
     /// Those that were let in, by marks of their hardware.
     marks: BTreeMap<Mark, BTreeSet<NodeId>>,
-    /// The same for those that wait. Apart, because anybody can claim any mark.
+    /// The waiting machines by their marks. Kept separate, because anybody can claim any mark.
     claimed_marks: BTreeMap<Mark, BTreeSet<NodeId>>,
     /// How many wait for an operator, by the network they came from.
     queue: BTreeMap<String, usize>,
@@ -50,7 +50,7 @@ impl State {
         Some(node)
     }
 
-    /// Changes what a node is known by: its keys, its standing, what it claims.
+    /// Changes a node and updates the indexes. Use it for keys, standing and claims.
     pub(crate) fn change_node<T>(&mut self, id: &NodeId, change: impl FnOnce(&mut Node) -> T) -> Result<T, Refusal> {
         let node = self.nodes.get_mut(id).ok_or_else(|| Refusal::not_found("node", id))?;
         self.index.remove(node);
@@ -60,8 +60,8 @@ impl State {
     }
 }
 
-/// A mark of hardware that no two machines should share, in lower case. The order is that of their
-/// weight.
+/// A hardware identifier that no two machines should share, in lower case. The variants are ordered
+/// from the strongest to the weakest.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Mark {
     Uuid(String),
@@ -99,24 +99,24 @@ impl fmt::Display for Mark {
     }
 }
 
-/// What tells the hardware of `now` from that of `before`, if it is certainly another machine: each
-/// has marks that a machine keeps when a card or a disk is changed, and they share none.
+/// How the hardware of `now` differs from `before`, if it is certainly another machine: both have a
+/// mark that survives changing a card or a disk, and they share no mark.
 pub(crate) fn other_hardware(before: &Facts, now: &Facts) -> Option<String> {
     let marks = |facts: &Facts| Mark::of(facts).collect::<BTreeSet<_>>();
     let (before, now) = (marks(before), marks(now));
-    // A MAC address alone may be made up at each start.
+    // A MAC address alone is not enough: it may be generated at each boot.
     let is_of_machine = |mark: &&Mark| !matches!(mark, Mark::Mac(_));
     let (was, is) = (before.iter().find(is_of_machine)?, now.iter().find(is_of_machine)?);
     before.is_disjoint(&now).then(|| format!("{is}, before {was}"))
 }
 
-/// What counts as one where machines wait.
+/// The network that an address counts as for the queue's limit.
 fn network(from: &str) -> String {
     from.parse().map_or_else(|_| from.to_owned(), |address| limits::network(address).to_string())
 }
 
-/// None for a node from a backup: the keys it had are remembered, but whoever shows one is taken
-/// for somebody new.
+/// The keys by which a node is indexed. None for a node from a backup: its keys are remembered, but
+/// a machine that presents one is treated as new.
 fn keys(node: &Node) -> impl Iterator<Item = Digest> {
     let identity = &node.identity;
     let is_proven = node.is_proven();

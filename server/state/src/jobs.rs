@@ -37,8 +37,9 @@ impl State {
             && !self.tasks_in_the_way(cluster, custodian, now_ms).any(|other| other.overlaps(task))
     }
 
-    /// Tasks that stand in the way of others of the same things for that custodian: they are under
-    /// way, or failed a moment ago. Time passes without commands, so it is the caller's.
+    /// The tasks that block overlapping ones for that custodian: they are running, or failed a
+    /// moment ago. The caller passes the time, because the state's time advances only with
+    /// commands.
     pub fn tasks_in_the_way<'a>(
         &'a self,
         cluster: &'a ClusterId,

@@ -7,8 +7,8 @@ use crate::{
 };
 
 impl State {
-    /// Somebody reads `kubeadm-certs` of that cluster now or soon: a control plane that joins or is
-    /// about to, unless it gets its files directly, or one without an agent that was promised it.
+    /// Whether somebody reads that cluster's `kubeadm-certs` now or soon: a control plane that is
+    /// joining or about to (unless it gets its files directly), or one with a printed join line.
     #[must_use]
     pub fn is_join_window_open(&self, cluster: &ClusterId, now_ms: u64) -> bool {
         self.nodes_of(cluster).any(|node| self.reads_certificates(node))
@@ -26,9 +26,9 @@ impl State {
         })
     }
 
-    /// Tokens whose Secrets are to be made. Not the one that `kubeadm init` makes itself; and of
-    /// lines for control planes none before `kubeadm-certs` is there: who waits for the cluster
-    /// with such a line reads that at once.
+    /// Tokens whose Secrets must be created. The one that `kubeadm init` creates is left out. So
+    /// are control-plane join lines until `kubeadm-certs` exists, because a machine waiting with
+    /// such a line reads it at once.
     pub fn tokens_to_make<'a>(&'a self, cluster: &'a Cluster, now_ms: u64) -> impl Iterator<Item = &'a TokenId> {
         let minted = self.tokens_in(cluster, BootstrapTokenState::Minted);
         let may_be_known = move |token: &&BootstrapToken| {

@@ -6,12 +6,12 @@ use std::net::{IpAddr, Ipv6Addr};
 pub use muster_cluster::claim::{CLAIM_MAX, TEXT_MAX, clip_to};
 pub use muster_cluster::facts::FACTS_MAX;
 
-/// The largest state that a snapshot can hold, bytes. Nothing that adds to it is taken above half
-/// of it, and none of the machines that nobody knows above a quarter: all that is bounded here by
-/// number alone has room in what is left.
+/// The largest state that a snapshot can hold, in bytes. Above half of it, commands that add
+/// records are refused; above a quarter, unknown machines are. Everything that is limited only by
+/// count fits into the rest.
 pub const STATE_BYTES_MAX: u64 = 1024 * 1024 * 1024;
-/// A state that is too large for a command is weighed again after this: something may have been
-/// taken away since, and to weigh a quarter of a gigabyte takes a third of a second.
+/// A state that is too large for a command is measured again after this time, since something may
+/// have been removed. Measuring a quarter of a gigabyte takes a third of a second.
 pub const WEIGHED_AGAIN_MS: u64 = 10 * 1000;
 /// Machines that wait for an operator, in all. A flood of unknown machines must not fill the state;
 /// ten thousand machines that boot at once still fit.
@@ -24,15 +24,15 @@ pub const PENDING_PER_ADDRESS_MAX: usize = 512;
 pub const NODE_AWAY_MS: u64 = 2 * 60 * 1000;
 /// How long a machine has to answer a probe. An agent does so at once.
 pub const PROBE_MS: u64 = 5_000;
-/// Earlier entries of the queue with its marks that are probed when a machine comes. Each probe
-/// costs an entry of the log, and a whole series of boards may have one UUID.
+/// How many earlier queue entries with the same marks are probed when a machine enrols. Each probe
+/// costs a log entry, and a whole series of boards may share one UUID.
 pub const PROBED_TWINS_MAX: usize = 4;
 /// Entries of a full queue that are probed at one time.
 pub const PROBED_FOR_ROOM_MAX: usize = 32;
-/// An entry of a full queue is probed when it was not heard of for so long.
+/// An entry of a full queue is probed after it has been silent this long.
 pub const PROBED_FOR_ROOM_AFTER_MS: u64 = 20_000;
-/// Events in an hour about machines that nobody has let in: strangers need more than two days to
-/// push all others out.
+/// Events per hour about machines that are not admitted. At this rate strangers need more than two
+/// days to push out all other events.
 pub const QUEUE_EVENTS_MAX: u32 = 200;
 /// The latest removals that can be taken back; each keeps the whole record of its node.
 pub const UNDOABLE_REMOVALS_MAX: usize = 256;
@@ -61,13 +61,13 @@ pub const TOKEN_USES_MAX: u32 = 100_000;
 /// Bootstrap tokens in all, deleted ones included until they are swept: one per node of the largest
 /// fleet, and as many again that are ending.
 pub const BOOTSTRAP_TOKENS_MAX: usize = 200_000;
-/// Misuses of one enrolment token that are told one by one; further ones are only counted, so that
-/// a thief can't push other events out.
+/// How many misuses of one enrolment token cause an event. Further ones are only counted, so that a
+/// thief can't push out other events.
 pub const MISUSES_TOLD_MAX: u32 = 16;
 /// Events kept; older ones fall off. About 300 bytes each.
 pub const EVENTS_MAX: usize = 10_000;
-/// Records of the audit log that the state keeps, about 300 bytes each: servers write them to their
-/// disks within seconds, and one that was off for longer than they reach back asks the others.
+/// Audit records that the state keeps, about 300 bytes each. Servers write them to disk within
+/// seconds. A server that has missed older ones asks the others.
 pub const AUDIT_RECORDS_IN_STATE: usize = 16_384;
 /// Stored replies for retries.
 pub const REPLIES_MAX: usize = 10_000;
@@ -91,20 +91,21 @@ pub const TASK_TOKENS_MAX: usize = 500;
 /// A task that its custodian has left alone for this long may be given to another: 5 minutes, many
 /// times what kubectl or `upload-certs` take.
 pub const TASK_PATIENCE_MS: u64 = 5 * 60 * 1000;
-/// The same for certificate requests: a look and an answer take kubectl less than a second each.
+/// How long a task about certificate requests may stay undone before another custodian gets it.
+/// kubectl lists or answers them in less than a second.
 pub const REQUESTS_PATIENCE_MS: u64 = 45 * 1000;
-/// Pending certificate requests that one report tells of: the others follow in the next.
+/// Pending certificate requests in one report. The others follow in the next.
 pub const REQUESTS_SEEN_MAX: usize = 32;
 /// Answers to certificate requests in one task: each is a run of kubectl.
 pub const REQUESTS_CONCLUDED_MAX: usize = 16;
-/// Events in a minute about certificate requests that came with no token of a machine's: kubelets
-/// and strangers may ask without end, and must not drive all else out of the events.
+/// Events per minute about certificate requests without a machine's token. Kubelets and strangers
+/// can ask without limit, and must not push out all other events.
 pub const REQUESTS_TOLD_MAX: u32 = 60;
-/// Pending certificate requests of a detached cluster that are left to others and not told of
-/// again.
+/// Pending certificate requests of a detached cluster that Muster leaves to others, and that
+/// custodians do not report again.
 pub const REQUESTS_PASSED_MAX: usize = 512;
-/// Nodes that a custodian is asked about in one look: those of pending requests that came with
-/// lines for one name.
+/// Nodes that a custodian is asked about in one list: those of pending requests from join lines for
+/// one name.
 pub const REQUESTS_NODES_MAX: usize = 64;
 /// Longest certificate request, bytes: an RSA-4096 one is 1.7 KiB.
 pub const CSR_MAX: usize = 8 * 1024;
@@ -112,11 +113,11 @@ pub const CSR_MAX: usize = 8 * 1024;
 pub const REQUEST_TEXT_MAX: usize = 512;
 /// Operators, with those who were revoked.
 pub const OPERATORS_MAX: usize = 4_096;
-/// Servers of a fleet, those that wait for approval included: a hundred thousand nodes are a
-/// handful of relays.
+/// Servers of a fleet, including those that wait for approval. A hundred thousand nodes need only a
+/// few relays.
 pub const SERVERS_MAX: usize = 64;
-/// Servers that vote: each more slows every command down, and nobody has need of more than three
-/// failures at once.
+/// Servers that vote. Each one slows every command down, and nobody needs to survive more than
+/// three failures at once.
 pub const VOTERS_MAX: usize = 7;
 /// Servers that wait for an operator. Each cost a token that an operator made.
 pub const PENDING_SERVERS_MAX: usize = 16;
@@ -131,21 +132,21 @@ pub const SERVER_URLS_MAX: usize = 16;
 pub const SEALING_KEY_BYTES: usize = 32;
 /// A data key, wrapped or sealed, bytes: about 100 in each form.
 pub const DATA_KEY_COPY_MAX: usize = 512;
-/// Data key epochs whose keys are kept: one per removed server or rotation until what it sealed is
-/// sealed anew.
+/// Data key epochs whose keys are kept. Each removed server or rotation adds one, until its secrets
+/// are re-encrypted.
 pub const EPOCHS_MAX: usize = 256;
 /// How often a join is tried before an operator is asked.
 pub const ATTEMPTS_MAX: u32 = 5;
 
-/// Windows of the log whose comparison between voters is kept: a voter that is slow by several
-/// still finds out.
+/// Log windows whose comparison between voters is kept, so that a voter several windows behind can
+/// still check itself.
 pub const COMPARISONS_KEPT: usize = 8;
 
-/// Secrets sealed anew in one command: the key of an RSA-4096 authority is 4.5 KiB in it, and
-/// others must get their turn.
+/// Secrets re-encrypted in one command. An RSA-4096 CA key takes 4.5 KiB in it, and other commands
+/// must get their turn.
 pub const RESEALED_MAX: usize = 32;
 
-/// Nodes that one command tells of: about 300 bytes each.
+/// Node observations in one command, about 300 bytes each.
 pub const OBSERVED_MAX: usize = 500;
 
 /// Names, groups, usages and the like in one certificate request of a cluster: a kubelet with ten
@@ -161,16 +162,16 @@ pub const ETCD_URLS_MAX: usize = 8;
 /// Addresses of a machine at which its etcd may listen: the one it advertises is among the first.
 pub const ETCD_ADDRESSES_MAX: usize = 64;
 
-/// Certificate requests remembered per bootstrap token, and of a node's own server.
+/// Certificate requests remembered per bootstrap token, and for a node's serving certificate.
 pub const REQUESTS_KEPT: usize = 4;
-/// How long a held certificate request leaves its token alone after its machine has said that its
-/// kubelet starts: kubelets ask within a second or two, and have a watch open a moment later.
-/// Milliseconds.
+/// How long the token of a held request stays valid after its machine has reported that its kubelet
+/// starts, in milliseconds. A kubelet asks within a second or two, and opens its watch a moment
+/// later.
 pub const CSR_GRACE_PERIOD_MS: u64 = 3_000;
-/// After this nobody gets in with a bootstrap token whose Secret is gone: API servers remember for
-/// ten seconds whom a token stands for (kube-apiserver,
-/// `pkg/kubeapiserver/options/authentication.go`, `TokenSuccessCacheTTL`), and hear of the deletion
-/// by a watch, for which there are three more. Milliseconds.
+/// How long a bootstrap token may still work after its Secret is deleted, in milliseconds. API
+/// servers cache a token for ten seconds (kube-apiserver,
+/// `pkg/kubeapiserver/options/authentication.go`, `TokenSuccessCacheTTL`). Three more are allowed
+/// for the watch that tells them of the deletion.
 pub const TOKEN_FORGOTTEN_MS: u64 = 13_000;
 
 /// `kubeadm-certs` lives two hours; uploaded again well before, while control planes wait or join.
@@ -185,8 +186,8 @@ pub const CREDENTIALS_MAX: usize = 64 * 1024;
 /// renewed when it has less than this.
 pub const JOIN_TAKES_MS: u64 = 25 * 60 * 1000;
 
-/// What limits by address count as one: an IPv4 address, or the /64 of an IPv6 one, all of which
-/// whoever has one address has.
+/// The unit of per-address limits: an IPv4 address, or the /64 of an IPv6 address, since the owner
+/// of one address has the whole /64.
 pub fn network(from: IpAddr) -> IpAddr {
     match from.to_canonical() {
         IpAddr::V6(address) => {

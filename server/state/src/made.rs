@@ -1,5 +1,5 @@
-//! What operators have made that outlives them: noted in one place as commands are applied, and
-//! asked for when one is revoked.
+//! What operators have created that outlives their revocation. It is recorded in one place as
+//! commands are applied, and queried when an operator is revoked.
 
 use std::collections::BTreeSet;
 
@@ -8,10 +8,10 @@ use crate::{
     record::{BootstrapToken, BootstrapTokenState, Made, TokenStanding},
 };
 
-/// Something that still counts.
+/// Something that an operator created and that is still valid.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Grant {
-    /// An operator who commands.
+    /// An operator who is not revoked.
     Operator(String),
     /// A token that lets machines in.
     Token(TokenId),
@@ -21,7 +21,7 @@ pub enum Grant {
     JoinLine(TokenId),
     /// A member of the fleet.
     Server(u64),
-    /// So many backups, each with all keys of its time.
+    /// This many backups, each with all keys of its time.
     Backups(u64),
 }
 
@@ -50,7 +50,7 @@ pub(crate) fn of(request: Option<&Request>, command: &Command) -> Option<(String
 
 impl State {
     pub(crate) fn note_made(&mut self, operator: &str, mut new: Made) {
-        // Of those that come with a cluster file only the needed ones are taken.
+        // Of the tokens that come with a cluster file, only the needed ones were stored.
         new.tokens.retain(|id| self.is_token_id_taken(id));
         let Some(made) = self.operators.get_mut(operator).map(|operator| &mut operator.made) else { return };
         made.tokens.extend(new.tokens);
@@ -59,7 +59,7 @@ impl State {
         made.backups = made.backups.saturating_add(new.backups);
     }
 
-    /// Forgets who made what the state has no more.
+    /// Forgets the creators of tokens and servers that no longer exist.
     pub(crate) fn forget_made(&mut self) {
         let mut operators = std::mem::take(&mut self.operators);
         for operator in operators.values_mut() {
@@ -69,8 +69,8 @@ impl State {
         self.operators = operators;
     }
 
-    /// What still counts of all that `name` made, and the operators whom it added, and theirs,
-    /// revoked or not; each with its maker. `asker` and what that one made are left out, unless it
+    /// Everything still valid that `name` created, directly or through operators that it added
+    /// (revoked or not), each with its creator. `asker` and its creations are left out, unless it
     /// is `name` itself.
     pub fn grants_of(&self, name: &str, asker: &str, now_ms: u64) -> Vec<(Grant, String)> {
         let (mut seen, mut open, mut found) = (BTreeSet::from([name, asker]), vec![name], Vec::new());

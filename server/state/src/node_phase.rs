@@ -1,5 +1,5 @@
-//! Where a node is and why: a pure function of the records, so that no command has to remember to
-//! say it.
+//! A node's phase and its reason. This is a pure function of the records, so no command has to
+//! remember to set it.
 
 use muster_cluster::claim;
 
@@ -10,8 +10,8 @@ use crate::{
     record::{Cluster, Job, JobKind, JobState, LinkCondition, Node, Origin, PermitKind, Standing},
 };
 
-/// Names of the findings by which an agent tells that a machine that had joined is no member any
-/// more: it was reset since, or its kubelet can't start.
+/// The findings by which an agent reports that a joined machine is no longer a member: it was
+/// reset, or its kubelet can't start.
 const NO_MEMBER: [&str; 2] = ["WasReset", "KubeletCertificate"];
 
 impl State {
@@ -143,8 +143,8 @@ impl State {
         (Phase::WaitingForCustodian, message)
     }
 
-    /// A cluster that Muster made and that has lost all control planes is gone, and no machine can
-    /// join it any more.
+    /// The message for a node that has no custodian. If a cluster that Muster made has lost all
+    /// control planes, it is gone and no machine can join it.
     fn without_custodian(&self, id: &ClusterId) -> String {
         let mut control_planes = self.index.control_planes(id).filter_map(|id| self.nodes.get(id));
         let has_begun = control_planes.any(|node| node.attempt > 0);
@@ -179,15 +179,15 @@ fn phase_during(step: JobKind) -> Phase {
     }
 }
 
-/// Joined once, and its agent finds nothing of that on the machine any more, or nothing that works.
+/// The phase of a node that joined, if its agent reports that the join is gone or broken.
 pub(crate) fn is_no_member(node: &Node) -> Option<(Phase, String)> {
     let mut findings = node.preflight.iter().flat_map(|report| &report.findings);
     let found = findings.find(|finding| NO_MEMBER.contains(&finding.check.as_str()))?;
     Some((Phase::WaitingForNodeReady, claim::quote(&found.check, &found.message)))
 }
 
-/// Joined and reported as Ready by its agent. Where the cluster's own API says something, that
-/// counts.
+/// The phase of a node that its agent reported as Ready. If the cluster's API says something about
+/// it, that wins.
 fn seen_by_api(node: &Node) -> (Phase, String) {
     match node.api.as_ref().map(|witnessed| &witnessed.node) {
         None => (Phase::Ready, "joined and Ready".into()),

@@ -1,5 +1,5 @@
-//! Enrolment tokens that come with a cluster file, for the nodes that it names: all of them in the
-//! command that applies the file, so that none is made without the others, and none is lost.
+//! Enrolment tokens for the nodes that a cluster file names. They are all in the command that
+//! applies the file, so either all are created or none.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,12 +19,12 @@ pub struct NodeTokens {
     pub tokens: Vec<NodeToken>,
     /// Lifetime, milliseconds.
     pub ttl_ms: u64,
-    /// They take the place of tokens that are live for these nodes. If not, those stay, and the new
-    /// ones are not taken.
+    /// Whether they replace the live tokens of these nodes. If not, the live ones stay and the new
+    /// ones are dropped.
     pub replace: bool,
 }
 
-/// A token that admits one node, once. Whoever made it knows the rest of it.
+/// A token that admits one node, once. Only its creator knows the secret part.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeToken {
@@ -67,7 +67,7 @@ impl State {
         Ok(())
     }
 
-    /// Takes those that are needed; they were checked.
+    /// Stores the tokens that are needed. They were checked before.
     pub(crate) fn take_node_tokens(&mut self, cluster: &ClusterId, given: NodeTokens, context: Context) {
         if given.tokens.is_empty() {
             return;

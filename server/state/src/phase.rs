@@ -37,7 +37,7 @@ pub enum Phase {
     Initialising,
     /// What it needs must be done through the cluster's API, by a custodian.
     WaitingForCustodian,
-    /// It lays down certificates and manifests and starts its kubelet (control planes).
+    /// It writes certificates and manifests and starts its kubelet (control planes).
     Preparing,
     /// It waits for its turn to join etcd.
     WaitingForEtcdPermit,
@@ -51,6 +51,6 @@ pub enum Phase {
     Ready,
     /// A step failed; see its cause, rule and time of the next attempt.
     Failed,
-    /// Two keys claimed to be it, or an operator locked it: it is told nothing.
+    /// Its key was copied, or an operator locked it. It gets no instructions.
     Locked,
 }

@@ -1,4 +1,4 @@
-//! Bugs on purpose, to see that the tests would notice them: each is one line at the place where
+//! Deliberate bugs, to check that the tests would catch them. Each is one line at the place where
 //! somebody might make it.
 //!
 //! Without the feature `planted-bugs` [`is_planted`] is `false` and the lines are gone from the
@@ -22,13 +22,13 @@ pub enum Bug {
     InstalledNotSaved,
     /// Snapshots: the stored replies are not part of them.
     RepliesNotInSnapshot,
-    /// Reads: what this server has is passed off as the latest.
+    /// Reads: this server's local state is returned as if it were the latest.
     LocalRead,
     /// Applying: reads the clock of the server that applies.
     ClockInApply,
-    /// Applying: draws a number.
+    /// Applying: uses a random number.
     ChanceInApply,
-    /// Applying: the answers of one entry go to the wrong askers.
+    /// Applying: the replies of one entry go to the wrong callers.
     AnswersMixedUp,
     /// Tokens: redeemed by reading first and writing after.
     SplitRedemption,
@@ -36,9 +36,9 @@ pub enum Bug {
     PermitGivenTwice,
     /// Requests: one that comes again is carried out again.
     RequestRepeated,
-    /// Reads: the leader's own word that it leads is good enough.
+    /// Reads: the leader does not confirm its leadership with a majority.
     ReadWithoutMajority,
-    /// Proposals: one whose outcome is unknown is said not to have been made.
+    /// Proposals: one whose outcome is unknown is reported as not made.
     UnknownTakenForNothing,
     /// Proposals: one that was carried out before is carried out again.
     ProposalRepeated,
@@ -46,7 +46,7 @@ pub enum Bug {
     GenerationForgotten,
     /// Proposals: what was meant for one term is carried out in another.
     FenceIgnored,
-    /// Stamps: the leader's clock is right.
+    /// Stamps: only the leader's clock is used.
     LeadersClock,
     /// Log: a leader applies entries, and says that they are committed, before they are on its own
     /// disk.
@@ -69,7 +69,7 @@ pub fn is_planted(bug: Bug) -> bool {
     CHOSEN.load(std::sync::atomic::Ordering::Relaxed) == bug as u8
 }
 
-/// Whether that bug is to be made here: never, in a program.
+/// Whether that bug is to be made here: never, in a normal build.
 #[cfg(not(feature = "planted-bugs"))]
 #[must_use]
 pub const fn is_planted(_: Bug) -> bool {

@@ -1,10 +1,9 @@
-//! Machines that wait cost little: who has gone leaves the queue, and what they do fills no list of
-//! events.
+//! Keeps waiting machines cheap: those that are gone leave the queue, and their events are limited.
 //!
-//! Whether a machine is still there is found by a probe. The state notes it, the server that holds
+//! A probe finds out whether a machine is still there. The state records the probe, the server with
 //! the machine's stream asks, and the machine's next hello or enrolment is the answer. That server
-//! ends the stream of a node that gives none; [`crate::command::Sweep`] ends all other probes that
-//! got none.
+//! ends the stream of a node that does not answer; [`crate::command::Sweep`] ends all other
+//! unanswered probes.
 
 use std::cmp::Reverse;
 
@@ -39,7 +38,7 @@ impl State {
         }
     }
 
-    /// Has a machine asked whether it is still there.
+    /// Starts a probe of whether a machine is still there.
     pub(crate) fn probe(&mut self, id: NodeId) {
         if let Some(node) = self.nodes.get_mut(&id).filter(|node| node.probed_ms.is_none()) {
             node.probed_ms = Some(self.now_ms);
@@ -47,8 +46,7 @@ impl State {
         }
     }
 
-    /// Probes what a machine that has come may have been before its last boot: nodes, and entries
-    /// of the queue.
+    /// Probes the nodes and queue entries that a new machine may have been before its last boot.
     pub(crate) fn probe_twins(&mut self, id: &NodeId) {
         let Some(machine) = self.nodes.get(id) else { return };
         let is_same = |other: &Node| crate::twins::same_marks(&other.facts, &machine.facts);
@@ -58,7 +56,7 @@ impl State {
         earlier.truncate(limits::PROBED_TWINS_MAX);
         let twins = self.twins(&machine.facts).into_iter().map(|(_, node)| node).filter(|node| node.id != *id);
         let twins: Vec<&Node> = twins.collect();
-        // What was known of its last boot still holds.
+        // If the machine's earlier entry was known not to be a node, that still holds.
         let was_other = |node: &Node| earlier.iter().any(|it| is_same(it) && it.other_than.contains(&node.id));
         let others = twins.iter().filter(|node| !is_same(node) && was_other(node));
         let others: Vec<NodeId> = others.map(|node| node.id.clone()).collect();
@@ -71,7 +69,7 @@ impl State {
         }
     }
 
-    /// Entries to be probed because the queue is full, those first that have been silent longest.
+    /// The entries to probe because the queue is full, longest silent first.
     pub(crate) fn to_probe_for_room(&self, now_ms: u64) -> Vec<NodeId> {
         if self.full_networks().next().is_none() {
             return Vec::new();
@@ -96,14 +94,14 @@ impl State {
 }
 
 impl Node {
-    /// A locked machine gets no word in, so it can't answer.
+    /// A locked machine's messages are refused, so it can't answer a probe.
     fn may_be_probed(&self) -> bool {
         self.probed_ms.is_none() && self.locked.is_none()
     }
 
-    /// It was probed, and its time to answer is over. A node's silence is told by the server that
-    /// holds its stream. If that server is silent itself, the agent gets the time to find another
-    /// one.
+    /// Whether it was probed and did not answer in time. A node's silence is normally reported by
+    /// the server that holds its stream. If that server is down, the agent gets enough time to find
+    /// another one.
     pub(crate) fn is_silent(&self, now_ms: u64) -> bool {
         let within_ms = if self.placement().is_some() { limits::NODE_AWAY_MS } else { limits::PROBE_MS };
         self.probed_ms.is_some_and(|probed_ms| now_ms.saturating_sub(probed_ms) >= within_ms)

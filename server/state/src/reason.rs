@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantArray};
 
-/// What an event tells of. Each has a value of the same name in `Event.Reason` of `admin.proto`.
+/// The reason of an event. Each has a value of the same name in `Event.Reason` of `admin.proto`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr, VariantArray)]
 pub enum Reason {
     /// A node entered another phase.
@@ -146,7 +146,7 @@ pub enum Reason {
     StatesDiffer,
     /// The fleet has a new root.
     AuthoritiesRotated,
-    /// The root before counts no more.
+    /// The previous root is no longer trusted.
     RotationFinished,
     /// Secrets are sealed with a new data key.
     EpochStarted,

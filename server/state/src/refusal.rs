@@ -134,7 +134,7 @@ pub enum Refusal {
     WrongPhase {
         /// The node's phase.
         phase: Phase,
-        /// Why that does not go.
+        /// Why it is not possible.
         problem: String,
     },
     /// Another node holds the permit.
@@ -187,7 +187,7 @@ pub enum Refusal {
     ServerStanding {
         /// Its number.
         server: u64,
-        /// Why that does not go.
+        /// Why it is not possible.
         problem: String,
     },
     /// The keys are not those that an operator approved or compared.
@@ -244,7 +244,7 @@ pub enum Refusal {
     /// What is asked for can't be done to a cluster's etcd.
     #[error("etcd: {0}")]
     Etcd(String),
-    /// Agents of the cluster's nodes are attached: it is at work.
+    /// The cluster is in use: agents of its nodes are attached.
     #[error(
         "cluster {name:?} is at work: agents of its machines are attached ({node}{}); with --force Muster leaves it, and it goes on by itself",
         and_more(*attached)
@@ -295,7 +295,8 @@ impl Refusal {
         Self::ServerStanding { server, problem }
     }
 
-    /// The closed word for machines (gRPC metadata `muster-reason`, the agent's `Refused.reason`).
+    /// The reason as one of a fixed set of words, for programs (gRPC metadata `muster-reason`, the
+    /// agent's `Refused.reason`).
     pub fn word(&self) -> &'static str {
         self.into()
     }

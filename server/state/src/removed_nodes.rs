@@ -1,4 +1,5 @@
-//! Who was removed stays out: by its keys, by its hardware, and under its name in its cluster.
+//! Keeps removed machines out: by their keys, by their hardware, and by their name in their
+//! cluster.
 
 use std::collections::BTreeSet;
 
@@ -42,7 +43,8 @@ impl State {
         }
     }
 
-    /// What is shown of machines that wait says whether they were removed before.
+    /// Refreshes the waiting machines that match, because their message says whether they were
+    /// removed before.
     fn touch_waiting_like(&mut self, removed: &RemovedNode) {
         let twins = self.waiting_like(&removed.hardware).map(|machine| &machine.id);
         let of_key = removed.keys.iter().filter_map(|key| self.index.by_key(key));
@@ -99,9 +101,10 @@ impl State {
             && !others.filter_map(|id| self.nodes.get(id)).any(runs_api)
     }
 
-    /// An operator lets a machine in by name: that it was removed before does not count any more.
+    /// Forgets the removal of a machine that an operator has explicitly admitted again.
     pub(crate) fn readmit(&mut self, key: &Digest, facts: &Facts) {
-        // Marks alone do not take from a removed node the way back that its key has.
+        // A removal that can be undone is forgotten only for the node's own key, not for matching
+        // marks alone.
         let is_it = |removed: &RemovedNode| removed.record.is_none() || removed.keys.contains(key);
         let found = self.find_removed(key, facts).filter(|(_, removed)| is_it(removed));
         let found: Vec<NodeId> = found.map(|(id, _)| id.clone()).collect();

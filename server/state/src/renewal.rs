@@ -1,4 +1,4 @@
-//! Bootstrap tokens that would run out before the node that needs them is through.
+//! Bootstrap tokens that would expire before their node has finished joining.
 
 use crate::{
     ClusterId, State, TokenId, limits,
@@ -6,9 +6,9 @@ use crate::{
 };
 
 impl State {
-    /// Tokens of a cluster in whose Secrets a later end has to be written: their node, which is
-    /// there, waits or joins, and they run out before the slowest join is through; or the log has
-    /// given them a later end already, and the Secret has not.
+    /// The tokens of a cluster whose Secrets need a later expiry. Either the token would expire
+    /// before the slowest join ends, and its node is attached and waiting or joining. Or a renewal
+    /// was committed and has not been written to the Secret yet.
     pub fn tokens_to_renew<'a>(
         &'a self,
         cluster: &'a ClusterId,
@@ -20,7 +20,7 @@ impl State {
         let due = live.filter(move |token| {
             let left_ms = token.expires_ms.saturating_sub(now_ms);
             let runs_out = left_ms < limits::JOIN_TAKES_MS.min(token.ttl_ms / 2);
-            // What is gone from the cluster is not to be had by replacing it.
+            // A token that is gone from the cluster can't be renewed by replacing its Secret.
             token.differs.is_none() && (token.renewal_ms != 0 || (runs_out && self.is_needed(token, &is_there)))
         });
         due.map(|token| &token.id)
@@ -37,20 +37,20 @@ impl State {
 }
 
 impl BootstrapToken {
-    /// The end that its Secret is to have.
+    /// The expiry that its Secret should have.
     #[must_use]
     pub fn written_end_ms(&self) -> u64 {
         if self.renewal_ms == 0 { self.expires_ms } else { self.renewal_ms }
     }
 
-    /// Its Secret is about to get a later end.
+    /// Records that its Secret is about to get a later expiry.
     pub(crate) fn begin_renewal(&mut self, now_ms: u64) {
         if self.is_live(now_ms) {
             self.renewal_ms = now_ms.saturating_add(self.ttl_ms);
         }
     }
 
-    /// Its Secret has it.
+    /// Records that its Secret has the later expiry.
     pub(crate) fn end_renewal(&mut self) {
         if self.state == BootstrapTokenState::Present && self.renewal_ms != 0 {
             self.expires_ms = std::mem::take(&mut self.renewal_ms);

@@ -1,9 +1,9 @@
 //! A fleet that goes on under a new id, from a state that was backed up. Pure: keys, certificates
 //! and sealing come from the caller.
 //!
-//! A backup is a look at the past. What happened after it (a token was used, a node was locked, an
-//! operator left) is not in it, so nothing that admits somebody may be taken on its word: only what
-//! says no is.
+//! A backup shows the past. What happened after it (a token was used, a node was locked, an
+//! operator left) is missing. So nothing in it that grants access is trusted; only what denies
+//! access is kept.
 
 use std::collections::BTreeMap;
 
@@ -79,7 +79,8 @@ impl State {
             }
         }
         let alive_ms = self.now_ms;
-        // A restore is an operator's word that the clock is right, however old the backup is.
+        // A restore counts as an operator's confirmation that the clock is right, however old the
+        // backup is.
         self.now_ms = self.now_ms.max(now_ms);
         let message = format!("fleet {} goes on as {id} from a backup; its nodes must prove anew who they are", old.id);
         let epochs = BTreeMap::from([(epoch, wrapped)]);
@@ -88,9 +89,9 @@ impl State {
         self.void_tokens(alive_ms);
         self.part_with_servers();
         self.part_with_nodes();
-        // Seen, and decided, by the old fleet's leader.
+        // The etcd views and pending removals came from the old fleet's leader.
         self.clusters.values_mut().for_each(|cluster| cluster.etcd = None);
-        // Its first server registers itself. Numbers that were given go on being given.
+        // The new fleet's first server registers itself. Server numbers continue where they were.
         self.servers.clear();
         // Their certificates name the old fleet. The first server adds its own host's operator, who
         // adds the others.
@@ -105,8 +106,8 @@ impl State {
         Ok(self)
     }
 
-    /// Those that lived when the backup was made, also if their time has passed since: what has
-    /// expired can be renewed.
+    /// Revokes the tokens that were live when the backup was made, even if they have expired since:
+    /// an expired token could be renewed.
     fn void_tokens(&mut self, alive_ms: u64) {
         let now_ms = self.now_ms;
         let live = self.enrolment_tokens.values_mut().filter(|token| token.standing(alive_ms) == TokenStanding::Live);
@@ -119,7 +120,7 @@ impl State {
     fn part_with_servers(&mut self) {
         self.servers.clear();
         self.server_tokens.clear();
-        // Their log is another.
+        // The comparisons refer to the old fleet's log.
         self.comparisons.clear();
     }
 
@@ -143,8 +144,8 @@ impl State {
     }
 }
 
-/// No keys: only which they were, so that an operator can be told whether the machine still has one
-/// of them.
+/// The identity without valid keys. It only remembers which keys it had, so that an operator can be
+/// told whether the machine still has one of them.
 pub(crate) fn unproven(identity: &Identity) -> Identity {
     let next = identity.next.as_ref().map(|next| next.key);
     Identity {
@@ -165,7 +166,7 @@ impl Node {
         self.identity.generation > 0
     }
 
-    /// What is shown of one that has not: the phase and a sentence.
+    /// The phase and message of a node that has no proven key.
     pub(crate) fn while_unproven(&self) -> (Phase, String) {
         let text = "its record comes from a backup, and its machine has to prove anew who it is: its agent does so by \
                     itself, then approve the new entry with --replace";

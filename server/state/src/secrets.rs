@@ -1,5 +1,5 @@
-//! Every sealed secret of the state by name, in one place: what is sealed anew when a fleet is
-//! restored or its data key is rotated is all of it, and a test counts.
+//! Lists every sealed secret of the state by name, in one place. A restore or a data key rotation
+//! re-encrypts all of them, and a test counts them.
 
 use std::fmt;
 
@@ -16,7 +16,7 @@ pub enum SecretName {
     ClusterKey(ClusterId, String),
     /// The certificate key of a cluster's join window.
     CertificateKey(ClusterId),
-    /// The credentials for the API of a cluster that was brought in.
+    /// The API credentials of an imported cluster.
     Credentials(ClusterId),
     /// The secret part of a bootstrap token.
     BootstrapToken(ClusterId, TokenId),
@@ -53,8 +53,8 @@ impl State {
         fleet.chain(clusters).chain(tokens)
     }
 
-    /// Refuses secrets that were sealed with a data key that is no more: nobody could open them
-    /// again. Whoever seals looks at the keys a moment before.
+    /// Refuses secrets under a data key that no longer exists: nobody could decrypt them. The key
+    /// may have ended just after the proposer read it.
     pub(crate) fn check_sealed<'a>(&self, secrets: impl IntoIterator<Item = &'a SealedSecret>) -> Result<(), Refusal> {
         let Some(fleet) = &self.fleet else { return Ok(()) };
         let lost = secrets.into_iter().find(|secret| !fleet.epochs.contains_key(&secret.sealed.epoch));

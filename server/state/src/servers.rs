@@ -62,7 +62,7 @@ impl State {
         }
     }
 
-    /// A token of whatever kind has that id: they share one name space, so that
+    /// Whether a token of any kind has that id. All kinds share one namespace, so that
     /// `muster token revoke` takes any.
     pub(crate) fn is_token_id_taken(&self, id: &TokenId) -> bool {
         self.server_tokens.contains_key(id)

@@ -1,5 +1,5 @@
-//! A snapshot: canonical JSON of the state behind the version in force. Frozen: servers of two
-//! revisions write the same bytes, and each reads the other's.
+//! A snapshot: the active version, then the state as canonical JSON. The format is frozen: servers
+//! of two revisions write the same bytes, and each reads the other's.
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;

@@ -59,7 +59,7 @@ pub struct Applied {
     pub changes: Vec<Change>,
 }
 
-/// A stored reply, so that a retry is answered once and done once.
+/// A stored reply, so that a retry gets the same answer and is not executed again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct StoredReply {
@@ -87,10 +87,10 @@ pub struct State {
     pub nodes: BTreeMap<NodeId, Node>,
     /// Machines that were removed or denied, by the id they had.
     pub removed_nodes: BTreeMap<NodeId, RemovedNode>,
-    /// No node that has left had a certificate that ends later, milliseconds since 1970.
+    /// The latest certificate expiry of any node that is gone, in Unix milliseconds.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub(crate) left_certified_until_ms: u64,
-    /// Set once a machine has proved that this data was put back.
+    /// Set once a machine has proved that this data was rolled back.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub rollback: Option<Rollback>,
     #[serde(default, skip_serializing_if = "crate::is_default")]
@@ -124,7 +124,7 @@ pub struct State {
     /// The same keys by age, rebuilt from `replies`.
     #[serde(skip)]
     pub(crate) replies_by_age: BTreeSet<(u64, String)>,
-    /// The nodes by what tells one from another, rebuilt from `nodes`.
+    /// Indexes of the nodes, rebuilt from `nodes`.
     #[serde(skip)]
     pub(crate) index: Index,
     #[serde(skip)]
@@ -146,7 +146,7 @@ impl State {
         self.apply_within(limits::STATE_BYTES_MAX, stamp, envelope)
     }
 
-    /// The same where a snapshot may have `room` bytes; for tests.
+    /// Like `apply`, with a snapshot limit of `room` bytes. For tests.
     pub fn apply_within(&mut self, room: u64, stamp: Stamp, envelope: CommandEnvelope) -> Applied {
         self.now_ms = self.now_ms.max(stamp.now_ms);
         let context = Context { now_ms: self.now_ms, room };
@@ -157,8 +157,8 @@ impl State {
         Applied { reply, changes: std::mem::take(&mut self.changes) }
     }
 
-    /// Carries out a command for a request that may come again: done once, answered alike each
-    /// time.
+    /// Applies a command idempotently: a repeated request is executed once and gets the same reply
+    /// each time.
     fn apply_once(&mut self, request: Request, command: Command, context: Context) -> Result<Reply, Refusal> {
         request.check()?;
         self.forget_replies();
@@ -218,8 +218,7 @@ impl State {
         self.nodes.get(self.index.by_name(cluster, name)?)
     }
 
-    /// The node that the cluster file names for a machine that waits for approval: as it reads now,
-    /// not when the machine came.
+    /// The name that the current cluster file gives to a machine that waits for approval.
     pub fn named_for(&self, node: &Node) -> Option<&NodeName> {
         let Standing::Pending { suggested: Some(to), .. } = &node.standing else { return None };
         let (pool, named) = self.clusters.get(&to.cluster)?.spec.named_node(to.name.as_ref()?)?;
@@ -231,7 +230,7 @@ impl State {
         self.nodes.get(self.index.by_key(key)?)
     }
 
-    /// Carries out a command outside of a command; for tests. Whom it would wake is forgotten.
+    /// Applies a command directly, for tests. Its change notifications are dropped.
     pub fn apply_command<V: TypedCommand>(&mut self, now_ms: u64, command: V) -> Result<V::Reply, Refusal> {
         self.now_ms = self.now_ms.max(now_ms);
         let reply = command.apply(self, Context { now_ms: self.now_ms, room: limits::STATE_BYTES_MAX });
@@ -259,13 +258,13 @@ impl State {
         self.nodes.values().filter(move |node| node.placement().is_some_and(|place| place.cluster == *cluster))
     }
 
-    /// A control plane that has joined and can do tasks: the one that left fewest undone of late,
-    /// then the first by id.
+    /// The custodian for a task: the joined control plane that missed the fewest recent tasks, then
+    /// the first by id.
     pub fn custodian<'a>(&'a self, cluster: &'a ClusterId) -> Option<&'a Node> {
         self.custodian_among(cluster, |_| true)
     }
 
-    /// The same, of those that `is_there` holds for.
+    /// The custodian for a task, among the nodes for which `is_there` holds.
     pub fn custodian_among<'a>(&'a self, cluster: &'a ClusterId, is_there: impl Fn(&Node) -> bool) -> Option<&'a Node> {
         let there = self.custodians(cluster).filter(|node| is_there(node));
         there.min_by_key(|node| (node.missed_tasks, &node.id))
@@ -309,8 +308,8 @@ impl State {
         }
     }
 
-    /// Recomputes all nodes of a cluster and wakes those that are told something new by it. Not the
-    /// others: ten thousand streams must not wake because one node got further.
+    /// Recomputes all nodes of a cluster, and wakes only those whose phase or message has changed.
+    /// Ten thousand streams must not wake because one node made progress.
     pub(crate) fn refresh_cluster(&mut self, id: &ClusterId) {
         self.changes.push(Change::Cluster(id.clone()));
         let moved: Vec<_> = self
@@ -322,7 +321,7 @@ impl State {
         moved.into_iter().for_each(|(id, view)| self.show(&id, view));
     }
 
-    /// Recomputes and wakes all nodes of a cluster: for what every instruction holds.
+    /// Recomputes and wakes all nodes of a cluster, for a change that affects every instruction.
     pub(crate) fn touch_cluster(&mut self, id: &ClusterId) {
         self.changes.push(Change::Cluster(id.clone()));
         let nodes: Vec<NodeId> = self.nodes_of(id).map(|node| node.id.clone()).collect();
@@ -366,12 +365,12 @@ impl State {
         if let Some(token) = self.bootstrap_tokens.get_mut(id) {
             let shown = token.differs.take().and(token.purpose.node().cloned());
             token.state = match token.state {
-                // A custodian may be applying it right now: only a deletion that follows is sure.
+                // Even a minted token must be deleted: a custodian may be creating it right now.
                 BootstrapTokenState::Minted | BootstrapTokenState::Present => BootstrapTokenState::Ending,
                 ended @ (BootstrapTokenState::Ending | BootstrapTokenState::Deleted) => ended,
             };
             self.changes.push(Change::Other);
-            // What its node waits for was said of this token.
+            // Its node's message mentioned this token.
             shown.iter().for_each(|node| self.touch(node));
         }
     }

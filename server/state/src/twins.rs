@@ -53,7 +53,7 @@ fn marks(facts: &Facts) -> BTreeSet<Mark> {
     Mark::of(facts).collect()
 }
 
-/// Each mark of the one is a mark of the other.
+/// Whether both have exactly the same marks.
 pub(crate) fn same_marks(one: &Facts, other: &Facts) -> bool {
     marks(one) == marks(other)
 }
@@ -69,8 +69,8 @@ pub(crate) fn are_alike(one: &Facts, other: &Facts) -> bool {
 }
 
 impl State {
-    /// Nodes that alone show a mark of this hardware, by id, and which kind of mark that is. After
-    /// a restore, also the node that the machine remembers to have been.
+    /// The nodes that are the only one with some mark of this hardware, ordered by id, each with
+    /// the kind of that mark. After a restore, also the node that the machine remembers being.
     pub(crate) fn twins(&self, facts: &Facts) -> Vec<(&'static str, &Node)> {
         let remembered = self.nodes.get(&facts.was_node.as_str().into()).filter(|node| !node.is_proven());
         let mut found = BTreeMap::new();
@@ -126,8 +126,8 @@ impl State {
         is_ready && !node.is_control_plane() && link.is_some_and(|link| link.condition == LinkCondition::Connected)
     }
 
-    /// All marks are the node's, or more kinds of marks say so than say otherwise. One that a third
-    /// machine shows says nothing.
+    /// Whether the marks identify the machine as the node: all are equal, or more kinds of marks
+    /// match than differ. A mark that a third machine also has does not count as a match.
     fn identifies(&self, machine: &Node, node: &Node) -> bool {
         let (own, known) = (marks(&machine.facts), marks(&node.facts));
         let is_theirs = |mark: &&Mark| self.index.showing(mark).chain(self.index.claiming(mark)).nth(2).is_none();
@@ -137,15 +137,15 @@ impl State {
         own == known || kinds(&mut own.intersection(&known).filter(is_theirs)).len() > different
     }
 
-    /// The worker that a waiting machine would be again if somebody let it in: it has lost its
-    /// keys, as one without a disk does at each reboot. Control planes are looked at one by one:
-    /// etcd has a member of each.
+    /// The worker that a waiting machine would become again if it were approved. It has lost its
+    /// keys, as a diskless machine does at each reboot. Control planes are excluded: each has an
+    /// etcd member and needs an operator's attention.
     pub fn returns_as(&self, machine: &Node) -> Option<&Node> {
         let Twin { node, likeness, .. } = self.twin_of(machine)?;
         (likeness == Likeness::Same && node.may_return()).then_some(node)
     }
 
-    /// A node's agent has spoken: none of the machines that wait with its marks is that node.
+    /// Records that a node's agent has answered, so no waiting machine with its marks is that node.
     pub(crate) fn note_answer(&mut self, id: &NodeId) {
         for waiting in self.wake_waiting_like(id) {
             let machine = self.nodes.get_mut(&waiting).filter(|it| it.other_than.len() < OTHER_THAN_MAX);
@@ -153,8 +153,8 @@ impl State {
         }
     }
 
-    /// What is shown of machines that wait with a node's marks depends on whether it is attached.
-    /// Gives their ids.
+    /// Wakes the waiting machines with a node's marks, because their display depends on whether it
+    /// is attached. Returns their ids.
     pub(crate) fn wake_waiting_like(&mut self, id: &NodeId) -> Vec<NodeId> {
         let like = self.nodes.get(id).into_iter().flat_map(|node| self.waiting_like(&node.facts));
         let like: Vec<NodeId> = like.map(|machine| machine.id.clone()).collect();
@@ -163,8 +163,8 @@ impl State {
     }
 }
 
-/// Nodes that a waiting machine is known not to be. It looks like one or two; a stranger may claim
-/// the marks of many.
+/// The most entries in `other_than`. A real machine looks like one or two nodes; a stranger may
+/// claim the marks of many.
 const OTHER_THAN_MAX: usize = 16;
 
 impl Node {

@@ -1,11 +1,11 @@
 //! Versions of the replicated state: which ones this program applies, and what belongs to which.
 //! Nothing else in Muster knows that.
 //!
-//! Servers of two revisions work side by side, and have to apply each entry of the log alike. So
-//! whatever an earlier revision does not know (a command, a field, a value, another effect, other
-//! words of an event) belongs to a new version, and waits until
-//! [`FinishUpgrade`](crate::command::FinishUpgrade) has put that version in force. From then on no
-//! earlier revision takes part. CONTRIBUTING.md says how to add something.
+//! Servers of two revisions run side by side, and must apply each log entry in the same way. So
+//! anything that an earlier revision does not know (a command, a field, a value, a different
+//! effect, different event text) belongs to a new version. It can be used only after
+//! [`FinishUpgrade`](crate::command::FinishUpgrade) has activated that version. From then on no
+//! earlier revision can take part. CONTRIBUTING.md says how to add something.
 
 use std::{collections::BTreeSet, fmt};
 
@@ -35,8 +35,8 @@ const NEWEST: Version = Version(5);
 /// Does a command use what belongs to a version?
 type Uses = fn(&Command) -> bool;
 
-/// What came with which version, oldest first. A line is there for as long as Muster: an entry of
-/// the log says by it what its reader must know.
+/// What each version introduced, oldest first. A line is never removed: it determines which version
+/// a log entry requires of its reader.
 const CAME_WITH: &[(Version, Uses)] = &[];
 
 /// Empties the fields of facts and of a preflight report that belong to a version.
@@ -45,8 +45,9 @@ type Clears = fn(&mut Facts, &mut Preflight);
 /// Which of those fields came with which version.
 const FACTS_CAME_WITH: &[(Version, Clears)] = &[];
 
-/// Takes out of what a machine told what some server may not be able to read yet. Otherwise its
-/// command would be refused, and a newer agent could not get in during an upgrade.
+/// Removes the fields that some server may not be able to read yet from a machine's facts and
+/// report. Otherwise its command would be refused, and a newer agent could not enrol during an
+/// upgrade.
 pub fn leave_out_newer(in_force: Version, facts: &mut Facts, preflight: &mut Preflight) {
     clear_after(in_force, FACTS_CAME_WITH, facts, preflight);
 }
@@ -125,8 +126,8 @@ impl State {
         }
     }
 
-    /// Refuses what some server may not be able to apply yet. Whoever proposes asks before, so that
-    /// it never enters the log.
+    /// Refuses a command that some server may not be able to apply yet. The proposer checks this
+    /// first, so that such a command never enters the log.
     ///
     /// # Errors
     /// [`Refusal::NotYet`].
@@ -139,8 +140,9 @@ impl State {
     }
 }
 
-/// Tests have a process play the program before or after an upgrade, by the newest version that it
-/// is to know. For them, to renew an enrolment token came with the version after [`NEWEST`].
+/// Lets a test process act as the program before or after an upgrade, by setting the newest version
+/// that it knows. In these tests, renewing an enrolment token belongs to the version after
+/// [`NEWEST`].
 #[cfg(all(feature = "testing", debug_assertions))]
 mod played {
     use std::sync::LazyLock;

@@ -1,10 +1,10 @@
-//! How large the state may become. A snapshot holds all of it, and no server reads or writes one
-//! above a bound: a state that outgrew that would end every server at the same entry of the log,
-//! and again at each start. So what adds to it is refused long before, and what takes away from it
-//! never is.
+//! Limits the size of the state. A snapshot holds all of it, and no server reads or writes a
+//! snapshot above a limit. A larger state would stop every server at the same log entry, and again
+//! at each start. So commands that add to the state are refused long before that, and commands that
+//! shrink it never are.
 //!
-//! It is weighed at moments that follow from the log alone, and the weight is a part of it: all
-//! replicas refuse the same.
+//! The size is measured at points that depend only on the log, and is itself part of the state. So
+//! all replicas refuse the same commands.
 
 use std::io;
 
@@ -24,21 +24,22 @@ pub(crate) struct Weight {
     since: u64,
 }
 
-/// What a command does to the size of the state, and with that up to which size it is taken.
+/// What a command does to the size of the state. This decides up to which size it is accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
-    /// Somebody whom nobody knows wants to be remembered.
+    /// It adds a record for an unknown machine without a token.
     Unasked,
     /// There will be more of something.
     Adds,
     /// What is there changes; it may become a little longer.
     Changes,
-    /// It takes something away, locks somebody out, or is of the few servers: that must always go.
+    /// It removes something, locks somebody out, or concerns the few servers. It is always
+    /// accepted.
     Spares,
 }
 
 impl Effect {
-    /// The largest state to which it is done, where a snapshot may have `room` bytes.
+    /// The largest state in which it is accepted, if a snapshot may have `room` bytes.
     fn limit(self, room: u64) -> u64 {
         match self {
             Self::Unasked => room / 4,
@@ -85,7 +86,7 @@ impl State {
     /// Notes that a command of so many bytes has changed something.
     pub(crate) fn note_change(&mut self, bytes: u64, Context { now_ms, room }: Context) {
         self.weight.since = self.weight.since.saturating_add(bytes);
-        // Rarely enough that it costs next to nothing beside those commands.
+        // Measured rarely enough that it costs almost nothing compared with those commands.
         if self.weight.since >= (room / 64).max(self.weight.bytes / 16) {
             self.weigh(now_ms);
         }
@@ -99,7 +100,7 @@ impl State {
 /// How long its JSON is: that is what logs and snapshots hold.
 pub(crate) fn bytes_of(what: &impl Serialize) -> u64 {
     let mut count = Count(0);
-    // A record that has no JSON would have ended the log before.
+    // A record that can't be serialised would have stopped the log earlier.
     let _written = serde_json::to_writer(&mut count, what);
     count.0
 }

@@ -16,8 +16,8 @@ pub struct AddOperator {
     pub key: Digest,
     /// What the operator may do.
     pub role: OperatorRole,
-    /// The voter that adds whoever is root on its host, under the name `server-` and its number, in
-    /// place of the one before.
+    /// The voter that registers the root user of its host as an operator, named `server-<number>`.
+    /// This replaces an earlier operator of that name.
     pub server: Option<u64>,
 }
 
@@ -51,7 +51,8 @@ impl AddOperator {
             return Err(Refusal::Full { what: "operators".into(), limit: limits::OPERATORS_MAX as u64 });
         }
         let text = format!("operator {name} may command the fleet ({role:?}) with key {key}");
-        // Another key sheds nothing: a host's operator gets one at each boot.
+        // A new key keeps the operator's `made` record: a host's operator gets a new key at each
+        // boot.
         let made = state.operators.remove(&name).map(|before| before.made).unwrap_or_default();
         state.operators.insert(name, Operator { key, role, added_ms: context.now_ms, revoked_ms: None, made });
         state.event(false, Reason::OperatorAdded, text, None, None);

@@ -9,7 +9,8 @@ use crate::{
     state::Context,
 };
 
-/// Lets a machine in. Names what the operator saw and is refused if that has changed since.
+/// Approves a machine. The command names what the operator saw, and is refused if that has changed
+/// since.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ApproveNode {
@@ -17,27 +18,27 @@ pub struct ApproveNode {
     pub node: NodeId,
     /// The fingerprint that was compared.
     pub key: Digest,
-    /// The facts that were read.
+    /// The revision of the facts that the operator read.
     pub facts_revision: u64,
-    /// Where to; absent: as suggested by its token or a selector.
+    /// The cluster; absent: as suggested by its token or a selector.
     pub cluster: Option<ClusterId>,
     /// Which pool; absent: as suggested, or the only one.
     pub pool: Option<String>,
     /// Which name; absent: as suggested, else one made from pool and id.
     pub name: Option<NodeName>,
-    /// It takes the place of the nodes of the same hardware or name. If one of them is its own
-    /// record from a backup, it goes on as that, under that id.
+    /// The machine replaces the nodes with the same hardware or name. If one of them is its own
+    /// record from a backup, it continues as that node, under that id.
     pub replace: bool,
-    /// It is another machine than the nodes of the same hardware, which stay.
+    /// The machine is not any of the nodes with the same hardware marks, so those stay.
     pub beside: bool,
-    /// It was removed, and goes on as the node that it was, under that id and without a new join.
+    /// The machine was removed. It continues as the node that it was, under that id and without a
+    /// new join.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub undo: bool,
-    /// Even if that ends something that works.
+    /// Even if that removes a working node.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub force: bool,
-    /// The operator is no administrator: nothing that concerns a control plane, and nothing by
-    /// force.
+    /// The operator is not an administrator, so control planes and `force` are refused.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub workers_only: bool,
 }
@@ -99,8 +100,7 @@ impl ApproveNode {
         Err(Refusal::NeedsAdministrator(why.into()))
     }
 
-    /// Without force, a machine takes the place of one node at most, and only of one that does not
-    /// answer.
+    /// Without force, a machine may replace at most one node, and only one that is not attached.
     fn check_loss(&self, state: &State, replaced: &[NodeId]) -> Result<(), Refusal> {
         let replaced: Vec<&Node> = replaced.iter().filter_map(|id| state.nodes.get(id)).collect();
         self.check_role(replaced.iter().any(|node| node.is_control_plane()))?;
@@ -130,8 +130,9 @@ impl ApproveNode {
         Err(Refusal::NeedsForce(why))
     }
 
-    /// The removed node that the machine is to be again. An only control plane is that without a
-    /// word: a new join would need a reset, and with it its cluster's data would go.
+    /// The removed node that the machine will become again. For a cluster's only control plane this
+    /// happens even without `undo`: a new join would need a reset, which would delete the cluster's
+    /// data.
     fn undone<'a>(&self, state: &'a State, machine: &Node) -> Result<Option<&'a Node>, Refusal> {
         let Some((was, place)) = state.undoable(machine).and_then(|was| Some((was, was.placement()?))) else {
             let problem = "is for a machine that had joined, was removed, and still has its keys, while its pool and name are free";
@@ -154,7 +155,7 @@ impl ApproveNode {
         }
     }
 
-    /// What the operator saw is what is there; gives the suggestion.
+    /// Checks that the record is still what the operator saw. Returns the suggested place.
     fn check_seen<'a>(&self, node: &'a Node) -> Result<Option<&'a Suggestion>, Refusal> {
         if node.identity.key != self.key {
             return Err(Refusal::SeenDiffers { what: "the key fingerprint".into() });
@@ -177,8 +178,8 @@ impl ApproveNode {
         Ok(suggested.as_ref())
     }
 
-    /// Where it goes: the operator's words first, then the suggestion as far as it does not
-    /// contradict them.
+    /// The machine's place. The operator's choices come first; the suggestion fills the rest, as
+    /// far as it does not contradict them.
     fn place(&self, state: &State, suggested: Option<Suggestion>) -> Result<Placement, Refusal> {
         let cluster = self.cluster.clone().or_else(|| suggested.as_ref().map(|to| to.cluster.clone()));
         let Some(cluster) = cluster.or_else(|| only_cluster(state)) else {
@@ -186,7 +187,7 @@ impl ApproveNode {
         };
         let spec = &state.cluster(&cluster)?.spec;
         let suggested = suggested.filter(|to| to.cluster == cluster);
-        // To look like a control plane makes nobody another one.
+        // A machine that only looks like a control plane must not be suggested as another one.
         let holder = suggested.as_ref().and_then(|to| state.node_named(&cluster, to.name.as_ref()?));
         let suggested = suggested.filter(|_| !(self.beside && holder.is_some_and(Node::is_control_plane)));
         let listed = self.name.as_ref().and_then(|name| spec.named_node(name)).map(|(pool, _)| pool.name.clone());
@@ -201,13 +202,14 @@ impl ApproveNode {
             return Err(Refusal::invalid("name", format!("is listed in pool {its:?}, not in {pool:?}")));
         }
         let suggested = suggested.filter(|to| to.pool == pool).and_then(|to| to.name);
-        // The name of the node that it is like is that node's.
+        // With `beside`, do not suggest a name that a node already has.
         let suggested = suggested.filter(|name| !self.beside || state.node_named(&cluster, name).is_none());
         let name = self.name.clone().or(suggested).unwrap_or_else(|| NodeName::made(&pool, self.node.as_str()));
         Ok(Placement { cluster, pool, role, name, assurance: Assurance::Approved })
     }
 
-    /// The nodes whose place it takes; a refusal if there are any and the operator did not say so.
+    /// The nodes that the machine replaces. Refuses if there are any and the operator did not ask
+    /// for that.
     fn replaced(&self, state: &State, node: &Node, to: &Placement) -> Result<Vec<NodeId>, Refusal> {
         let mut replaced: Vec<NodeId> = Vec::new();
         for (what, other) in state.twins(&node.facts).into_iter().filter(|_| !self.beside) {
@@ -231,8 +233,8 @@ impl ApproveNode {
     }
 }
 
-/// A joined control plane holds an etcd member, which must be out of etcd before its place is given
-/// away: where the leader sees the members, it sees that; elsewhere an operator says so by removing
+/// A joined control plane has an etcd member, which must leave etcd before the node is replaced. If
+/// the leader can list the members, it checks that. Otherwise an operator confirms it by removing
 /// the node.
 fn check_replaceable(state: &State, id: &NodeId) -> Result<(), Refusal> {
     let node = state.node(id)?;
@@ -262,8 +264,8 @@ fn check_replaceable(state: &State, id: &NodeId) -> Result<(), Refusal> {
     Err(Refusal::WrongPhase { phase: node.phase, problem })
 }
 
-/// Not of a machine that was switched off before its turn at etcd came. A record from a backup may
-/// not know of its turn.
+/// Whether the node may have an etcd member. False if it was switched off before its turn to join
+/// etcd. A record from a backup may not know that its turn came.
 fn may_be_in_etcd(state: &State, node: &Node) -> bool {
     let had_turn = |step: &Job| step.state != JobState::Waiting || step.released_to.is_some();
     let has_permit =

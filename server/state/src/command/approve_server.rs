@@ -6,8 +6,7 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Lets a server in as a learner, by an operator's word, who names the key fingerprint that was
-/// compared.
+/// An operator approves a server as a learner, naming the key fingerprint that was compared.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ApproveServer {

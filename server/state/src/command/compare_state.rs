@@ -8,8 +8,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// A voter says what its state went through up to an entry of the log. When a majority has said the
-/// same, who differs is wrong, and stops.
+/// A voter reports the hash of its state changes up to a log entry. Once a majority has reported
+/// the same hash, any server with another one is wrong and stops.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CompareState {
@@ -17,7 +17,7 @@ pub struct CompareState {
     pub server: u64,
     /// The last entry of the window.
     pub index: u64,
-    /// The hash of what the state went through in the window.
+    /// The hash of the state's changes in the window.
     pub seen: Digest,
 }
 
@@ -30,8 +30,8 @@ impl CompareState {
         let oldest = state.comparisons.keys().next().copied();
         let is_full = state.comparisons.len() >= limits::COMPARISONS_KEPT;
         if is_full && oldest.is_some_and(|oldest| self.index < oldest) {
-            // It is late by several windows, and compares itself with what is kept when it has
-            // caught up.
+            // This voter is several windows late. When it has caught up, it compares itself with
+            // the windows that are kept.
             return Ok(());
         }
         let voters: BTreeSet<u64> = state.servers_that_are(ServerStanding::Voter).map(|server| server.id).collect();
@@ -49,7 +49,7 @@ impl CompareState {
     }
 }
 
-/// Says each thing once: who differs from the majority, or that there is none.
+/// Emits each event once: a server differs from the majority, or there is no majority.
 fn tell(state: &mut State, index: u64, before: &Comparison, after: &Comparison) {
     if after.disputed && !before.disputed {
         let text = format!(

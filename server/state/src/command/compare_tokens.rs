@@ -9,8 +9,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// In what the Secrets of a linked cluster differ from the records of its tokens. Only what is news
-/// is told; what the record has come to contradict meanwhile is passed over.
+/// Records how the Secrets of a linked cluster differ from Muster's token records. Only new
+/// differences cause an event. A difference that no longer fits the token's state is ignored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CompareTokens {
@@ -34,7 +34,7 @@ impl CompareTokens {
             if token.differs == differs || !is_possible(token, differs, context.now_ms) {
                 continue;
             }
-            // One that has been deleted now differs no more.
+            // A left-over Secret has just been deleted, so it no longer differs.
             token.differs = differs.filter(|differs| *differs != TokenDifference::LeftOver);
             let owner = token.purpose.node().cloned();
             let (reason, text) = match differs {
@@ -51,7 +51,7 @@ impl CompareTokens {
     }
 }
 
-/// The record does not contradict it.
+/// Whether that difference is possible in the token's current state.
 fn is_possible(token: &BootstrapToken, differs: Option<TokenDifference>, now_ms: u64) -> bool {
     match differs {
         None => token.state == BootstrapTokenState::Present,
@@ -62,8 +62,8 @@ fn is_possible(token: &BootstrapToken, differs: Option<TokenDifference>, now_ms:
     }
 }
 
-/// One that is of no use and that nobody was told to join with is given up: its node gets another
-/// one. A node that was told to has to go through with it.
+/// Gives up a useless token if no node has been instructed to join with it; its node then gets
+/// another. A node that has been instructed must continue with it.
 fn give_up(state: &mut State, node: Option<&NodeId>, id: &TokenId, context: Context) {
     let waits = node.and_then(|id| state.nodes.get(id)).is_some_and(|node| node.steps.is_empty());
     let Some(token) = state.bootstrap_tokens.get_mut(id) else { return };

@@ -28,7 +28,7 @@ pub struct CreateCluster {
     pub custodian_secrets: bool,
     /// Tokens for nodes that the operator named.
     pub tokens: NodeTokens,
-    /// Made here or brought in.
+    /// Whether the cluster is created or imported.
     pub origin: Origin,
     /// Public certificates.
     pub certificates: Vec<CaCertificate>,
@@ -42,9 +42,9 @@ pub struct CreateCluster {
     pub first_token: Option<(TokenId, SealedSecret)>,
     /// Lifetime of that token from init, milliseconds.
     pub first_token_ttl_ms: u64,
-    /// Of a cluster that is brought in with a kubeconfig.
+    /// The credentials of a cluster that is imported with a kubeconfig.
     pub credentials: Option<Credentials>,
-    /// Why no control plane can be added, in a sentence; empty: they can.
+    /// Why no control plane can be added, in a sentence. Empty if one can.
     pub workers_only: String,
 }
 
@@ -117,7 +117,7 @@ impl CreateCluster {
         Ok(id)
     }
 
-    /// A cluster that was brought in is linked by its credentials, and only by them.
+    /// An imported cluster is linked if and only if it has credentials.
     fn check_access(&self) -> Result<(), Refusal> {
         let is_linked = self.spec.is_linked();
         match &self.credentials {
@@ -133,8 +133,8 @@ impl CreateCluster {
         }
     }
 
-    /// Whether a cluster of that spec would be refused now, before anything is made for it; changes
-    /// nothing.
+    /// Checks whether a cluster with that spec would be refused now, before keys are generated for
+    /// it. Changes nothing.
     pub fn check(spec: &ClusterSpec, state: &State) -> Result<(), Refusal> {
         check_spec(spec)?;
         if state.cluster_named(&spec.name).is_some() {

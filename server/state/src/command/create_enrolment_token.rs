@@ -27,8 +27,8 @@ pub struct CreateEnrolmentToken {
     pub selector: Selector,
     /// Lifetime, milliseconds.
     pub ttl_ms: u64,
-    /// How many machines it lets in. One for a single node lets that machine in again, as often as
-    /// it comes back without its keys.
+    /// How many machines it admits. A token for one node admits that machine again each time it
+    /// comes back without its keys.
     pub uses: u32,
 }
 
@@ -57,7 +57,7 @@ impl CreateEnrolmentToken {
         if self.uses > limits::TOKEN_USES_MAX {
             return Err(Refusal::invalid("uses", format!("must be at most {}", limits::TOKEN_USES_MAX)));
         }
-        // One name space: `muster token revoke` takes any kind.
+        // All kinds of tokens share one namespace, because `muster token revoke` takes any kind.
         if state.is_token_id_taken(&self.id) {
             return Err(Refusal::Exists { kind: "token".into(), name: self.id.to_string() });
         }

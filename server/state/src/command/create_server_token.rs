@@ -25,7 +25,7 @@ impl CreateServerToken {
         if self.ttl_ms == 0 {
             return Err(Refusal::invalid("ttl", "must be longer than nothing"));
         }
-        // One name space: `muster token revoke` takes any kind.
+        // All kinds of tokens share one namespace, because `muster token revoke` takes any kind.
         if state.is_token_id_taken(&self.id) {
             return Err(Refusal::Exists { kind: "token".into(), name: self.id.to_string() });
         }

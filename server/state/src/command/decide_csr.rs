@@ -11,8 +11,8 @@ use crate::{
 
 const MINUTE_MS: u64 = 60_000;
 
-/// Decides upon a certificate request of a cluster, before anything is done about it there. The
-/// same request again is judged again: a node may have been locked meanwhile.
+/// Decides on a certificate request of a cluster, before the decision is submitted there. A
+/// repeated request is judged again, because its node may have been locked meanwhile.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DecideCsr {
@@ -31,7 +31,7 @@ pub struct DecideCsr {
 impl DecideCsr {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<CsrDecision, Refusal> {
         let cluster = state.cluster(&self.cluster)?.id.clone();
-        // It stands in commands that people paste.
+        // The name is validated because it appears in commands that people paste.
         muster_cluster::names::check_subdomain(&self.name).map_err(|problem| Refusal::invalid("name", problem))?;
         if self.uid.is_empty() || self.uid.len() > limits::CLAIM_MAX {
             return Err(Refusal::invalid("uid", "must be 1 to 256 characters"));
@@ -73,8 +73,8 @@ impl DecideCsr {
     }
 
     fn of_node(&self, state: &mut State, id: &NodeId, judged: JudgedRequest, judgement: &Judgement, context: Context) {
-        // A thief may ask as often as a token still authenticates: after some requests nothing more
-        // is told.
+        // A thief can send requests as long as the token authenticates, so only the first few cause
+        // events.
         let noted = state.nodes.get_mut(id).map_or(Noted::Nothing, |node| note(&mut node.requests, judged));
         if noted == Noted::News {
             let (warning, reason) = word(&judgement.decision);
@@ -98,8 +98,8 @@ impl DecideCsr {
         }
     }
 
-    /// What was decided about a join line for one name. There is no node to lock: the token is
-    /// taken back, and people are told.
+    /// Records the decision on a request from a join line for one name. There is no node to lock: a
+    /// stolen token is revoked, and an event warns of it.
     fn of_join_command(&self, state: &mut State, id: &TokenId, judged: JudgedRequest, judgement: &Judgement) {
         let Some(token) = state.bootstrap_tokens.get_mut(id) else { return };
         let cluster = Some(token.cluster.clone());
@@ -140,7 +140,7 @@ impl DecideCsr {
     }
 }
 
-/// An event about a request that came with no token of a machine's, unless there were too many
+/// Emits an event about a request that came without a machine's token, unless there were too many
 /// within a minute.
 fn tell(
     state: &mut State,
@@ -165,13 +165,14 @@ fn tell(
     }
 }
 
-/// The token was ended for another request that is held, and nobody knows yet that there are two.
+/// Whether the token's other requests exist and are all still held. The token was then revoked for
+/// one of them, and the theft has not been reported yet.
 fn is_held_by_another(token: &BootstrapToken, uid: &str) -> bool {
     let mut others = token.requests.iter().filter(|seen| seen.uid != uid);
     others.clone().any(|seen| seen.hold.is_waiting()) && others.all(|seen| seen.hold.is_waiting())
 }
 
-/// Whether it is a warning, and the word for it.
+/// Whether the event is a warning, and its reason.
 fn word(decision: &CsrDecision) -> (bool, Reason) {
     match decision {
         CsrDecision::Deny(_) => (true, Reason::CsrDenied),
@@ -180,7 +181,7 @@ fn word(decision: &CsrDecision) -> (bool, Reason) {
     }
 }
 
-/// The token of a held request ends when the request has settled.
+/// Revokes the token of a held request once the request has settled.
 fn end_held(state: &mut State, judgement: &Judgement) {
     if judgement.hold == Hold::TokenRevoked {
         judgement.token.iter().for_each(|token| state.end_bootstrap_token(token));
@@ -189,11 +190,11 @@ fn end_held(state: &mut State, judgement: &Judgement) {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Noted {
-    /// It was known, or there is no room.
+    /// The request was already known, or there is no room for it.
     Nothing,
-    /// It was known, and held, and has gone on.
+    /// A known, held request has moved to the next stage of its hold.
     Step,
-    /// Something that nobody has been told.
+    /// A new request or decision, which deserves an event.
     News,
 }
 
@@ -213,7 +214,8 @@ fn note(requests: &mut Vec<JudgedRequest>, judged: JudgedRequest) -> Noted {
         return Noted::Nothing;
     }
     let own = |seen: &JudgedRequest| seen.token == judged.token;
-    // Those of the node's own server come and go for ever; of a token the first ones count.
+    // Requests for the kubelet's serving certificate recur for ever, so the newest are kept. For a
+    // token, the first ones are kept.
     if requests.iter().filter(|seen| own(seen)).count() >= limits::REQUESTS_KEPT {
         if judged.token.is_some() {
             return Noted::Nothing;

@@ -43,7 +43,8 @@ impl DeleteCluster {
         state.event(true, Reason::ClusterDeleted, text, Some(id.clone()), None);
         state.clusters.remove(&id);
         super::sweep::forget_tokens(&mut state.bootstrap_tokens, &mut state.changes, |token| token.cluster == id);
-        // Not forgotten at once: who comes with one is told what became of it.
+        // Revoked rather than deleted, so that a machine with such a token is told why it is
+        // refused.
         let tokens = state.enrolment_tokens.values_mut().filter(|token| token.cluster == id);
         tokens.for_each(|token| token.revoked_ms = token.revoked_ms.or(Some(context.now_ms)));
         for node in nodes {

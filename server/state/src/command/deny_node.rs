@@ -2,8 +2,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{NodeId, Reason, Refusal, State, limits, record::Standing, state::Context};
 
-/// Keeps a pending machine out: its key gets no answer from now on, and with another key no token
-/// of a pool lets it in.
+/// Denies a pending machine. Its key is refused from now on, and no pool token admits it with
+/// another key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DenyNode {

@@ -3,9 +3,9 @@ use serde::{Deserialize, Serialize};
 use super::{record_link::check_linked, remove_etcd_member::decide};
 use crate::{ClusterId, Reason, Refusal, State, etcd::left_behind, record::PermitKind, state::Context};
 
-/// Muster's own decision to take out what a failed join left in etcd: a learner that never started,
-/// at the address of the permit's holder, whose machine was reset or whose node was removed.
-/// Nothing else is ever taken out without an operator.
+/// Muster's own decision to remove what a failed join left in etcd: a learner that never started,
+/// at the address of the permit's holder, whose machine was reset or whose node was removed. Any
+/// other member is removed only by an operator.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DropEtcdLearner {

@@ -5,8 +5,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Forgets a data key that seals nothing any more: all copies of it are dropped, and what lies in
-/// old logs and snapshots under it can't be opened by anybody who did not have it.
+/// Drops all copies of a data key that no longer encrypts anything. Secrets under it in old logs
+/// and snapshots can then be decrypted only by somebody who already had the key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EndEpoch {
@@ -29,7 +29,7 @@ impl EndEpoch {
             return Err(Refusal::Epoch(format!("{left} secrets are still sealed with data key {epoch}")));
         }
         let holders = state.fleet.as_mut().and_then(|fleet| fleet.epochs.remove(&epoch)).unwrap_or_default();
-        // They forget it, too.
+        // Wake the holders, so that they forget it too.
         state.changes.extend(holders.into_keys().map(Change::Server));
         state.event(false, Reason::EpochEnded, format!("nothing is sealed with data key {epoch} any more"), None, None);
         state.changes.push(Change::Fleet);

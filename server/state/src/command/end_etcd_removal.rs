@@ -2,8 +2,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ClusterId, Reason, Refusal, State, limits, state::Context};
 
-/// A member that was to be taken out of etcd could not be: etcd refuses, or can't be asked. It has
-/// to be decided anew. That one was taken out is seen, and needs no word.
+/// Records that an etcd member could not be removed, because etcd refused or was unreachable. The
+/// removal must be decided again. A successful removal needs no command: the next member list shows
+/// it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EndEtcdRemoval {

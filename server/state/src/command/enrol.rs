@@ -19,7 +19,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Redeems a credential *and* binds a machine to its keys, in one step: single use is decided here.
+/// Redeems a credential *and* binds a machine to its keys in one step. This is what makes a token
+/// single-use.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Enrol {
@@ -29,7 +30,7 @@ pub struct Enrol {
     pub token: Option<(TokenId, Digest)>,
     /// SHA-256 of the identity key's SPKI.
     pub key: Digest,
-    /// PKCS#10, DER; its signature was checked at the edge.
+    /// PKCS#10, DER. The API layer has checked its signature.
     pub csr: Bytes,
     /// HPKE public key.
     pub sealing_key: Bytes,
@@ -56,7 +57,7 @@ pub struct Enrolled {
 /// What is decided about a machine, before anything is changed.
 struct Decision {
     standing: Standing,
-    /// The token whose use this costs.
+    /// The token that is redeemed.
     redeems: Option<TokenId>,
     /// The node that this machine was before it lost its keys.
     replaces: Option<NodeId>,
@@ -81,8 +82,8 @@ impl Enrol {
         Ok(Enrolled { admitted: node.placement().is_some(), certificate, message: node.message.clone(), node: id })
     }
 
-    /// A known key again: the machine lost an answer, or was off until its certificate had run out.
-    /// To prove a key here counts as its use, so one of an earlier generation locks the node.
+    /// Handles a known key: the machine lost an answer, or was off until its certificate expired.
+    /// Proving a key here counts as using it, so a key of an earlier generation locks the node.
     fn again(self, state: &mut State, context: Context, id: NodeId) -> Result<NodeId, Refusal> {
         let node = state.node(&id)?;
         if let Some(reason) = &node.locked {
@@ -104,8 +105,8 @@ impl Enrol {
         }
     }
 
-    /// Locks the node if its machine has been another one since, in another fleet for instance:
-    /// nothing is left of what it did as this one, and the record must not say that it has joined.
+    /// Locks the node if its machine has since been another node, for example in another fleet.
+    /// Nothing is then left of its join, so the record must not say that it has joined.
     fn check_life(&self, state: &mut State, id: &NodeId) -> Result<(), Refusal> {
         let was = self.facts.was_node.as_str();
         if state.node(id)?.attempt > 0 && !was.is_empty() && was != id.as_str() {
@@ -119,7 +120,8 @@ impl Enrol {
         Ok(())
     }
 
-    /// Still in the queue: it may come with a token now, and what an approver saw may have changed.
+    /// Handles a machine that is still in the queue. It may have a token now, and what an approver
+    /// saw may have changed.
     fn queued(self, state: &mut State, context: Context, id: NodeId) -> Result<NodeId, Refusal> {
         let node = state.node(&id)?;
         let Decision { standing, redeems, replaces } = self.decide(state, context, Some(node))?;
@@ -144,7 +146,7 @@ impl Enrol {
             let moved = before != node.standing;
             (before, moved || seen_differs)
         })?;
-        // A machine that only asks again wakes nobody.
+        // A repeated request without changes wakes no watcher.
         if has_moved {
             warn_of_conflict(state, &id, Some(&before));
             state.touch(&id);
@@ -242,8 +244,8 @@ fn take_place(state: &mut State, former: Option<&NodeId>) {
     }
 }
 
-/// Takes one use off the token. All checks are made by now, in the same command: that makes a use a
-/// single one.
+/// Uses up one use of the token. All checks were made earlier in the same command, so a use can't
+/// be spent twice.
 fn redeem(state: &mut State, token: Option<&TokenId>, node: &NodeId) {
     let Some(record) = token.and_then(|token| state.enrolment_tokens.get_mut(token)) else { return };
     record.used_by.push(node.clone());
@@ -251,7 +253,7 @@ fn redeem(state: &mut State, token: Option<&TokenId>, node: &NodeId) {
     state.event(false, Reason::TokenUsed, text, Some(cluster), Some(node.clone()));
 }
 
-/// Says once that hardware of the same marks is here already.
+/// Warns once that a node with the same hardware marks already exists.
 fn warn_of_conflict(state: &mut State, id: &NodeId, before: Option<&Standing>) {
     let conflict = |standing: &Standing| match standing {
         Standing::Pending { conflict, .. } => conflict.clone(),
@@ -263,7 +265,7 @@ fn warn_of_conflict(state: &mut State, id: &NodeId, before: Option<&Standing>) {
     }
 }
 
-/// Says that a new machine has the disk, or a copy of the disk, of a node that is there.
+/// Warns that a new machine has the disk, or a copy of the disk, of an existing node.
 fn warn_of_copy(state: &mut State, id: &NodeId) {
     let was = state.nodes.get(id).map(|node| NodeId::from(node.facts.was_node.as_str()));
     if let Some(node) = was.and_then(|was| state.nodes.get(&was)).filter(|node| node.is_proven()) {

@@ -6,8 +6,7 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Ends the time in which the authorities before the present ones count: nothing that they have
-/// issued is taken any more.
+/// Ends a CA rotation: certificates of the former authorities are no longer accepted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FinishRotation {}
@@ -18,7 +17,8 @@ impl FinishRotation {
         let behind: Vec<NodeId> = state.nodes_behind().map(|node| node.id.clone()).collect();
         let Some(former) = state.fleet.as_mut().and_then(|fleet| fleet.former.take()) else { return Ok(()) };
         let is_former = |certificate: &mut Certificate| certificate.chain.get(1) == former.intermediates.get("node");
-        // Whoever proves its key again gets one that is good, and not that one again.
+        // Drop the stored certificates of the former CA, so that a machine that proves its key
+        // again gets a valid one.
         for id in &behind {
             let Some(node) = state.nodes.get_mut(id) else { continue };
             node.identity.certificate.take_if(is_former);

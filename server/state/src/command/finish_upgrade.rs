@@ -6,8 +6,8 @@ use crate::{
     version::{Upgrade, Version},
 };
 
-/// Puts the newest version in force that all servers know. From then on no server can go back to an
-/// earlier program. Answers the version that is in force.
+/// Activates the newest state version that all servers know. After that no server can be
+/// downgraded. Replies with the active version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FinishUpgrade {}

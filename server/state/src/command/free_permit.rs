@@ -65,9 +65,8 @@ impl FreePermit {
     }
 }
 
-/// An init that has not begun is taken back: its cluster will have been initialised by another, and
-/// a node that waits for a permit that never comes would be stuck. One that runs ends by its
-/// report.
+/// Withdraws an init that has not begun. Another node will initialise the cluster, so this one
+/// would wait for the permit for ever. A running init ends with its report.
 fn withdraw_init(state: &mut State, holder: &NodeId) {
     let Some(node) = state.nodes.get_mut(holder) else { return };
     if node.current_step().is_some_and(|step| step.kind == JobKind::Init && step.state == JobState::Waiting) {

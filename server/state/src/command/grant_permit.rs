@@ -80,14 +80,15 @@ impl GrantPermit {
     }
 }
 
-/// Where the node's etcd would listen, kept for the time after its record.
+/// The addresses where the node's etcd would listen. The permit keeps them, in case the node is
+/// removed.
 fn etcd_addresses(state: &State, cluster: &ClusterId, node: &Node) -> Vec<String> {
     let addresses = state.clusters.get(cluster).map(|cluster| etcd::addresses(cluster, node)).unwrap_or_default();
     addresses.into_iter().take(limits::ETCD_ADDRESSES_MAX).collect()
 }
 
-/// Drops lists of etcd's members that were asked for earlier: evidence on an attempt must be
-/// younger than its end.
+/// Drops earlier tasks that list etcd's members: evidence about an attempt must be gathered after
+/// that attempt ended.
 pub(super) fn drop_etcd_lists(state: &mut State, cluster: &ClusterId, about: &NodeId) {
     let list = Task::ListEtcdMembers(about.clone());
     state.drop_tasks(cluster, |job, task| job.is_open() && *task == list);

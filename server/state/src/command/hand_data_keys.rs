@@ -8,8 +8,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Gives a server that is to vote the data keys of all epochs, each sealed to the key that an
-/// operator approved.
+/// Gives a future voter the data keys of all epochs, each sealed to the key that an operator
+/// approved.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HandDataKeys {
@@ -39,7 +39,7 @@ impl HandDataKeys {
         keys.values().try_for_each(check_copy)?;
         let mut given = 0;
         for (copies, (_, sealed)) in fleet.epochs.values_mut().zip(keys) {
-            // A copy that the server has, it can open: what another made of it would be no better.
+            // Keep an existing copy: the server can decrypt it, so a new one would be no better.
             copies.entry(id).or_insert_with(|| {
                 given += 1;
                 sealed

@@ -28,7 +28,7 @@ impl Instruct {
         }
         self.problem(state, node, context)
             .map_or(Ok(()), |problem| Err(Refusal::WrongPhase { phase: node.phase, problem: problem.into() }))?;
-        // A token made before the node was chosen as the first control plane has no use any more.
+        // A token made before the node was chosen as the first control plane is no longer needed.
         let idle = node.bootstrap_token.clone().filter(|token| self.token.as_ref() != Some(token));
         let pool = node.placement().and_then(|place| state.clusters.get(&place.cluster)?.spec.pool(&place.pool));
         let labelling = pool.map(Labelling::at_registration).unwrap_or_default();
@@ -44,12 +44,12 @@ impl Instruct {
         idle.iter().for_each(|token| state.end_bootstrap_token(token));
         state.node_event(false, Reason::Instructed, format!("attempt {attempt} starts"), &self.node);
         state.touch(&self.node);
-        // Nodes that wait may have been told that no control plane is left.
+        // Waiting nodes may still show that no control plane is left, so refresh them.
         begins_in.iter().for_each(|cluster| state.refresh_cluster(cluster));
         Ok(attempt)
     }
 
-    /// Why it can't be.
+    /// Why the node can't be instructed now.
     fn problem(&self, state: &State, node: &Node, context: Context) -> Option<&'static str> {
         let Some(place) = node.placement() else { return Some("it has not been admitted") };
         if !node.steps.is_empty() || node.failure.is_some() || !node.preflight_passed || !node.is_proven() {
@@ -86,7 +86,7 @@ impl Instruct {
         })
     }
 
-    /// The steps make a member of that role, and no two of them answer to one id.
+    /// Whether the steps make a member of that role, and their ids are unique.
     fn fits_role(&self, role: Role) -> bool {
         let for_role = |kind: &JobKind| {
             let is_for_any = matches!(kind, JobKind::WaitReady | JobKind::Reset);

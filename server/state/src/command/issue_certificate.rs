@@ -6,9 +6,9 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Stores the certificate for a key. Whoever comes first wins: the reply is the stored one, which
-/// is the one to give. One that has run out gives way: a machine that was off for days proves its
-/// key anew.
+/// Stores the certificate for a key. The first one wins: the reply is the stored certificate, and
+/// that is the one to hand out. An expired one is replaced, for a machine that was off for days and
+/// proves its key again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct IssueCertificate {

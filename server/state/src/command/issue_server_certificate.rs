@@ -6,8 +6,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Stores the certificate of an approved server. Whoever comes first wins: the reply is the stored
-/// one, which is the one to give. One that has run out gives way.
+/// Stores the certificate of an approved server. The first one wins: the reply is the stored
+/// certificate, and that is the one to hand out. An expired one is replaced.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct IssueServerCertificate {

@@ -5,7 +5,7 @@ use crate::{NodeId, Reason, Refusal, State, facts::Finding, limits, state::Conte
 /// The check under which the server's own verdict is shown.
 pub(crate) const JUDGED: &str = "Server";
 
-/// The verdict on a preflight report: nothing secret leaves for a node before it passes.
+/// The verdict on a preflight report. No secret is sent to a node before it passes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct JudgePreflight {
@@ -34,7 +34,7 @@ impl JudgePreflight {
         node.preflight_passed = passed;
         node.preflight_judged = self.revision;
         if before == (node.preflight.clone(), node.preflight_judged, node.preflight_passed) {
-            // The same verdict once more: nobody needs to wake.
+            // The verdict has not changed, so no watcher is woken.
             return Ok(());
         }
         if passed {

@@ -6,7 +6,7 @@ use crate::{
     state::Context,
 };
 
-/// Tells a node nothing more until it is unlocked. The first reason stays.
+/// Locks a node: it gets no more instructions until it is unlocked. The first reason is kept.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LockNode {
@@ -36,21 +36,21 @@ pub(super) fn lock(state: &mut State, id: &NodeId, reason: &str) {
     cluster.iter().for_each(|cluster| state.refresh_cluster(cluster));
 }
 
-/// Nothing is approved any more that was decided for that node and not yet said.
+/// Cancels the approvals for that node that were decided but not yet submitted to the cluster.
 pub(super) fn recall_approvals(state: &mut State, id: &NodeId) {
     let node = state.nodes.get(id).and_then(|node| Some((node.placement()?.cluster.clone(), node.requests.clone())));
     node.iter().for_each(|(cluster, requests)| state.recall_approvals(cluster, requests));
 }
 
-/// The cluster whose other nodes may see a lock of this one: they wait for permits that control
-/// planes hold and for tasks that control planes do. A worker's lock concerns nobody else, and a
-/// cluster has thousands of them.
+/// The cluster whose other nodes are affected when this one is locked: they wait for permits and
+/// tasks of control planes. `None` for a worker, whose lock affects nobody else; a cluster has
+/// thousands of them.
 pub(super) fn led_cluster(node: &Node) -> Option<ClusterId> {
     let place = node.placement().filter(|place| place.role == Role::ControlPlane)?;
     Some(place.cluster.clone())
 }
 
-/// Locks a node whose key is in two hands. What its attempt was given is ended too: the thief may
+/// Locks a node whose key was copied. Its bootstrap token is revoked too, because the thief may
 /// hold it.
 pub(super) fn lock_as_copied(state: &mut State, id: &NodeId, reason: &str) {
     let token = state.nodes.get(id).and_then(|node| node.bootstrap_token.clone());

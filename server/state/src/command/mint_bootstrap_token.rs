@@ -81,7 +81,7 @@ impl MintBootstrapToken {
     }
 }
 
-/// Two tokens for one name would certify two machines under it.
+/// Revokes earlier join lines for that name: two tokens would certify two machines under it.
 fn end_lines_for(state: &mut State, cluster: &ClusterId, name: &NodeName) {
     let earlier = state.bootstrap_tokens.values().filter(|token| {
         token.cluster == *cluster && token.purpose.line_name() == Some(name) && token.state.is_wanted()

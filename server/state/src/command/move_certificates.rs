@@ -3,8 +3,7 @@ use serde::{Deserialize, Serialize};
 use super::record_link::check_linked;
 use crate::{ClusterId, Reason, Refusal, State, state::Context};
 
-/// `kubeadm-certs` of a linked cluster on its way in and out: committed after the leader has done
-/// it.
+/// Records that the leader has created or deleted the `kubeadm-certs` Secret of a linked cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MoveCertificates {
@@ -14,7 +13,7 @@ pub struct MoveCertificates {
     pub to: CertificatesStep,
 }
 
-/// A part of its way.
+/// What happened to the Secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CertificatesStep {
     /// It is there, under the present certificate key.

@@ -10,9 +10,9 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Bootstrap tokens of a linked cluster on their way into it and out of it: committed before the
-/// leader makes a Secret, after it has, and after it has deleted one. Tokens that are elsewhere by
-/// now are passed over.
+/// Records the progress of bootstrap tokens in a linked cluster. It is committed before the leader
+/// creates a Secret, after it has created one, and after it has deleted one. Tokens that are in
+/// another state by now are skipped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MoveTokens {
@@ -24,7 +24,7 @@ pub struct MoveTokens {
     pub to: TokenStep,
 }
 
-/// A part of a token's way.
+/// A stage in the life of a token's Secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TokenStep {
     /// Its Secret is about to be made: its lifetime begins.
@@ -33,9 +33,9 @@ pub enum TokenStep {
     Present,
     /// Its Secret is gone.
     Deleted,
-    /// Its Secret, which is there, is about to get a later end.
+    /// Its existing Secret is about to get a later expiry.
     Renewing,
-    /// Its Secret has it.
+    /// Its Secret has the later expiry.
     Renewed,
 }
 
@@ -62,7 +62,7 @@ impl MoveTokens {
                 each(state, &tokens, |token| token.begin_renewal(context.now_ms));
             }
             TokenStep::Renewed => each(state, &tokens, BootstrapToken::end_renewal),
-            // One that was ended meanwhile stays ended: a deletion follows.
+            // A token that was revoked meanwhile stays revoked; its deletion follows.
             TokenStep::Present => {
                 move_tokens(state, &tokens, BootstrapTokenState::Minted, BootstrapTokenState::Present)
             }

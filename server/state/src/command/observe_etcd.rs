@@ -9,26 +9,26 @@ use crate::{
     state::Context,
 };
 
-/// What the leader saw of a cluster's etcd. The same again changes nothing, so that a quiet etcd
-/// does not fill the log.
+/// What the leader saw of a cluster's etcd. An unchanged observation changes nothing, so that a
+/// quiet etcd does not fill the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ObserveEtcd {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The last event that was known before etcd was asked: evidence must be younger than what it
-    /// is about.
+    /// The sequence number of the last event before etcd was asked. Evidence must be newer than
+    /// what it is about.
     pub after: u64,
     /// The members and alarms that were seen.
     pub seen: EtcdSeen,
 }
 
-/// A look at etcd.
+/// The result of asking etcd.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EtcdSeen {
     /// All members, as a majority of etcd lists them.
     Members(Vec<WatchedMember>),
-    /// No answer that counts, and why.
+    /// No usable answer, and why.
     Nothing(String),
 }
 
@@ -71,8 +71,8 @@ fn is_learner(watched: &WatchedMember) -> bool {
     watched.member.learner
 }
 
-/// Whom a look is evidence about, if it is: somebody whose join has ended before whoever looked
-/// began to.
+/// The permit holder for whom this observation is evidence, if any: one whose join ended before the
+/// observation began.
 fn is_evidence(state: &State, cluster: &ClusterId, after: u64) -> Option<NodeId> {
     let permit = state.clusters.get(cluster)?.permits.get(&PermitKind::EtcdJoin)?;
     permit.holder.clone().filter(|_| permit.evidence_wanted && after >= permit.evidence_after)
@@ -100,15 +100,14 @@ fn checked(members: Vec<WatchedMember>) -> Result<Vec<WatchedMember>, Refusal> {
     Ok(bounded(members))
 }
 
-/// As the state keeps them: in one order, and no text without an end.
+/// The members as the state keeps them: sorted, and with every text limited in length.
 fn bounded(mut members: Vec<WatchedMember>) -> Vec<WatchedMember> {
     members.iter_mut().for_each(|watched| watched.member.bound());
     members.sort_by(|a, b| a.member.id.cmp(&b.member.id));
     members
 }
 
-/// Takes over what was seen, and ends what was decided about members that are gone, or that are not
-/// what they were.
+/// Stores the observed members, and ends pending removals of members that are gone or have changed.
 fn note(state: &mut State, id: &ClusterId, members: &[WatchedMember], context: Context) {
     let Some(cluster) = state.clusters.get_mut(id) else { return };
     let view = cluster.etcd.get_or_insert_default();
@@ -128,7 +127,7 @@ fn note(state: &mut State, id: &ClusterId, members: &[WatchedMember], context: C
     }
 }
 
-/// What ends a decision to take a member out: it is done, or must not be done any more.
+/// The event that ends a pending removal, if it is done or no longer allowed.
 fn end_of(view: &EtcdView, removal: &EtcdRemoval) -> Option<(bool, Reason, String)> {
     let id = &removal.member;
     let Some(watched) = view.member(id) else {
@@ -142,7 +141,8 @@ fn end_of(view: &EtcdView, removal: &EtcdRemoval) -> Option<(bool, Reason, Strin
     Some((true, Reason::EtcdMemberKept, format!("etcd member {id} is not taken out: {problem}")))
 }
 
-/// No learner is left: whatever became of the holder, the next one may join.
+/// Frees the `etcd-join` permit if no learner is left: whatever became of the holder, the next node
+/// may join.
 pub(super) fn judge_members(state: &mut State, cluster: &ClusterId, about: &NodeId, members: &[EtcdMember]) {
     let learners: Vec<&EtcdMember> = members.iter().filter(|member| member.learner).collect();
     let is_awaited = |record| matches!(&learners[..], [only] if state.is_awaited(record, only));
@@ -177,7 +177,7 @@ pub(super) fn judge_members(state: &mut State, cluster: &ClusterId, about: &Node
         );
         (Reason::EvidenceMissing, text)
     };
-    // It is looked at every ten seconds, for days if nobody does anything.
+    // Do not repeat the event: etcd is checked every ten seconds, for days if nobody acts.
     let is_told = state
         .events
         .iter()

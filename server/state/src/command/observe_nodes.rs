@@ -31,7 +31,7 @@ impl ObserveNodes {
             let seen = seen.map(bounded);
             let Some(node) = state.nodes.get_mut(&id) else { continue };
             let known = node.api.as_ref().map(|witnessed| &witnessed.node);
-            // One that was never there is not gone.
+            // A Node that was never seen is not recorded as gone.
             if known == Some(&seen) || (known.is_none() && seen.is_none()) {
                 continue;
             }

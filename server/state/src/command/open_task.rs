@@ -87,7 +87,8 @@ impl OpenTask {
         }
     }
 
-    /// Only where a custodian looks after requests, and only what was decided is said.
+    /// Tasks about certificate requests are allowed only where a custodian approves them, and may
+    /// submit only recorded decisions.
     fn check_requests(&self, state: &State) -> Result<(), Refusal> {
         if !self.task.is_of_requests() {
             return Ok(());

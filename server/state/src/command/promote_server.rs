@@ -6,8 +6,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Says that a learner is to vote. The leader gives it the data keys and the vote once it has kept
-/// up for a while.
+/// Marks a learner for promotion. The leader gives it the data keys and the vote once it has kept
+/// up with the log for a while.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PromoteServer {

@@ -5,8 +5,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Raises the alarm after a second process came with the identity of a server that runs: its
-/// machine was copied. Proposed by the server that refused it, or whose copy it is.
+/// Raises the alarm after a second process appeared with the identity of a running server: its
+/// machine was copied. Proposed by the server that refused the copy, or by the original.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordCopy {

@@ -6,7 +6,7 @@ use crate::{
     state::{Change, Context},
 };
 
-/// A server has lost the stream of a node. Says nothing if the node has another stream by now.
+/// A server has lost the stream of a node. Has no effect if the node has another stream by now.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordDetached {
@@ -25,7 +25,7 @@ impl RecordDetached {
     }
 }
 
-/// A server has no streams of starts before `start` any more.
+/// Detaches the nodes whose streams belong to an earlier start of that server than `start`.
 pub(super) fn forget_streams(state: &mut State, server: u64, start: u64, context: Context) {
     let is_gone = |at: &Attachment| at.server == server && at.start < start;
     let gone = state.nodes.values().filter(|node| node.attached.as_ref().is_some_and(is_gone));

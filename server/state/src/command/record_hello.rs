@@ -33,14 +33,13 @@ pub struct RecordHello {
     pub job_kinds: JobKinds,
     /// The stream by which it came.
     pub stream: Option<Attachment>,
-    /// SHA-256 of the SPKI of the key it holds, when its stream begins; absent for what it says
-    /// later.
+    /// SHA-256 of the SPKI of the agent's key. Present only at the start of a stream.
     pub key: Option<Digest>,
-    /// Which start of the agent it is, when its stream begins; 0 for what it says later.
+    /// The id of this run of the agent. 0 except at the start of a stream.
     pub instance: u64,
-    /// How many streams that start had begun, with this one.
+    /// How many streams that run has opened, including this one.
     pub streams: u64,
-    /// It came by a relay, with the machine's signature. That may be an old one.
+    /// The hello came through a relay, signed by the machine. It may be a replay of an old one.
     pub relayed: bool,
 }
 
@@ -66,7 +65,7 @@ impl RecordHello {
         }
         let node = state.node(&self.node)?;
         let (facts, mut preflight) = (self.facts.bounded(), self.preflight.bounded());
-        // No machine speaks under the name of the server.
+        // A machine must not report findings under the server's name.
         preflight.findings.retain(|finding| finding.check != super::JUDGED);
         if node.facts != facts {
             state.change_node(&self.node, |node| {
@@ -87,16 +86,15 @@ impl RecordHello {
         node.last_seen_ms = context.now_ms;
         node.missed_tasks = 0;
         node.probed_ms = None;
-        // A report that was under way on an earlier stream when the agent came again says nothing
-        // of where it is.
+        // A late report from an earlier stream must not override the agent's current attachment.
         let is_newest = |stream: &Attachment| node.attached.is_none_or(|at| !stream.is_older_than(&at));
         if let Some(stream) = self.stream.filter(is_newest) {
             node.attached = Some(stream);
         }
         if node.preflight.as_ref().map(comparable) != Some(comparable(&preflight)) {
             node.preflight_revision += 1;
-            // While an attempt is under way the machine changes under our own hands; judged again
-            // before the next.
+            // During an attempt the join itself changes the machine, so the verdict stays. It is
+            // judged again before the next attempt.
             node.preflight_passed = node.preflight_passed && !node.steps.is_empty();
             node.preflight = Some(preflight);
         }

@@ -6,8 +6,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// How the leader's link to a cluster's API is. The same word again changes nothing, so that a
-/// sentence that differs each time does not fill the log.
+/// The condition of the leader's link to a cluster's API. An unchanged condition changes nothing,
+/// so that a message that differs each time does not fill the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordLink {
@@ -51,13 +51,13 @@ impl RecordLink {
             | LinkCondition::NoKey => (true, Reason::LinkDown),
         };
         state.event(warning, reason, text, Some(self.cluster.clone()), None);
-        // Nodes that wait say what the link says.
+        // The messages of waiting nodes include the link's condition.
         state.refresh_cluster(&self.cluster);
         Ok(())
     }
 }
 
-/// Only of a linked cluster can anything be known by its API.
+/// Refuses a detached cluster: only a linked cluster's API can be observed.
 pub(super) fn check_linked(state: &State, cluster: &ClusterId) -> Result<(), Refusal> {
     let is_linked = state.cluster(cluster)?.spec.is_linked();
     is_linked.then_some(()).ok_or_else(|| Refusal::invalid("spec.kubernetes.access", "the cluster is detached"))

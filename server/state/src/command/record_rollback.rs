@@ -11,10 +11,11 @@ use crate::{
 /// A rollback is shown for a day, and for as long as a machine that proved it waits.
 const SHOWN_MS: u64 = 24 * 3600 * 1000;
 
-/// A machine holds a certificate of this fleet that the state does not remember: the servers' data
-/// was put back to an earlier time. The proposer has verified the certificate, and that the machine
-/// holds its key. If the state has that node with older keys, the node is treated as after a
-/// restore: an operator lets its machine in again, and it goes on without a new join.
+/// A machine holds a certificate of this fleet that the state does not know: the servers' data was
+/// rolled back. The proposer has verified the certificate, and that the machine holds its key.
+///
+/// If the state has that node with older keys, the node is treated as after a restore: an operator
+/// approves its machine again, and it continues without a new join.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordRollback {
@@ -22,13 +23,13 @@ pub struct RecordRollback {
     pub node: NodeId,
     /// SHA-256 of the SPKI of its key.
     pub key: Digest,
-    /// Its end, milliseconds since 1970.
+    /// Its expiry, in Unix milliseconds.
     pub not_after_ms: u64,
 }
 
 impl RecordRollback {
-    /// Whether it proves something new. A certificate that this state has seen ends no later than
-    /// that of its node or, if the node has left, than the last of those that have left.
+    /// Whether this is new proof of a rollback. A certificate that this state knows expires no
+    /// later than its node's or, if the node is gone, than the latest of all nodes that are gone.
     pub fn is_proof(&self, state: &State) -> bool {
         let own_ms = state.nodes.get(&self.node).map_or(0, |node| node.identity.certified_until_ms());
         self.not_after_ms > own_ms.max(state.left_certified_until_ms)
@@ -69,7 +70,7 @@ const WARNING: &str = "the fleet's data has gone back in time: a machine holds a
                        remember. Whoever was locked, removed or revoked since then counts again, and so do tokens that were used";
 
 impl State {
-    /// What operators must know if the data was put back not long ago.
+    /// The warning for operators, if the data was rolled back recently.
     pub fn rollback_warning(&self, now_ms: u64) -> Option<&'static str> {
         let rollback = self.rollback.as_ref()?;
         let waits = |key| self.node_of_key(key).and_then(Node::waits_from).is_some();

@@ -11,9 +11,8 @@ use crate::{
     version::Version,
 };
 
-/// A member says at its start where it is reached and how often its data directory was opened. The
-/// founder registers itself so. A data directory that was put back to an earlier time is refused
-/// here.
+/// At its start, a member records its addresses and how often its data directory was opened. This
+/// is also how the founder registers. A data directory that was rolled back is refused here.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordServer {
@@ -57,7 +56,7 @@ impl RecordServer {
         server.version = self.version;
         server.knows = self.knows;
         server.generation = self.generation;
-        // A start that is told twice wakes nobody.
+        // A repeated report of the same start wakes no watcher.
         if *server == before {
             return Ok(());
         }
@@ -80,9 +79,9 @@ impl RecordServer {
             ServerStanding::Pending => return Err(Refusal::not_approved(self.server)),
             ServerStanding::Learner | ServerStanding::Voter => {}
         }
-        // An operator approved these keys. Only the founder signs for itself and may come with a
-        // new identity key; a sealing key, to which data keys are sealed, never changes here for
-        // anybody.
+        // An operator approved these keys. Only the founder, which signs its own certificate, may
+        // have a new identity key. The sealing key, to which data keys are sealed, never changes
+        // here for any server.
         let is_founder = known.token.is_none();
         let is_sealing_key_new = !known.sealing_key.0.is_empty() && known.sealing_key != self.sealing_key;
         if is_sealing_key_new || (known.key != self.key && !is_founder) {
@@ -95,8 +94,8 @@ impl RecordServer {
         Ok(())
     }
 
-    /// The founder is known by the data key it wrapped for itself; nobody else becomes a server
-    /// without having asked.
+    /// The founder is recognised by the data key that it wrapped for itself. Every other server
+    /// must ask to join.
     fn register_founder(&self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let id = self.server;
         let epochs = state.fleet.as_ref().map(|fleet| &fleet.epochs);

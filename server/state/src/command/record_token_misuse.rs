@@ -7,9 +7,9 @@ use crate::{
 };
 
 /// Raises the alarm after an enrolment was refused because its token is used up, revoked or
-/// expired: somebody else holds it too. Proposed by the server that gave the refusal, since a
-/// refusal itself leaves no trace. Locks nobody: whoever finds an old token must not be able to
-/// stop a healthy node with it.
+/// expired: somebody else holds it too. The refusing server proposes this, since a refusal itself
+/// leaves no trace. It locks no node: somebody who finds an old token must not be able to stop a
+/// healthy node with it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordTokenMisuse {

@@ -2,9 +2,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Digest, Reason, Refusal, State, state::Context};
 
-/// Lets everything that the fleet has, keys included, go to an operator, sealed to the key of one
-/// backup. Only after this has committed does a voter put a backup together; it is the audit record
-/// too.
+/// Authorises sending all of the fleet's data, keys included, to an operator, sealed to the key of
+/// one backup. A voter builds the backup only after this has committed. It is also the audit
+/// record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReleaseBackup {

@@ -6,9 +6,9 @@ use crate::{
     state::Context,
 };
 
-/// Lets a join line with this token (and for control planes the certificate key) go to an operator.
-/// Only after this has committed does a voter unseal; it is the audit record too. A discovery file
-/// that is fetched with such a token is recorded so as well.
+/// Authorises giving an operator a join line with this token (and, for control planes, the
+/// certificate key). A voter decrypts them only after this has committed. It is also the audit
+/// record. Fetching a discovery file with such a token is recorded in the same way.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReleaseJoinCommand {

@@ -3,8 +3,8 @@ use serde::{Deserialize, Serialize};
 use super::record_link::check_linked;
 use crate::{ClusterId, Reason, Refusal, State, etcd::check_removal, limits, record::EtcdRemoval, state::Context};
 
-/// An operator's word that a member is to be taken out of etcd, a voter too. Refused where etcd
-/// would not go on without it.
+/// An operator asks to remove a member from etcd, which may be a voter. Refused if etcd could not
+/// continue without it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveEtcdMember {
@@ -32,7 +32,7 @@ impl RemoveEtcdMember {
             return Err(Refusal::not_found("etcd member", &self.member));
         };
         check_removal(&view.members, &self.member).map_err(Refusal::Etcd)?;
-        // The members that remain are counted after each.
+        // One removal at a time, so that the remaining members are counted after each.
         if let Some(other) = view.removals.iter().find(|removal| removal.member != self.member) {
             return Err(Refusal::Etcd(format!("member {} is being taken out; wait until it is gone", other.member)));
         }

@@ -8,9 +8,9 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Takes a machine out: its identity is no longer accepted, its token is ended, and no token of a
-/// pool lets it in again. Does nothing to the machine or to its Node. An `etcd-join` permit it
-/// holds is passed on only when etcd shows no learner.
+/// Removes a machine: its identity is no longer accepted, its token is revoked, and no pool token
+/// admits it again. Does nothing to the machine or to its Node. If it holds the `etcd-join` permit,
+/// that is passed on only when etcd shows no learner.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveNode {
@@ -52,7 +52,7 @@ pub(super) fn remove(state: &mut State, id: &NodeId, reason: &str) {
     if let Some(cluster) = cluster {
         if let Some(record) = state.clusters.get_mut(&cluster) {
             let init = record.permits.get_mut(&PermitKind::Init).filter(|permit| permit.holder.as_ref() == Some(id));
-            // An operator's word moves init on; once init has succeeded it never moves.
+            // The removal frees the init permit for another node, unless init has succeeded.
             if let Some(permit) = init.filter(|_| !record.initialised) {
                 permit.holder = None;
             }

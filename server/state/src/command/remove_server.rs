@@ -39,7 +39,7 @@ impl RemoveServer {
         state.server_event(true, Reason::ServerRemoved, format!("server {id} {what}: {reason}"), id);
         state.set_standing(id, ServerStanding::Removed { forced }, context);
         if let Some(server) = state.servers.get_mut(&id) {
-            // What is left is a gravestone: number, key, and what it knew.
+            // Only a tombstone remains: its number, its key, and the last data key that it knew.
             server.csr = Bytes::default();
             server.certificate = None;
         }
@@ -53,7 +53,7 @@ impl RemoveServer {
     }
 }
 
-/// Whoever is root on its host was an operator because it voted.
+/// Revokes the operator of its host, which existed only because the server was a voter.
 fn revoke_its_operator(state: &mut State, id: u64, context: Context) {
     let name = operator_of_host(id);
     if state.is_last_administrator(&name) {
@@ -64,8 +64,8 @@ fn revoke_its_operator(state: &mut State, id: u64, context: Context) {
     }
 }
 
-/// Somebody is left who votes and can open every secret. Not even force takes the last one away:
-/// that would be the end of the fleet.
+/// Checks that another voter remains that can decrypt every secret. Not even force removes the last
+/// one: that would destroy the fleet.
 fn check_others(state: &State, id: u64) -> Result<(), Refusal> {
     let mut others = state.servers_that_are(ServerStanding::Voter).filter(|server| server.id != id).peekable();
     let problem = if others.peek().is_none() {
@@ -78,7 +78,7 @@ fn check_others(state: &State, id: u64) -> Result<(), Refusal> {
     Err(Refusal::ServerStanding { server: id, problem: problem.into() })
 }
 
-/// Forgets the oldest of too many removed servers, but never the one just removed.
+/// Forgets the oldest removed servers if there are too many, but never the one just removed.
 fn bury(state: &mut State, newest: u64) {
     let mut removed: Vec<(u64, u64)> = state
         .servers

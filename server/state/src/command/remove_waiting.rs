@@ -5,9 +5,9 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Takes machines out of the queue; replies with how many. One that was let in, denied or locked
-/// meanwhile stays. They are not remembered as removed: what strangers claimed must keep no machine
-/// out.
+/// Removes machines from the approval queue; replies with how many. A machine that was admitted,
+/// denied or locked meanwhile stays. They are not remembered as removed, because a stranger's
+/// claims must not keep a real machine out.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemoveWaiting {

@@ -6,8 +6,8 @@ use crate::{
     state::Context,
 };
 
-/// Exchanges the certificates of a cluster's authorities for others of the same keys, before any
-/// machine has them: a wrong clock had made them, or they waited for years.
+/// Replaces the certificates of a cluster's CAs by new ones for the same keys, before any machine
+/// has them. This is needed if a wrong clock dated them, or if they were unused for years.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RenewAuthorities {

@@ -6,7 +6,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Gives an enrolment token that is not spent or revoked a new end. Replies with it, milliseconds.
+/// Extends an enrolment token that is not spent or revoked. Replies with its new expiry, in Unix
+/// milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RenewEnrolmentToken {

@@ -7,8 +7,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Binds a node's next key. Two different keys from one generation lock the node; the reply is then
-/// 0, else the next generation.
+/// Registers a node's next key, and replies with the next generation. Two different next keys for
+/// one generation lock the node; the reply is then 0.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RenewIdentity {

@@ -5,7 +5,7 @@ use crate::{
     state::{Change, Context},
 };
 
-/// An operator goes on with another certificate: the audit record, after which a voter signs.
+/// The audit record for renewing an operator's certificate. A voter signs after it has committed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RenewOperator {

@@ -6,8 +6,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Ends the join window: a new certificate key, for the next one. Refused while a control plane
-/// joins with the present key, or one without an agent may. In a linked cluster the leader then
+/// Ends the join window by setting a new certificate key. Refused while a control plane is joining
+/// with the current key, or a join line for one is still valid. In a linked cluster the leader then
 /// deletes `kubeadm-certs`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -40,8 +40,7 @@ impl ReplaceCertificateKey {
             cluster.certificate_key = self.certificate_key;
             cluster.certificates_uploaded_ms = 0;
         }
-        // An upload that is under way is under the old key: its report must not count for the new
-        // one.
+        // A running upload uses the old key, so its report must not count for the new one.
         state.drop_tasks(&self.cluster, |job, task| job.is_open() && *task == Task::UploadCertificates);
         let text = "the join window has ended; the next one has a new certificate key".into();
         state.event(false, Reason::CertificateKeyReplaced, text, Some(self.cluster.clone()), None);

@@ -8,14 +8,14 @@ use crate::{
     state::{Change, Context},
 };
 
-/// A server puts other copies of the data keys in place of its own, which it alone can open: sealed
-/// to its sealing key instead of under a seal key that is to be changed.
+/// A server replaces its own copies of the data keys, which only it can decrypt. The new copies are
+/// sealed to its sealing key instead of to a seal key that is about to change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReplaceDataKeyCopies {
     /// The server.
     pub server: u64,
-    /// Its new copies by epoch: of every epoch there is.
+    /// Its new copies, one for every existing epoch.
     pub keys: BTreeMap<u32, Bytes>,
 }
 

@@ -32,7 +32,7 @@ pub struct Report {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum JobOutcome {
-    /// It runs; kubeadm is in that phase, the Node was seen so.
+    /// The step is running.
     Running {
         /// kubeadm's phase.
         phase: String,
@@ -52,7 +52,7 @@ pub enum JobOutcome {
     Requests(RequestsSeen),
     /// It has failed. For a step, the cause decides whether it is tried again.
     Failed {
-        /// Word of the closed list.
+        /// The cause, one of a fixed set of words.
         cause: String,
         /// The program's last error, scrubbed.
         message: String,

@@ -8,7 +8,8 @@ use crate::{
 };
 
 /// Redeems a server token *and* gives a new server its number, bound to its keys, in one step. The
-/// same key again gets the same answer, with or without a token: an interrupted join goes on.
+/// same key gets the same answer again, with or without a token, so an interrupted join can
+/// continue.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RequestServer {
@@ -16,7 +17,7 @@ pub struct RequestServer {
     pub token: Option<(TokenId, Digest)>,
     /// SHA-256 of the identity key's SPKI.
     pub key: Digest,
-    /// PKCS#10, DER; its signature was checked at the edge.
+    /// PKCS#10, DER. The API layer has checked its signature.
     pub csr: Bytes,
     /// HPKE public key.
     pub sealing_key: Bytes,
@@ -65,13 +66,13 @@ impl RequestServer {
         let Some(server) = state.servers.get_mut(&id) else { return Err(Refusal::not_found("server", id)) };
         match server.standing {
             ServerStanding::Removed { .. } => return Err(Refusal::ServerRemoved(id)),
-            // Whoever holds the identity key made both; a difference means that half of a data
-            // directory was replaced.
+            // Both keys are made together. A difference means that part of a data directory was
+            // replaced.
             _ if server.sealing_key != self.sealing_key => {
                 let problem = "it asked before with another sealing key; remove it and join with new keys".into();
                 return Err(Refusal::ServerStanding { server: id, problem });
             }
-            // What it runs as is known from itself by now.
+            // A member records its own addresses and version when it starts.
             ServerStanding::Learner | ServerStanding::Voter => return Ok(id),
             ServerStanding::Pending => {}
         }
@@ -82,7 +83,7 @@ impl RequestServer {
         server.urls = self.urls;
         server.version = limits::clip_to(&self.version, limits::CLAIM_MAX);
         server.knows = self.knows;
-        // A server that only asks again wakes nobody.
+        // A repeated request without changes wakes no watcher.
         if before != (server.csr.clone(), server.address.clone(), server.urls.clone(), server.version.clone()) {
             state.changes.push(Change::Server(id));
         }
@@ -153,7 +154,7 @@ impl RequestServer {
     }
 }
 
-/// A program that can't apply what the log holds by now must not begin to.
+/// Refuses a program that is too old to apply the log's current entries.
 pub(super) fn check_program(state: &State, knows: Version) -> Result<(), Refusal> {
     if knows < state.version { Err(Refusal::ProgramTooOld { knows, in_force: state.version }) } else { Ok(()) }
 }
@@ -165,8 +166,8 @@ pub(super) fn check_sealing_key(key: &Bytes) -> Result<(), Refusal> {
     Err(Refusal::invalid("sealing key", format!("must be {} bytes", limits::SEALING_KEY_BYTES)))
 }
 
-/// What others will be told goes into shell lines and boot scripts: it must be host and port, and
-/// nothing else.
+/// Checks that addresses are only host and port, because they end up in shell lines and boot
+/// scripts.
 pub(super) fn check_places(address: &str, urls: &ServerUrls) -> Result<(), Refusal> {
     let is_fit = |text: &str| text.len() <= limits::CLAIM_MAX && muster_cluster::names::is_host_and_port(text);
     if !is_fit(address) {

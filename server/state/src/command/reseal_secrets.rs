@@ -8,8 +8,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Puts secrets that were sealed anew with the present data key in place of their old ciphertexts.
-/// What has changed since it was opened stays as it is. Replies with how many were replaced.
+/// Replaces old ciphertexts by the same secrets encrypted with the current data key. A secret that
+/// has changed since it was decrypted is left alone. Replies with how many were replaced.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ResealSecrets {

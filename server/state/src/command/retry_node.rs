@@ -6,14 +6,14 @@ use crate::{
     state::Context,
 };
 
-/// Lets a failed node start a new attempt. What it had done is kept if the failed step came after
-/// its join: then only that step is run again.
+/// Lets a failed node start a new attempt. If the failed step came after the join, earlier steps
+/// are kept and only that step runs again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RetryNode {
     /// The node.
     pub node: NodeId,
-    /// The conductor's own retry keeps counting failures; an operator's starts the count anew.
+    /// An automatic retry by the conductor keeps the failure count; an operator's retry resets it.
     pub automatic: bool,
 }
 
@@ -33,8 +33,8 @@ impl RetryNode {
         if let Some(node) = state.nodes.get_mut(&self.node) {
             node.failure = None;
             let failed: Vec<&mut Job> = node.steps.iter_mut().filter(|step| step.state == JobState::Failed).collect();
-            // An attempt and a step id name a piece of work for ever: the same step again is
-            // another attempt's.
+            // An attempt and a step id identify one run for ever, so repeating a step needs a new
+            // attempt.
             node.attempt += u32::from(!failed.is_empty());
             for step in failed {
                 *step = Job {

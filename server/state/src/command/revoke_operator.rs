@@ -10,14 +10,15 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Takes an operator's power back, for good: the key never counts again.
+/// Revokes an operator permanently: the key is never accepted again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RevokeOperator {
     /// The operator's name.
     pub name: String,
-    /// Ends the operators, tokens and join lines of [`State::grants_of`] in the same step, so that
-    /// none of them makes another meanwhile. Names the operator who asks for it, and who stays.
+    /// If set, also revokes the operators, tokens and join lines of [`State::grants_of`]. This
+    /// happens in the same step, so that none of them can create another meanwhile. The value is
+    /// the requesting operator, who is not revoked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub with_all_but: Option<String>,
 }
@@ -35,25 +36,25 @@ impl RevokeOperator {
             return Err(Refusal::invalid("operator", problem));
         }
         operators.iter().for_each(|name| state.revoke_operator(name, context));
-        // Each is there, so none is refused.
+        // Every token exists, so this cannot be refused.
         tokens.into_iter().try_for_each(|id| RevokeToken { id }.apply(state, context))
     }
 
-    /// The operators and tokens that it ends.
+    /// The operators and tokens that the command revokes.
     fn ends(&self, state: &State) -> (BTreeSet<String>, BTreeSet<TokenId>) {
         let (mut operators, mut tokens) = (BTreeSet::from([self.name.clone()]), BTreeSet::new());
         for (grant, _) in self.with_all_but.iter().flat_map(|asker| state.grants_of(&self.name, asker, state.now_ms)) {
             match grant {
                 Grant::Operator(name) => operators.extend([name]),
                 Grant::Token(id) | Grant::ServerToken(id) | Grant::JoinLine(id) => tokens.extend([id]),
-                // A server may be needed for the majority, and a backup can't be taken back.
+                // A server may be needed for the quorum, and a backup can't be revoked.
                 Grant::Server(_) | Grant::Backups(_) => {}
             }
         }
         (operators, tokens)
     }
 
-    /// The same in words, for the audit log.
+    /// What the command revokes, in words, for the audit log.
     pub(crate) fn words(&self, state: &State) -> String {
         let (operators, tokens) = self.ends(state);
         let others = operators.iter().filter(|name| **name != self.name);
@@ -63,7 +64,7 @@ impl RevokeOperator {
 }
 
 impl State {
-    /// Nobody would be left who may do everything.
+    /// Whether no administrator would be left without this one.
     pub fn is_last_administrator(&self, name: &str) -> bool {
         self.are_last_administrators(|other| other == name)
     }
@@ -75,7 +76,7 @@ impl State {
         all.peek().is_some() && all.all(|(name, _)| goes(name))
     }
 
-    /// Takes power back from an operator who has any.
+    /// Revokes an operator, unless it is unknown or already revoked.
     pub(super) fn revoke_operator(&mut self, name: &str, context: Context) {
         let Some(operator) = self.operators.get_mut(name).filter(|operator| operator.revoked_ms.is_none()) else {
             return;

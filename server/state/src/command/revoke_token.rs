@@ -6,8 +6,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Takes a token back: an enrolment token or a server token is no longer good, a bootstrap token is
-/// deleted from its cluster.
+/// Revokes a token. An enrolment or server token becomes invalid; a bootstrap token is deleted from
+/// its cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RevokeToken {
@@ -18,7 +18,8 @@ pub struct RevokeToken {
 impl RevokeToken {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         if state.server_tokens.remove(&self.id).is_some() {
-            // Nobody can tell it from one that never was: it admitted nobody by itself.
+            // The token is simply deleted, as if it had never existed: by itself it admitted
+            // nobody.
             state.event(false, Reason::TokenRevoked, format!("server token {} was revoked", self.id), None, None);
             state.changes.push(Change::TokenGone(self.id));
             return Ok(());

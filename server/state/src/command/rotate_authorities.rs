@@ -8,9 +8,9 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Gives the fleet another root and other intermediates, with keys of their own: somebody may know
-/// the present ones. What those have issued counts until [`super::FinishRotation`], and machines
-/// stay attached meanwhile.
+/// Gives the fleet a new root and new intermediates with new keys, in case the current keys are
+/// compromised. Certificates of the old CAs are accepted until [`super::FinishRotation`], and
+/// machines stay attached meanwhile.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RotateAuthorities {
@@ -20,7 +20,7 @@ pub struct RotateAuthorities {
     pub intermediates: BTreeMap<String, Bytes>,
     /// Sealed private keys by role, `root` included, each of the next revision.
     pub keys: BTreeMap<String, SealedSecret>,
-    /// DER of what the present root has certified of them.
+    /// DER of the cross-certificates that the current root has issued for the new CAs.
     pub crossing: Vec<Bytes>,
 }
 
@@ -43,10 +43,10 @@ impl RotateAuthorities {
         let intermediates = std::mem::replace(&mut fleet.intermediates, intermediates);
         fleet.keys = keys;
         fleet.former = Some(FormerAuthorities { since_ms: context.now_ms, root, intermediates, crossing });
-        // Each gets another one that leads up to the new root.
+        // Each server gets a new certificate that chains to the new root.
         for server in state.servers.values_mut() {
             server.certificate = None;
-            // Machines' streams hear of that.
+            // This also notifies the machines' streams.
             state.changes.push(Change::Server(server.id));
         }
         let text = "the fleet has new authorities; machines, servers and operators that call take them over".into();

@@ -6,8 +6,7 @@ use crate::{
     state::Context,
 };
 
-/// Puts credentials for the API of a cluster that was brought in, in place of those that were
-/// there. One that had none is linked from now on.
+/// Replaces the API credentials of an imported cluster. A cluster that had none becomes linked.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SetCredentials {
@@ -45,7 +44,7 @@ impl SetCredentials {
     }
 }
 
-/// What comes from outside has bounds.
+/// Limits the size of the credentials, which come from outside.
 pub(super) fn check_bounds(credentials: &Credentials) -> Result<(), Refusal> {
     let texts = [&credentials.server, &credentials.user];
     if texts.iter().any(|text| text.len() > limits::CLAIM_MAX)

@@ -8,8 +8,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Starts a new data key epoch: from now on secrets are sealed with its key, which only the voters
-/// of today get.
+/// Starts a new data key epoch: from now on secrets are sealed with its key, which only the current
+/// voters get.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StartEpoch {
@@ -28,8 +28,8 @@ impl StartEpoch {
             let problem = format!("epoch {} is in use, so {epoch} is not the next", fleet.epoch);
             return Err(Refusal::Epoch(problem));
         }
-        // One voter less, and it could never open a secret again; one server more, and a stranger
-        // could.
+        // The recipients must be exactly the holders. A missing voter could never decrypt a secret
+        // again; an extra server could decrypt them all.
         if keys.keys().copied().collect::<BTreeSet<_>>() != holders || keys.is_empty() {
             let problem = format!("the voters are {holders:?} by now, the new data key was made for {:?}", keys.keys());
             return Err(Refusal::Epoch(problem));

@@ -15,8 +15,8 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Ends and forgets what time has ended, and lets machines in that waited for a node to be away: by
-/// the stamp, so that all replicas agree.
+/// Removes what has expired, and admits machines that waited for a node to be away. It uses the
+/// command's timestamp, so that all replicas agree.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Sweep {}
@@ -123,8 +123,8 @@ fn has_server_waited(server: &ServerRecord, now_ms: u64) -> bool {
     server.standing == ServerStanding::Pending && now_ms.saturating_sub(server.seen_ms) >= limits::PENDING_TTL_MS
 }
 
-/// Kubernetes' token cleaner removes an expired Secret within a second of its time, whoever made
-/// it. A token that is not in the cluster yet has no end: it gets one when it is applied.
+/// Kubernetes' token cleaner removes an expired Secret within a second, whoever made it. A token
+/// that is not in the cluster yet does not expire: it gets its expiry when it is applied.
 fn has_run_out(token: &BootstrapToken, now_ms: u64) -> bool {
     match token.state {
         BootstrapTokenState::Present | BootstrapTokenState::Ending => {
@@ -142,7 +142,8 @@ fn is_forgotten(token: &EnrolmentToken, now_ms: u64) -> bool {
     now_ms >= token.expires_ms.saturating_add(limits::ENROLMENT_TOKEN_KEPT_MS)
 }
 
-/// A locked machine is kept: an operator is to look at it.
+/// Whether a pending or denied machine is due for removal. A locked one is kept, because an
+/// operator should look at it.
 fn has_waited(node: &Node, now_ms: u64) -> bool {
     let since_ms = |then_ms: u64| now_ms.saturating_sub(then_ms);
     node.locked.is_none()

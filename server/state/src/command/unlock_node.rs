@@ -3,8 +3,8 @@ use serde::{Deserialize, Serialize};
 use super::lock_node::led_cluster;
 use crate::{NodeId, Reason, Refusal, State, state::Context};
 
-/// Lets a locked node go on. A renewal that was begun but not answered is forgotten, so that either
-/// of two keys that asked may ask again; whoever doubts the machine removes it instead.
+/// Unlocks a node. A renewal that has no certificate yet is forgotten, so that either of two
+/// competing keys may ask again. An operator who distrusts the machine should remove it instead.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct UnlockNode {

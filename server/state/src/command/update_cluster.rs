@@ -19,19 +19,19 @@ pub struct UpdateCluster {
     pub id: ClusterId,
     /// The revision the caller compared with.
     pub revision: u64,
-    /// The new text.
+    /// The new spec.
     pub spec: ClusterSpec,
     /// A custodian makes the Secrets, although the cluster is linked.
     pub custodian_secrets: bool,
-    /// Tokens for nodes that the text names.
+    /// Tokens for nodes that the spec names.
     pub tokens: NodeTokens,
-    /// The cluster itself names the text's endpoint as its own. Without that, none changes once
-    /// there is a control plane.
+    /// The cluster itself has confirmed the spec's endpoint. Without that, the endpoint can't
+    /// change once there is a control plane.
     pub endpoint_confirmed: bool,
 }
 
 impl UpdateCluster {
-    /// Another text, and nothing else.
+    /// An update of only the spec.
     #[must_use]
     pub fn new(id: ClusterId, revision: u64, spec: ClusterSpec) -> Self {
         Self { id, revision, spec, custodian_secrets: false, tokens: NodeTokens::default(), endpoint_confirmed: false }
@@ -122,7 +122,7 @@ fn revoke_tokens(state: &mut State, cluster: &ClusterId, names: &BTreeSet<NodeNa
 fn check_frozen(old: &ClusterSpec, new: &ClusterSpec, initialised: bool) -> Result<(), Refusal> {
     let algorithm = |spec: &ClusterSpec| spec.key_algorithm.unwrap_or_default().to_string();
     let (was, is) = (&old.kubernetes, &new.kubernetes);
-    // What is left out is kubeadm's default, and the same as that written out.
+    // An omitted value equals kubeadm's default written out.
     let or = |text: &String, default: &str| if text.is_empty() { default.to_owned() } else { text.clone() };
     let [was_services, services] = [was, is].map(|own| or(&own.service_subnet, "10.96.0.0/12"));
     let [was_domain, domain] = [was, is].map(|own| or(&own.dns_domain, "cluster.local"));
@@ -161,7 +161,7 @@ fn check_frozen(old: &ClusterSpec, new: &ClusterSpec, initialised: bool) -> Resu
     Ok(())
 }
 
-/// No pool of control planes where none can be added.
+/// Refuses a control-plane pool in a cluster to which only workers can be added.
 pub(super) fn check_roles(spec: &ClusterSpec, workers_only: &str) -> Result<(), Refusal> {
     match spec.pools.iter().position(|pool| pool.role == Role::ControlPlane) {
         Some(at) if !workers_only.is_empty() => Err(Refusal::invalid(

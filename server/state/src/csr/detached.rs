@@ -1,5 +1,5 @@
-//! Certificate requests of a detached cluster: a custodian tells what it saw, the log decides, a
-//! custodian says so to the cluster. The rules are those of every other cluster.
+//! Certificate requests of a detached cluster: a custodian lists them, a command decides, and a
+//! custodian submits the decisions. The rules are the same as for linked clusters.
 
 use super::{CsrDecision, NextAction};
 use crate::{
@@ -14,9 +14,9 @@ use crate::{
 enum MayApprove {
     /// It is not held, or not for long enough.
     No,
-    /// Yes: it could be approved before the custodian was asked to look.
+    /// Yes: its hold had ended before the custodian was asked for the list.
     Yes,
-    /// Only after the next look: its hold ended after the custodian was asked.
+    /// Only after the next list: its hold ended after the custodian was asked.
     NextTime,
 }
 
@@ -36,9 +36,9 @@ impl RequestsSeen {
 }
 
 impl State {
-    /// Decides upon all that a custodian saw. What was decided before and not yet said is among it,
-    /// and decided anew: a node may be locked by now. The look was asked for at `asked_ms`, so that
-    /// it was not before.
+    /// Decides on all requests that a custodian listed. Earlier decisions that were not yet
+    /// submitted are made again, because a node may be locked by now. The list was requested at
+    /// `asked_ms`, so it is not older than that.
     pub(crate) fn decide_seen(&mut self, id: &ClusterId, seen: RequestsSeen, asked_ms: u64, context: Context) {
         let before = self.clusters.get(id).and_then(|cluster| cluster.detached_requests.as_ref());
         let known = before.map(|detached_requests| detached_requests.passed_over.clone()).unwrap_or_default();
@@ -52,10 +52,10 @@ impl State {
             if let Some(name) = self.line_name_of(id, &request.claim) {
                 match seen.nodes.get(name) {
                     Some(is_ready) => request.claim.node_is_ready = *is_ready,
-                    // It is denied whatever that Node is.
+                    // It is denied whatever the state of that Node.
                     None if matches!(self.judge_csr(id, &request.uid, &request.claim), CsrDecision::Deny(_)) => {}
                     None => {
-                        // The next look is at that Node too.
+                        // Ask about that Node with the next list.
                         if detached_requests.nodes.len() < limits::REQUESTS_NODES_MAX {
                             detached_requests.nodes.insert(name.clone());
                         }
@@ -63,8 +63,8 @@ impl State {
                     }
                 }
             }
-            // What there is no room to remember is told of again in every look, and must not be
-            // said again each time.
+            // A waiting request that does not fit into `passed_over` is in every list. It must not
+            // cause an event each time.
             let is_full = detached_requests.passed_over.len() + judged.len() >= limits::REQUESTS_PASSED_MAX;
             if is_full && matches!(self.judge_csr(id, &request.uid, &request.claim), CsrDecision::Wait(_)) {
                 continue;
@@ -74,9 +74,10 @@ impl State {
                     let decision = self.decide(id, &request, context);
                     judged.push((request, decision));
                 }
-                // What has been held for long enough comes after all others that are there.
+                // A request whose hold is over is decided after all others in the list.
                 MayApprove::Yes => held.push(request),
-                // Somebody may have asked between the look and the time from when on nobody could.
+                // A second request may have come after the list was made, while the token still
+                // worked.
                 MayApprove::NextTime => {}
             }
         }
@@ -85,15 +86,15 @@ impl State {
             judged.push((request, decision));
         }
         for (request, decision) in judged {
-            // Two with one token in one look: the second has locked the node, so the first is not
-            // approved either.
+            // Decide approvals again: if the list had two requests with one token, the second has
+            // locked the node, so the first must not be approved either.
             let decision = match decision {
                 Some(CsrDecision::Approve) => self.decide(id, &request, context),
                 other => other,
             };
             detached_requests.take(request, decision);
         }
-        // A look that brought nothing new is not followed by the next one at once.
+        // A list that brought nothing new is not repeated at once.
         detached_requests.more =
             seen.more && (!detached_requests.verdicts.is_empty() || !detached_requests.passed_over.is_subset(&known));
         if let Some(cluster) = self.clusters.get_mut(id) {
@@ -111,9 +112,9 @@ impl State {
         }
     }
 
-    /// `None` if the state takes no decision on it: its name is none of Kubernetes.
+    /// Decides on one request. `None` if the command is refused, for example for an invalid name.
     fn decide(&mut self, id: &ClusterId, seen: &SeenRequest, context: Context) -> Option<CsrDecision> {
-        // What is nobody's business of ours leaves no trace.
+        // A request that does not concern Muster leaves no trace.
         if self.judge_csr(id, &seen.uid, &seen.claim) == CsrDecision::Ignore {
             return Some(CsrDecision::Ignore);
         }
@@ -121,26 +122,26 @@ impl State {
         TypedCommand::apply(DecideCsr { cluster: id.clone(), uid, name, digest, claim }, self, context).ok()
     }
 
-    /// What a custodian is to say to the cluster now.
+    /// The decisions that a custodian must submit to the cluster now.
     pub fn verdicts_due(&self, id: &ClusterId) -> &[Verdict] {
         let detached_requests = self.clusters.get(id).and_then(|cluster| cluster.detached_requests.as_ref());
         detached_requests.map(|detached_requests| detached_requests.verdicts.as_slice()).unwrap_or_default()
     }
 
-    /// Each of these was decided, and is to be said.
+    /// Whether all of these were decided and are waiting to be submitted.
     pub(crate) fn are_due(&self, id: &ClusterId, verdicts: &[Verdict]) -> bool {
         let due = self.verdicts_due(id);
         !verdicts.is_empty() && verdicts.iter().all(|verdict| due.contains(verdict))
     }
 
-    /// These were said to the cluster, or it did not take them because the requests had changed.
+    /// Drops decisions that were submitted, or that the cluster refused because the requests had
+    /// changed.
     pub(crate) fn conclude_seen(&mut self, id: &ClusterId, said: &[Verdict]) {
         self.keep_verdicts(id, |verdict| !said.contains(verdict));
     }
 
-    /// Approvals of these requests are not said any more, not by a task that is under way either:
-    /// their node was locked, removed or has failed, or their token was taken back. The next look
-    /// decides anew.
+    /// Cancels the approvals of these requests, also in running tasks: their node was locked,
+    /// removed or has failed, or their token was revoked. The next list decides again.
     pub(crate) fn recall_approvals(&mut self, id: &ClusterId, requests: &[JudgedRequest]) {
         let is_recalled =
             |verdict: &Verdict| verdict.approve && requests.iter().any(|request| request.uid == verdict.uid);

@@ -90,9 +90,9 @@ impl State {
         }
     }
 
-    /// From a join line that was printed for one name: its first request is approved if it is what
-    /// the kubelet of that name asks for. An operator has said who that is; no machine has shown
-    /// it.
+    /// Judges a request from a join line for one name. The first request is approved if it is
+    /// exactly what the kubelet of that name would ask for. The name rests on an operator's word;
+    /// no machine has proved it.
     fn of_join_command(
         &self,
         cluster: &Cluster,
@@ -108,7 +108,7 @@ impl State {
             return Judgement { stolen: true, ..about(deny(why)) };
         }
         let seen = token.requests.iter().find(|seen| seen.uid == uid);
-        // No machine of a line's says how far it is.
+        // A machine that joins by a printed line does not report its progress.
         let request = Request { token, seen, now_ms, kubelet_has_started: true };
         if !request.token_is_valid() {
             return about(deny(format!("bootstrap token {id} of the join line for {name} has ended")));
@@ -128,17 +128,17 @@ impl State {
         }
     }
 
-    /// The name that a join line with the token of this requester is for: whether its Node is Ready
-    /// has to be looked at first.
+    /// The node name of the requester's join line, if any. The caller must then check first whether
+    /// that Node is Ready.
     #[must_use]
     pub fn line_name_of(&self, cluster: &ClusterId, claim: &CsrClaim) -> Option<&NodeName> {
         let token = self.bootstrap_tokens.get(&TokenId(claim.user.strip_prefix(TOKEN_USER)?.to_owned()))?;
         token.purpose.line_name().filter(|_| token.cluster == *cluster)
     }
 
-    /// A kubelet renews what it shows to API servers: for its own name and nothing else. One that
-    /// Muster does not know, because it joined by a printed line, must not lose its certificate for
-    /// that; it gets no more than it has. One that was removed does.
+    /// Judges the renewal of a kubelet's client certificate, which must be for its own name and
+    /// nothing else. A kubelet that Muster does not know, because it joined by a printed line, may
+    /// renew: it gets no more than it has. A removed one may not.
     fn of_renewal(&self, cluster: &Cluster, name: &str, claim: &CsrClaim) -> Judgement {
         let node = NodeName::parse(name).ok().and_then(|name| self.node_named(&cluster.id, &name));
         let decision = if node.is_some_and(|node| node.locked.is_some()) {
@@ -163,7 +163,7 @@ impl State {
     }
 }
 
-/// The node does not hold this token now.
+/// Why the node can't be the token's current holder, if it can't.
 fn why_not_the_holder(node: &Node, request: &Request<'_>) -> Option<String> {
     let token = &request.token.id;
     if node.locked.is_some() {
@@ -177,15 +177,14 @@ fn why_not_the_holder(node: &Node, request: &Request<'_>) -> Option<String> {
     }
 }
 
-/// Anything in which it is not exactly what the kubelet of that node asks for with a bootstrap
-/// token.
+/// How the request differs from exactly what that node's kubelet asks for with a bootstrap token.
 fn why_not_a_kubelets(claim: &CsrClaim, cluster: &Cluster, (role, name): (Role, &NodeName)) -> Option<String> {
     let group = bootstrap_group(&cluster.spec.name, role);
     why_not_a_clients(claim, name.as_str(), &["system:bootstrappers", &group])
 }
 
-/// Anything in which it is not exactly the request for a client certificate of that node's kubelet,
-/// made by a member of these groups.
+/// How the request differs from exactly a request for that node's kubelet client certificate, made
+/// by a member of these groups.
 fn why_not_a_clients(claim: &CsrClaim, name: &str, groups: &[&str]) -> Option<String> {
     let Some(content) = claim.content.as_ref().filter(|_| claim.is_bounded()) else {
         return Some("it holds no certificate request that can be read".into());

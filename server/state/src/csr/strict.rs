@@ -25,10 +25,10 @@ use crate::{
     },
 };
 
-/// Words of kubeadm's output from the start of the kubelet on, in a join that is made in one call.
+/// kubeadm's phases from the start of the kubelet on, in a join that is made in one call.
 const FROM_THE_KUBELET_ON: [&str; 3] = ["kubelet-start", "kubelet-wait-bootstrap", "etcd"];
 
-/// A request that is right, and what is known of it.
+/// A valid request, and what is known about it.
 pub(super) struct Request<'a> {
     /// The token it was made with.
     pub(super) token: &'a BootstrapToken,
@@ -47,10 +47,11 @@ impl Request<'_> {
     /// Whether its token is valid for it: it works, or was revoked because of this request.
     pub(super) fn token_is_valid(&self) -> bool {
         match self.hold() {
-            // The Secret is there before the state knows of it; but its node gets it after.
+            // The Secret exists before the state records it, but the node gets the token only after
+            // that.
             Hold::NotHeld | Hold::AwaitingKubelet | Hold::GracePeriod => self.token.is_live(self.now_ms),
-            // Of one that has run out meanwhile nobody has seen the Secret go, and its cluster's
-            // clock may be another.
+            // It must have been deleted before it expired. Otherwise nobody saw the Secret go, and
+            // the cluster's clock may differ from ours.
             Hold::TokenRevoked | Hold::Approved => self.token.deleted_ms < self.token.expires_ms,
         }
     }
@@ -136,7 +137,7 @@ impl State {
         token.is_some_and(|token| token.forgotten_at_ms().is_some())
     }
 
-    /// How far it was when it was judged last.
+    /// The request's hold when it was last judged.
     fn hold_of(&self, judgement: &Judgement, uid: &str) -> Hold {
         let of_node = judgement.node.as_ref().and_then(|id| self.nodes.get(id)).map(|node| &node.requests);
         let of_join_command = || Some(&self.bootstrap_tokens.get(judgement.token.as_ref()?)?.requests);
@@ -169,7 +170,7 @@ impl State {
 }
 
 impl BootstrapToken {
-    /// From when on no API server accepts it; `None` while it is, or may be, in the cluster.
+    /// The time from which no API server accepts it; `None` while it is, or may be, in the cluster.
     #[must_use]
     pub fn forgotten_at_ms(&self) -> Option<u64> {
         let is_gone = self.state == BootstrapTokenState::Deleted && self.deleted_ms != 0;
@@ -178,8 +179,8 @@ impl BootstrapToken {
 }
 
 impl Node {
-    /// Its agent has said that kubeadm has come to where the machine's own kubelet asks for its
-    /// certificate, or is beyond.
+    /// Whether its agent has reported that kubeadm has reached, or passed, the point where the
+    /// kubelet requests its certificate.
     pub(crate) fn has_come_to_its_kubelet(&self) -> bool {
         self.steps.iter().any(|step| {
             // The kubelet of a control plane that joins in steps asks its own API server, which

@@ -1,4 +1,4 @@
-//! Machines that were removed, by what one that comes back still has.
+//! Removed machines by key and by hardware mark, which a returning machine still has.
 
 use std::collections::{BTreeMap, BTreeSet};
 

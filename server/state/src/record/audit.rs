@@ -7,8 +7,8 @@ use sha2::{Digest as _, Sha256};
 
 use crate::Digest;
 
-/// One record of the audit log. Its form as JSON is the line that is exported, and the next record
-/// holds the SHA-256 of that line: so `sha256sum` alone shows that none was changed, taken out or
+/// One record of the audit log. Its JSON is the exported line, and the next record holds the
+/// SHA-256 of that line. So `sha256sum` alone can show that no record was changed, removed or
 /// moved.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -30,7 +30,7 @@ pub struct AuditRecord {
 impl AuditRecord {
     /// The record as one line of JSON, without its end.
     pub fn line(&self) -> String {
-        // Numbers and text have a JSON.
+        // Numbers and strings can always be serialised.
         serde_json::to_string(self).unwrap_or_default()
     }
 
@@ -40,7 +40,7 @@ impl AuditRecord {
     }
 }
 
-/// Where the audit log is, and its latest records. All of it is on the servers' disks.
+/// The head of the audit log and its latest records. The whole log is on the servers' disks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AuditLog {

@@ -13,11 +13,11 @@ use crate::{ClusterId, NodeId, TokenId};
 pub enum Origin {
     /// Muster made it.
     Created,
-    /// It was brought in; the cluster existed before.
+    /// It was imported; the cluster existed before.
     Imported,
 }
 
-/// A replicated lease on a serial step. It has no expiry: silence never passes it on.
+/// A replicated lock on such a step. It never expires: a silent holder keeps it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Permit {
@@ -32,10 +32,11 @@ pub struct Permit {
     /// The holder failed and the machine is clean; evidence from etcd is still wanted before it
     /// moves on.
     pub evidence_wanted: bool,
-    /// The last event when that began: a look at etcd counts if whoever looked knew of it.
+    /// The sequence of the last event when evidence was asked for. A member list counts only if it
+    /// was requested after that event.
     pub evidence_after: u64,
-    /// The holder's machine was reset since, or its node was removed: what it left unstarted in
-    /// etcd may be taken out.
+    /// The holder's machine was reset or its node was removed, so an unstarted member that it left
+    /// in etcd may be removed.
     pub abandoned: bool,
     /// Where the holder's etcd would listen, as it was when the permit was granted: its node may be
     /// gone.
@@ -66,10 +67,11 @@ pub struct Cluster {
     pub spec: ClusterSpec,
     /// Grows with every change of the spec.
     pub revision: u64,
-    /// Of a linked cluster whose API server knows no admission policies, before Kubernetes 1.30: a
-    /// custodian makes and deletes its Secrets, since nothing would hold the link to its own.
+    /// For a linked cluster without admission policies (before Kubernetes 1.30): a custodian
+    /// creates and deletes its Secrets, because nothing could restrict the link to Muster's own
+    /// Secrets.
     pub custodian_secrets: bool,
-    /// Made here or brought in.
+    /// Whether the cluster was created or imported.
     pub origin: Origin,
     /// When the record was made.
     pub created_ms: u64,
@@ -98,16 +100,16 @@ pub struct Cluster {
     pub etcd: Option<EtcdView>,
     /// Its certificate requests, where a custodian looks after them.
     pub detached_requests: Option<DetachedRequests>,
-    /// Events of late about its certificate requests.
+    /// The rate limit of events about its certificate requests.
     pub requests_told: Option<RequestsTold>,
-    /// How the leader gets at the API of a cluster that was brought in with a kubeconfig.
+    /// The API credentials of a cluster that was imported with a kubeconfig.
     pub credentials: Option<Credentials>,
-    /// Why no control plane can be added, in a sentence; empty: they can.
+    /// Why no control plane can be added, in a sentence. Empty if one can.
     pub workers_only: String,
 }
 
 impl Cluster {
-    /// The leader can speak to its API before any machine of Muster's is in it.
+    /// Whether the leader can reach its API before any of Muster's machines has joined.
     pub fn is_linked_from_outside(&self) -> bool {
         self.spec.is_linked() && self.credentials.is_some()
     }
@@ -125,8 +127,8 @@ impl Cluster {
         now_ms.saturating_sub(self.certificates_uploaded_ms) < crate::limits::CERTIFICATES_FRESH_MS
     }
 
-    /// Muster has taken away the cluster's own approval of renewals: without Muster its kubelets'
-    /// certificates run out.
+    /// Whether Muster has removed the cluster's automatic approval of renewals. Its kubelets'
+    /// certificates then expire without Muster.
     pub fn needs_muster_for_renewals(&self) -> bool {
         self.initialised && self.origin == Origin::Created && self.spec.csr_approval().is_musters()
     }
@@ -137,13 +139,13 @@ impl Cluster {
     }
 }
 
-/// What a kubeconfig gave. It stands in for the key of the cluster's authority, with which the
-/// leader certifies itself elsewhere.
+/// Credentials from a kubeconfig. They take the place of the CA key, with which the leader issues
+/// its own certificate in other clusters.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Credentials {
-    /// The kubeconfig, reduced to one server with its authority and one user with inline
-    /// credentials; sealed. Its revision grows with each that takes its place.
+    /// The sealed kubeconfig, reduced to one server with its CA and one user with inline
+    /// credentials. Its revision grows with each replacement.
     pub secret: SealedSecret,
     /// host:port of its server.
     pub server: String,

@@ -1,5 +1,5 @@
-//! What voters said of their states at one point of the log, so that a replica that went another
-//! way is noticed.
+//! The voters' state hashes at one point of the log, so that a replica that has diverged is
+//! noticed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,12 +11,12 @@ use crate::Digest;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Comparison {
-    /// What each voter's state went through in the window, as one hash, by server. Programs of two
-    /// revisions have the same.
+    /// By server: the hash of its state's changes in the window. It is the same for programs of two
+    /// revisions.
     pub seen: BTreeMap<u64, Digest>,
-    /// What a majority of the voters has, once that is known. Never changes then.
+    /// The hash of the majority of voters, once that is known. It never changes after that.
     pub agreed: Option<Digest>,
-    /// All voters have spoken, and no majority has the same.
+    /// All voters have reported, and no hash has a majority.
     pub disputed: bool,
 }
 
@@ -26,7 +26,7 @@ impl Comparison {
         self.agreed.as_ref().is_some_and(|agreed| agreed != digest)
     }
 
-    /// Decides, if the voters' words are enough to.
+    /// Sets `agreed` or `disputed`, if enough voters have reported.
     pub(crate) fn decide(&mut self, voters: &BTreeSet<u64>) {
         if self.agreed.is_some() {
             return;

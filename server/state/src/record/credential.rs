@@ -119,15 +119,15 @@ pub enum BootstrapTokenState {
     Deleted,
 }
 
-/// In what a linked cluster differs from the record of a token: a closed list of words.
+/// How a linked cluster differs from the record of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum TokenDifference {
     /// Its Secret is gone, although it has not run out and nobody has ended it here.
     Missing,
-    /// A Secret of its name is there, and it is none of Muster's.
+    /// A Secret of its name exists, but Muster did not create it.
     Foreign,
-    /// Its Secret is there, and `cluster-info` shows no signature of it that verifies: who
-    /// discovers by it waits in vain.
+    /// Its Secret exists, but `cluster-info` has no valid signature for it, so discovery with it
+    /// would hang.
     Unsigned,
     /// Its Secret is there, and `cluster-info` can't be read to see whether it is signed.
     Unreadable,
@@ -169,15 +169,14 @@ pub struct BootstrapToken {
     pub expires_ms: u64,
     /// Where it is in its life.
     pub state: BootstrapTokenState,
-    /// In what its cluster was last seen to differ; of linked clusters.
+    /// For linked clusters: how the cluster last differed from this record.
     pub differs: Option<TokenDifference>,
     /// When it was noted as gone from its cluster; 0: it was not.
     pub deleted_ms: u64,
-    /// The later end that its Secret is about to get, and has once this has become `expires_ms`; 0:
-    /// none.
+    /// The later expiry that is being written to its Secret. It becomes `expires_ms` once that is
+    /// done. 0: none.
     pub renewal_ms: u64,
-    /// Certificate requests that were judged because of it, oldest first; of join lines for one
-    /// name.
+    /// For a join line with a name: the certificate requests made with it, oldest first.
     pub requests: Vec<JudgedRequest>,
 }
 

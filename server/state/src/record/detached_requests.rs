@@ -22,7 +22,7 @@ pub struct SeenRequest {
     pub claim: CsrClaim,
 }
 
-/// All that a custodian saw in one look.
+/// One list of pending requests from a custodian.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RequestsSeen {
@@ -33,11 +33,11 @@ pub struct RequestsSeen {
     pub passed_over: BTreeSet<String>,
     /// The Nodes it was asked about, and whether each is there and Ready.
     pub nodes: BTreeMap<NodeName, bool>,
-    /// There are more than could be told.
+    /// There are more than fit into one report.
     pub more: bool,
 }
 
-/// What a custodian is to say to the cluster of a request: decided in the log before.
+/// A committed decision on a request, which a custodian must submit to the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Verdict {
@@ -57,20 +57,20 @@ pub struct Verdict {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DetachedRequests {
-    /// Decided, and not yet said to the cluster.
+    /// Decided, and not yet submitted to the cluster.
     pub verdicts: Vec<Verdict>,
-    /// Pending, and nothing for Muster to decide: a person's, or nobody's business here. By uid.
+    /// The uids of pending requests that Muster does not decide: a person must, or they do not
+    /// concern Muster.
     pub passed_over: BTreeSet<String>,
     /// When a custodian looked last.
     pub looked_ms: u64,
-    /// It saw more than it could tell, and what it told was news: it looks again soon.
+    /// The last list was incomplete and had something new, so the next one follows soon.
     pub more: bool,
-    /// Nodes that have to be looked at before requests that are pending can be decided upon: it
-    /// looks again at once.
+    /// Nodes whose state is needed to decide on pending requests. The next list follows at once.
     pub nodes: BTreeSet<NodeName>,
 }
 
-/// How many events there were about certificate requests, of those that are bounded.
+/// A counter for the rate-limited events about certificate requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RequestsTold {

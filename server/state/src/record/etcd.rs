@@ -36,8 +36,7 @@ impl WatchedMember {
         !self.member.name.is_empty()
     }
 
-    /// What a join leaves behind that never came to its end: it holds nothing and counts for
-    /// nothing.
+    /// What an unfinished join leaves behind. It has no data and no vote.
     pub fn is_unstarted_learner(&self) -> bool {
         self.member.learner && !self.is_started()
     }
@@ -102,7 +101,7 @@ impl EtcdView {
         self.removals.iter().find(|removal| removal.member == id)
     }
 
-    /// What is known is what is.
+    /// Whether the member list is known and up to date.
     pub fn is_current(&self) -> bool {
         self.problem.is_none() && !self.members.is_empty()
     }

@@ -14,7 +14,7 @@ pub struct Event {
     pub at_ms: u64,
     /// An operator should look.
     pub warning: bool,
-    /// What it tells of.
+    /// The reason of the event.
     pub reason: Reason,
     /// A sentence.
     pub message: String,

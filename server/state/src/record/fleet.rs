@@ -35,22 +35,22 @@ pub struct Fleet {
     pub epochs: BTreeMap<u32, BTreeMap<u64, Bytes>>,
     /// The epoch under which new secrets are sealed.
     pub epoch: u32,
-    /// The authorities before these, while what they have issued still counts.
+    /// The previous CAs, while their certificates are still accepted.
     pub former: Option<FormerAuthorities>,
 }
 
-/// Authorities that others have followed, and that machines and operators may still know alone.
+/// The CAs before a rotation. Machines and operators may still know only these.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FormerAuthorities {
-    /// Since when there are others, milliseconds since 1970.
+    /// When they were replaced, in Unix milliseconds.
     pub since_ms: u64,
     /// DER of the root.
     pub root: Bytes,
     /// DER of the intermediates by role.
     pub intermediates: BTreeMap<String, Bytes>,
-    /// DER of what this root has certified of its successors, which servers show: the authority for
-    /// servers, and the key of the root.
+    /// DER of the cross-certificates that this root issued for the new server CA and for the new
+    /// root's key. Servers present them.
     pub crossing: Vec<Bytes>,
 }
 
@@ -65,7 +65,7 @@ pub struct Rollback {
 }
 
 impl State {
-    /// Machines whose certificate is of authorities that others have followed.
+    /// Machines whose certificate is from a CA that was replaced.
     pub fn nodes_behind(&self) -> impl Iterator<Item = &Node> {
         let former = self.fleet.as_ref().and_then(|fleet| fleet.former.as_ref()?.intermediates.get("node"));
         let issuer = |node: &Node| node.identity.certificate.as_ref().and_then(|issued| issued.chain.get(1).cloned());

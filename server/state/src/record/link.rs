@@ -11,7 +11,7 @@ pub enum LinkCondition {
     Connected,
     /// No address answers, or not in time.
     Unreachable,
-    /// What answers can't show a certificate of the cluster's authority.
+    /// The server does not present a certificate of the cluster's CA.
     Untrusted,
     /// The API server does not know who calls (401).
     Unauthorized,
@@ -21,7 +21,7 @@ pub enum LinkCondition {
     Throttled,
     /// It answers with errors of its own, or with what can't be read.
     Failing,
-    /// The key of the cluster's authority is not here: the leader can't certify itself.
+    /// Muster does not have the cluster's CA key, so the leader can't issue its own certificate.
     NoKey,
 }
 
@@ -33,7 +33,7 @@ pub struct LinkStatus {
     pub condition: LinkCondition,
     /// In a sentence.
     pub message: String,
-    /// Since when the word holds.
+    /// Since when the link has been in this condition.
     pub since_ms: u64,
     /// Whether everybody may read `kube-public/cluster-info`; `None` while that is not known.
     pub cluster_info_public: Option<bool>,
@@ -49,13 +49,13 @@ pub struct JudgedRequest {
     pub name: String,
     /// SHA-256 of the PKCS#10.
     pub digest: Digest,
-    /// The bootstrap token it came with; `None` for the certificate of a kubelet's server.
+    /// The bootstrap token it came with; `None` for a kubelet's serving certificate.
     pub token: Option<TokenId>,
     /// It was approved; otherwise denied, or still held.
     pub approved: bool,
     /// When it was judged last.
     pub at_ms: u64,
-    /// How far it is on its way through the strict mode.
+    /// Its stage in strict mode.
     pub hold: Hold,
 }
 

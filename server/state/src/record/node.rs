@@ -11,7 +11,7 @@ use crate::{
     failure::Rule,
 };
 
-/// What its placement rests on.
+/// On what grounds a machine was admitted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Assurance {
     /// An operator saw its fingerprint.
@@ -34,7 +34,7 @@ pub struct Placement {
     pub role: Role,
     /// Its Kubernetes node name.
     pub name: NodeName,
-    /// What this rests on.
+    /// On what grounds it was admitted.
     pub assurance: Assurance,
 }
 
@@ -48,7 +48,7 @@ pub enum Standing {
         suggested: Option<Suggestion>,
         /// Address it came from, for the bound of the queue.
         from: String,
-        /// What an approver must know: hardware of the same marks is here already.
+        /// A note for the approver: a node with the same hardware marks already exists.
         conflict: Option<String>,
     },
     /// It has a place: a cluster, a pool, a role and a name.
@@ -57,7 +57,7 @@ pub enum Standing {
     Denied(String),
 }
 
-/// Where a pending machine would go if approved without further words.
+/// Where a pending machine would go if it were approved without options.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Suggestion {
@@ -107,8 +107,7 @@ impl Identity {
         next.chain(&self.certificate).map(|issued| issued.not_after_ms).max().unwrap_or_default()
     }
 
-    /// The PKCS#10, DER, of one of the node's two keys that are good: the present one, and the
-    /// next.
+    /// The PKCS#10 (DER) for `key`, if that is the node's current or next key.
     pub fn request_of(&self, key: &Digest) -> Option<&Bytes> {
         let next = self.next.as_ref().filter(|next| next.key == *key).map(|next| &next.csr);
         if self.key == *key { Some(&self.csr) } else { next }
@@ -127,8 +126,8 @@ pub struct NextIdentity {
     pub certificate: Option<Certificate>,
 }
 
-/// Which starts of its agent attached last: one that another took the place of does not come back,
-/// unless two agents hold one key.
+/// The last two runs of the agent that attached. A run that was replaced never comes back, unless
+/// two agents hold one key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Instances {
@@ -143,7 +142,7 @@ pub struct Instances {
 }
 
 impl Instances {
-    /// Whether an agent said this before something that is known of it already.
+    /// Whether a hello with these values is older than one that was already recorded.
     pub fn are_past(&self, instance: u64, streams: u64) -> bool {
         let is_of_before = instance == self.before && self.before != 0;
         is_of_before || (instance == self.last && streams < self.streams)
@@ -154,7 +153,7 @@ impl Instances {
         self.last == 0
     }
 
-    /// Notes that one attached. Gives how often in a row one has come back by now.
+    /// Records that a run attached. Returns how often in a row a replaced run has come back.
     pub fn note(&mut self, instance: u64, streams: u64) -> u32 {
         if instance == 0 {
             return 0;
@@ -176,7 +175,7 @@ impl Instances {
 pub struct LastFailure {
     /// Step id.
     pub step: String,
-    /// Word of the closed list.
+    /// The cause, one of a fixed set of words.
     pub cause: String,
     /// kubeadm's last error, scrubbed.
     pub message: String,
@@ -250,7 +249,7 @@ pub struct Node {
     pub preflight_passed: bool,
     /// Boot id of its last hello.
     pub boot_id: String,
-    /// Which starts of its agent attached last.
+    /// The last two runs of its agent that attached.
     pub instances: Instances,
     /// Version of its agent.
     pub agent_version: String,
@@ -282,12 +281,11 @@ pub struct Node {
     pub missed_tasks: u32,
     /// The stream of its agent, as far as servers have told.
     pub attached: Option<Attachment>,
-    /// Since when its machine is asked whether it is still there; `None` once it has answered or is
-    /// taken for gone.
+    /// Since when its machine is being probed; `None` once it has answered or counts as gone.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub probed_ms: Option<u64>,
-    /// While it waits: nodes with its marks whose agents have answered meanwhile. It is none of
-    /// them.
+    /// While it waits: the nodes with its marks whose agents have answered meanwhile. So it is none
+    /// of them.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub other_than: BTreeSet<NodeId>,
     /// What the cluster's own API says of its Node, where there is a link.
@@ -342,7 +340,7 @@ impl Node {
 pub struct Attachment {
     /// The server.
     pub server: u64,
-    /// Its start, as it counts them: none of an earlier one's streams is left.
+    /// The server's start counter. No stream survives a restart.
     pub start: u64,
     /// Tells the streams of that start apart.
     pub stream: u64,
@@ -362,14 +360,13 @@ impl Node {
             && self.steps.iter().all(|step| step.state == JobState::Done || step.kind == JobKind::WaitReady)
     }
 
-    /// Nothing of its attempt goes on after a failure: the attempt is over, or rests at the step
-    /// that failed.
+    /// Whether its attempt has stopped: it is over, or stands at a failed step.
     pub fn has_stopped(&self) -> bool {
         self.steps.is_empty() || self.current_step().is_some_and(|step| step.state == JobState::Failed)
     }
 
-    /// Admitted, holding a key of this fleet, judged fit, nothing under way and nothing held
-    /// against it.
+    /// Whether it may start a join: admitted, with a proven key, past preflight, not locked, not
+    /// failed, and not joining.
     pub fn may_begin(&self) -> bool {
         self.placement().is_some()
             && self.is_proven()

@@ -54,17 +54,17 @@ impl Made {
     }
 }
 
-/// What the names of those begin with who are root on a voter's host.
+/// The name prefix of the operators that stand for root on a voter's host.
 pub const OF_HOSTS: &str = "server-";
 
-/// The operator that whoever is root on that voter's host is.
+/// The name of the operator that stands for root on that voter's host.
 #[must_use]
 pub fn operator_of_host(server: u64) -> String {
     format!("{OF_HOSTS}{server}")
 }
 
 impl State {
-    /// What an operator may do who shows this key; `None` if nothing, any more or yet.
+    /// The role of an operator with this key; `None` if the name or key is unknown or revoked.
     pub fn role_of_operator(&self, name: &str, key: &Digest) -> Option<OperatorRole> {
         let operator = self.operators.get(name).filter(|operator| operator.key == *key)?;
         operator.revoked_ms.is_none().then_some(operator.role)

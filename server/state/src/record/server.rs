@@ -8,8 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::Certificate;
 use crate::{Bytes, Digest, TokenId, version::Version};
 
-/// What a server is to be. What it is in the Raft group at the moment follows, by the leader's
-/// hand.
+/// A server's desired role. The leader changes the Raft membership to match it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum ServerStanding {
@@ -104,8 +103,8 @@ pub struct ServerRecord {
     /// Its certificate, once issued. Not secret: it is good only with the key that never left the
     /// server.
     pub certificate: Option<Certificate>,
-    /// Newest data key epoch it was ever given; 0: none. Kept when it is removed: that epoch has to
-    /// end then.
+    /// The newest data key epoch that it was ever given; 0: none. Kept after a removal, because
+    /// that epoch must then be replaced.
     pub knew_epoch: u32,
 }
 

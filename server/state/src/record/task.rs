@@ -29,7 +29,7 @@ pub enum Task {
     /// Look whether the cluster itself names this `HOST:PORT` as its endpoint. Fails if it names
     /// another.
     ConfirmEndpoint(String),
-    /// Give the cluster back the binding by which it approves the renewals of its kubelets itself.
+    /// Restore the binding by which the cluster approves its kubelets' renewals itself.
     RestoreRenewals,
     /// Change labels and taints of these Nodes.
     LabelNodes(Relabel),
@@ -51,8 +51,8 @@ impl Task {
         }
     }
 
-    /// Two tasks touch the same things: a deletion must not overtake an application of the same
-    /// token.
+    /// Whether two tasks touch the same things. For example, a token's deletion must not overtake
+    /// its creation.
     pub fn overlaps(&self, other: &Self) -> bool {
         self == other
             || matches!((self, other), (Self::LabelNodes(_), Self::LabelNodes(_)))
@@ -65,14 +65,15 @@ impl Task {
         if let Self::ApplyTokens(tokens) | Self::DeleteTokens(tokens) = self { tokens } else { &[] }
     }
 
-    /// It is about certificate requests: looking and answering go one after the other.
+    /// Whether it is about certificate requests. Listing and answering them never run at the same
+    /// time.
     #[must_use]
     pub fn is_of_requests(&self) -> bool {
         matches!(self, Self::ObserveRequests { .. } | Self::ConcludeRequests(_))
     }
 
-    /// A custodian that has left it alone for this long, milliseconds, may be off: another takes
-    /// over. A kubelet waits five minutes for its certificate.
+    /// After this many milliseconds the task's custodian may be off, and another takes over. A
+    /// kubelet waits five minutes for its certificate.
     #[must_use]
     pub fn patience_ms(&self) -> u64 {
         if self.is_of_requests() { limits::REQUESTS_PATIENCE_MS } else { limits::TASK_PATIENCE_MS }

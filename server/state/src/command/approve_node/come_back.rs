@@ -5,9 +5,10 @@ use crate::{
     state::Change,
 };
 
-/// The record from a backup that an approved machine goes on with: one of those it replaces, which
-/// was in the very place it is approved for, has not proved itself since, and is what the machine
-/// remembers to have been. Any other machine has not done what the record says, and joins anew.
+/// The record from a backup that an approved machine continues with. It must be among the nodes
+/// that the machine replaces, have the place that the machine is approved for, not have proved its
+/// key since the restore, and be the node that the machine remembers being. Any other machine has
+/// not done what the record says, so it joins anew.
 pub(super) fn former(state: &State, machine: &Node, replaced: &[NodeId], to: &Placement) -> Option<NodeId> {
     let is_former = |node: &&Node| {
         let was = node.placement();
@@ -20,18 +21,18 @@ pub(super) fn former(state: &State, machine: &Node, replaced: &[NodeId], to: &Pl
     found.next()
 }
 
-/// Joins a machine's new enrolment and its record from a backup: the keys and claims of the one,
-/// the id, what it has done and where it belongs of the other. It must not join again a cluster
-/// that it is a member of.
+/// Merges a machine's new enrolment with its record from a backup. Keys and claims come from the
+/// enrolment; id, progress and place come from the record. So the machine does not join again a
+/// cluster that it is a member of.
 pub(super) fn come_back(state: &mut State, new: &NodeId, old: &NodeId) {
     let Some(former) = state.take_node(old) else { return };
     go_on(state, new, former, "from the backup");
 }
 
-/// The same with the record of a node that was removed. Gives that node's id.
+/// Merges a machine's new enrolment with the record of a removed node. Returns that node's id.
 pub(super) fn undo_removal(state: &mut State, new: &NodeId, mut former: Node) -> NodeId {
     let (id, cluster) = (former.id.clone(), led_cluster(&former));
-    // Nobody has watched those keys since: other entries of the queue may have them.
+    // Since the removal, other machines in the queue may have enrolled with those keys.
     former.identity.previous.retain(|key| state.node_of_key(key).is_none());
     go_on(state, new, former, "from before its removal");
     cluster.iter().for_each(|cluster| state.refresh_cluster(cluster));
@@ -53,7 +54,8 @@ fn go_on(state: &mut State, new: &NodeId, former: Node, whence: &str) {
     };
     node.withdraw_jobs(|_| true, "its node was removed", state.now_ms);
     state.put_node(node);
-    // Its conversation ends, and it comes again by itself: its key is known as the former node's.
+    // This ends its enrolment stream. The agent reconnects, and its key then maps to the former
+    // node.
     state.changes.push(Change::Node(new.clone()));
     state.node_event(
         false,
@@ -63,7 +65,8 @@ fn go_on(state: &mut State, new: &NodeId, former: Node, whence: &str) {
     );
 }
 
-/// Keys that it must not show again. Its present one may be the very key that the backup knew.
+/// The old keys that the machine must not use again. Its current key is excluded: it may be the one
+/// in the backup.
 fn previous(enrolled: &Identity, former: &Identity) -> Vec<crate::Digest> {
     let old = former.previous.iter().filter(|key| **key != enrolled.key).copied();
     let mut keys: Vec<_> = old.collect();

@@ -14,8 +14,8 @@ use crate::{
 };
 
 impl Enrol {
-    /// Where the machine may go, and the token this costs. Changes nothing, so that a refusal
-    /// leaves no trace.
+    /// Decides where the machine may go, and which token is redeemed. Changes nothing, so that a
+    /// refusal leaves no trace.
     pub(super) fn decide(&self, state: &State, context: Context, known: Option<&Node>) -> Result<Decision, Refusal> {
         let id = known.map_or(&self.candidate, |node| &node.id);
         let Some((token, key_sha256)) = &self.token else {
@@ -26,13 +26,14 @@ impl Enrol {
         };
         let has_used = record.used_by.contains(id);
         if has_used && known.is_some() {
-            // Its own token once more: a lost answer, not a second use.
+            // The machine has used this token before: it lost the answer, so this is not a second
+            // use.
             return Ok(Decision { standing: self.without_token(state, known), redeems: None, replaces: None });
         }
         check_token(record, context.now_ms)?;
         if has_used {
-            // The id of a machine that was removed: given again, nobody could tell the two uses
-            // apart.
+            // The id belongs to a removed machine that used this token. If it were reused, the two
+            // uses could not be told apart.
             return Err(Refusal::Exists { kind: "node".into(), name: id.to_string() });
         }
         let redeems = Some(token.clone());
@@ -56,8 +57,7 @@ impl Enrol {
         let pool = check_fit(&self.facts, spec, token)?;
         let (cluster, name) = (token.cluster.clone(), token.node_name.clone());
         let suggestion = Suggestion { cluster: cluster.clone(), pool: pool.name.clone(), name };
-        // Same hardware under new keys is a planned re-join, or a clone: nothing moves before an
-        // operator looks.
+        // The same hardware with new keys is a planned re-join or a clone. An operator must decide.
         if !state.twins(&self.facts).is_empty() || own_node(state, token, &self.facts).is_some() {
             let home = home(state, &self.facts).filter(|home| {
                 let is_its_name = suggestion.name.is_none() || suggestion.name == home.name;
@@ -65,8 +65,8 @@ impl Enrol {
             });
             return Ok(self.pending(state, Some(home.unwrap_or(suggestion))));
         }
-        // Only a word of an operator that came after it, for this machine alone, counts more than
-        // its removal.
+        // A removed machine is admitted only by a token for one node that was created after the
+        // removal.
         let removed = state.removed_like(&self.key, &self.facts);
         if removed.is_some_and(|removed| token.node_name.is_none() || token.created_ms <= removed.removed_ms) {
             return Ok(self.pending(state, Some(suggestion)));
@@ -107,7 +107,7 @@ impl Enrol {
         Standing::Pending { suggested, from: self.from.clone(), conflict: conflict.or(named) }
     }
 
-    /// What an approver must know of a machine that seems to be one from the backup.
+    /// The note for an approver about a machine that seems to be a node from the backup.
     fn words_on_return(&self, record: &Node, what: &str) -> String {
         let key = if record.identity.previous.contains(&self.key) { "this very key" } else { "another key" };
         let (says, goes_on) = if self.facts.was_node == record.id.as_str() {
@@ -122,10 +122,12 @@ impl Enrol {
     }
 }
 
-/// The node that a machine is again, and its place: it has lost its keys, and has kept the token
-/// that let it in as that node. Where the token comes by a way that others can't read, that is as
-/// good as a key. An agent that only changes servers is back within [`limits::NODE_AWAY_MS`], so
-/// that a copy of its machine can't take its place meanwhile.
+/// The node that a machine is again, and its place, if the machine has lost its keys but kept the
+/// token that admitted it as that node. A token that is delivered by a private channel is as good
+/// as a key.
+///
+/// The node must have been away for [`limits::NODE_AWAY_MS`]. An agent that only changes servers is
+/// back sooner, so a copy of its machine can't take its place meanwhile.
 pub(super) fn returns(
     state: &State,
     token: &EnrolmentToken,
@@ -144,15 +146,15 @@ pub(super) fn returns(
     Ok(Some((former.id.clone(), place.clone())))
 }
 
-/// The node that this token was made for and has let in, if the hardware may be that node's.
+/// The node that this token was made for and has admitted, if the hardware could be that node's.
 fn own_node<'a>(state: &'a State, token: &EnrolmentToken, facts: &Facts) -> Option<&'a Node> {
     let node = state.node_named(&token.cluster, token.node_name.as_ref()?)?;
     (node.enrolment_token.as_ref() == Some(&token.id) && crate::twins::are_alike(&node.facts, facts)).then_some(node)
 }
 
 impl State {
-    /// Why the token does not let a machine in that says it has shown one in vain, as a sentence.
-    /// For operators only: a stranger must not learn which tokens there are.
+    /// Why the token that a machine reports as refused does not admit it, as a sentence. For
+    /// operators only: a stranger must not learn which tokens exist.
     pub fn why_token_was_refused(&self, facts: &Facts) -> Option<String> {
         let id = match facts.refused_token.as_str() {
             "" => return None,
@@ -177,7 +179,7 @@ impl State {
     }
 }
 
-/// The token is for a machine like this one; gives the pool it is for.
+/// Checks that the token is meant for a machine like this one. Returns its pool.
 fn check_fit<'a>(facts: &Facts, spec: &'a ClusterSpec, token: &EnrolmentToken) -> Result<&'a Pool, Refusal> {
     let mismatch = |problem: String| Err(Refusal::TokenMismatch { token: token.id.clone(), problem });
     let Some(pool) = spec.pool(&token.pool) else {
@@ -216,21 +218,22 @@ fn check_token(token: &EnrolmentToken, now_ms: u64) -> Result<(), Refusal> {
     }
 }
 
-/// The token that decides: the one in the log's own state.
+/// The token that decides: the one in the replicated state.
 #[cfg(not(feature = "planted-bug-split-redemption"))]
 fn as_decided(token: &EnrolmentToken) -> &EnrolmentToken {
     token
 }
 
-/// A planted bug, to show that the tests would see it: the token as the proposer read it before,
-/// when nobody had used it yet. That is redemption split into a read and a write.
+/// A planted bug, to show that the tests would catch it: the token as the proposer read it earlier,
+/// still unused. This splits redemption into a read and a write.
 #[cfg(feature = "planted-bug-split-redemption")]
 fn as_decided(token: &EnrolmentToken) -> EnrolmentToken {
     EnrolmentToken { used_by: Vec::new(), ..token.clone() }
 }
 
-/// Where a machine without a token may go: where its hardware was, unless the cluster file has
-/// another place for it by now. What a backup knows comes first: it is to go on as that.
+/// The suggested place for a machine without a token: where its hardware was, unless the cluster
+/// file now names another place. A record from a backup comes first, because the machine should
+/// continue as that node.
 pub(super) fn destination(state: &State, facts: &Facts) -> Option<Suggestion> {
     let (home, listed) = (home(state, facts), suggest(state, facts));
     let comes_back = state.twins(facts).iter().any(|(_, other)| !other.is_proven());
@@ -252,7 +255,7 @@ fn home(state: &State, facts: &Facts) -> Option<Suggestion> {
     Some(Suggestion { cluster: place.cluster.clone(), pool: place.pool.clone(), name: Some(place.name.clone()) })
 }
 
-/// The record that these claims select, for the approver's convenience. Grants nothing.
+/// The place that these claims select, as a suggestion for the approver. It grants nothing.
 fn suggest(state: &State, facts: &Facts) -> Option<Suggestion> {
     let fits = |selector: &crate::facts::Selector| !selector.is_empty() && facts.fit(selector);
     state.clusters.values().find_map(|cluster| {
@@ -264,8 +267,9 @@ fn suggest(state: &State, facts: &Facts) -> Option<Suggestion> {
     })
 }
 
-/// A worker's name under a pool token: the operator's for this hardware, else one made from pool
-/// and id. The claimed host name is not used: a name must never come from a claim.
+/// A worker's name under a pool token: the one that the operator listed for this hardware, or else
+/// one made from pool and id. The claimed host name is not used: a name must never come from a
+/// claim.
 fn free_name(state: &State, token: &EnrolmentToken, pool: &Pool, facts: &Facts, id: &NodeId) -> NodeName {
     let is_free = |name: &NodeName| state.node_named(&token.cluster, name).is_none();
     let mut listed = pool.nodes.iter().filter(|node| !node.selector.is_empty() && facts.fit(&node.selector));

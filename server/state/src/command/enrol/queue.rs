@@ -4,7 +4,7 @@ use crate::{
     record::{Node, Standing, Suggestion},
 };
 
-/// There is room for one more machine from that address that waits for an operator.
+/// Checks that the approval queue has room for one more machine from that address.
 pub(super) fn check(state: &State, from: &str) -> Result<(), Refusal> {
     let (all, same) = state.index.queued(from);
     if all >= limits::PENDING_MAX {
@@ -20,7 +20,7 @@ pub(super) fn check(state: &State, from: &str) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// After a change of a cluster file: each machine that waits goes where the files send it now.
+/// Updates the suggested place of each waiting machine after a cluster file has changed.
 pub(in crate::command) fn correct(state: &mut State) {
     let corrected = state.nodes.values().filter_map(|node| {
         let Standing::Pending { suggested, from, conflict } = &node.standing else { return None };
@@ -32,14 +32,14 @@ pub(in crate::command) fn correct(state: &mut State) {
     });
     let corrected: Vec<(NodeId, Standing)> = corrected.collect();
     for (id, standing) in corrected {
-        // It was there a moment ago.
+        // Cannot fail: the node was just found.
         let _changed = state.change_node(&id, |node| node.standing = standing);
         state.touch(&id);
     }
 }
 
-/// Where a machine's token sends it, as long as there is such a pool: an operator's own word counts
-/// more than a selector.
+/// The place that the machine's token suggested, if that pool still exists. A token is an
+/// operator's explicit choice, so it wins over a selector.
 pub(super) fn by_token(state: &State, node: &Node, suggested: Option<&Suggestion>) -> Option<Suggestion> {
     let _token = node.enrolment_token.as_ref()?;
     suggested.filter(|to| state.clusters.get(&to.cluster).is_some_and(|it| it.spec.pool(&to.pool).is_some())).cloned()

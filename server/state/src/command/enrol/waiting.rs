@@ -1,5 +1,5 @@
-//! Machines that came back with a token of their own before their old stream was missed: they wait
-//! as two machines would, and are let in once it is clear that the node is not there.
+//! Machines that came back with their own token before their old stream was noticed as lost. They
+//! wait like a second machine, and are admitted once it is clear that the old node is gone.
 
 use super::{admission::returns, take_place};
 use crate::{
@@ -8,17 +8,18 @@ use crate::{
     record::{Node, Placement, Standing},
 };
 
-/// Some machine may be let in by now.
+/// Whether any waiting machine can be admitted now.
 pub(in crate::command) fn is_due(state: &State, now_ms: u64) -> bool {
     state.nodes.values().any(|machine| is_again(state, machine, now_ms).is_some())
 }
 
-/// Lets them in, in the place of the nodes that they were.
+/// Admits them, each in place of the node that it was.
 pub(in crate::command) fn let_back(state: &mut State, now_ms: u64) {
     let waiting: Vec<NodeId> =
         state.nodes.values().filter(|machine| waits(machine)).map(|machine| machine.id.clone()).collect();
     for id in waiting {
-        // Looked at one by one: whoever was let in before may have taken the place.
+        // Checked one by one, because a machine admitted earlier in this loop may have taken the
+        // place.
         let Some((former, placement)) = state.nodes.get(&id).and_then(|machine| is_again(state, machine, now_ms))
         else {
             continue;

@@ -4,7 +4,7 @@ use crate::{
     Digest, NodeId, Reason, Refusal, State, command::lock_node::lock_as_copied, record::Identity, state::Change,
 };
 
-/// Keys of earlier generations that are remembered, to notice a copy.
+/// How many keys of earlier generations are remembered, to detect a copied key.
 pub(in crate::command) const PREVIOUS_KEPT: usize = 8;
 
 /// That key of the node was used.
@@ -20,8 +20,8 @@ pub(in crate::command) fn confirm(state: &mut State, id: &NodeId, key: &Digest) 
         return Err(Refusal::WrongPhase { phase: node.phase, problem: "it has not been admitted".into() });
     }
     if node.identity.previous.contains(key) {
-        // The holder of a newer key has been seen: whoever shows the old one is a copy, or a disk
-        // put back.
+        // A newer key has been used already. So this old one comes from a copy, or from a disk that
+        // was restored.
         let reason = "a key of an earlier generation was used again: the key was copied, or the disk was put back; then remove the node and approve \
                       its machine anew";
         lock_as_copied(state, id, reason);
@@ -39,12 +39,12 @@ pub(in crate::command) fn confirm(state: &mut State, id: &NodeId, key: &Digest) 
     Ok(())
 }
 
-/// The next key takes the place of the present one. Gives the new generation.
+/// Makes the next key the current one. Returns the new generation.
 fn succeed(identity: &mut Identity) -> u64 {
     if let Some(next) = identity.next.take() {
         let old = std::mem::replace(&mut identity.key, next.key);
         identity.previous.push(old);
-        // That is five days. Whoever comes with an older key is nobody that the fleet knows, and
+        // The kept keys cover five days. A machine with an older key is unknown to the fleet, and
         // waits for an operator.
         if identity.previous.len() > PREVIOUS_KEPT {
             identity.previous.remove(0);

@@ -8,12 +8,12 @@ use crate::{
     record::Instances,
 };
 
-/// So often one agent may take its place back from another before that is no chance: a hello that
-/// was carried out late looks like the first time.
+/// After an agent has taken its place back from another this often, it is no coincidence. Once is
+/// not enough: a hello that was applied late looks the same.
 const RETURNS_MAX: u32 = 2;
 
-/// Refuses the key on other hardware while the machine that it belongs to is attached. That one
-/// goes on, and the other enrols as a machine of its own.
+/// Refuses the key on other hardware while its own machine is attached. That machine continues, and
+/// the other enrols as a new machine.
 pub(super) fn check_hardware(state: &State, id: &NodeId, facts: &Facts, instance: u64) -> Result<(), Refusal> {
     let node = state.node(id)?;
     let is_attached = node.attached.is_some() && node.instances.last != instance;
@@ -23,8 +23,8 @@ pub(super) fn check_hardware(state: &State, id: &NodeId, facts: &Facts, instance
     }
 }
 
-/// Locks the node if its key is on other hardware and nobody can tell which machine is the right
-/// one, or if two agents take its place from each other.
+/// Locks the node if its key is used on other hardware and the right machine can't be told, or if
+/// two agents keep displacing each other.
 pub(super) fn notice(
     state: &mut State,
     id: &NodeId,
@@ -50,7 +50,7 @@ pub(super) fn notice(
     let returns = node.instances.note(instance, streams);
     let hosts = format!("on hosts {:?} and {:?}", claim::word(&node.facts.hostname), claim::word(&facts.hostname));
     if returns >= RETURNS_MAX {
-        // Whoever comes first after an unlock is not taken for one that returns.
+        // Reset, so that the first agent after an unlock does not count as returning.
         node.instances = Instances::default();
         let reason = format!(
             "two agents use its key at the same time, {hosts}: end one of them, or run `muster-agent reset` where the disk is a copy"

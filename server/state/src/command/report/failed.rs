@@ -18,8 +18,8 @@ pub(super) struct Failure<'a> {
     pub(super) clean: bool,
 }
 
-/// A step failed: notes it with what follows, and ends the attempt unless the machine has joined
-/// already.
+/// Records a failed step with its retry rule, and ends the attempt unless the machine has already
+/// joined.
 pub(super) fn apply(state: &mut State, at: &At<'_>, failure: Failure<'_>) {
     let Some(node) = state.nodes.get_mut(at.node) else { return };
     node.failures = node.failures.saturating_add(1);
@@ -52,8 +52,9 @@ pub(super) fn apply(state: &mut State, at: &At<'_>, failure: Failure<'_>) {
     state.refresh_cluster(&cluster);
 }
 
-/// What the cluster file is to blame for fails every machine of a pool alike: it is told once, and
-/// stands in each one's record.
+/// Whether another node of the pool has the same configuration failure. An error in the cluster
+/// file fails every machine of a pool alike, so it causes one event; each node's record still has
+/// it.
 fn is_said_of_pool(state: &State, id: &NodeId) -> bool {
     let told = |node: &Node| {
         let failure =
@@ -65,8 +66,8 @@ fn is_said_of_pool(state: &State, id: &NodeId) -> bool {
     state.nodes.values().any(|node| node.id != *id && told(node).as_ref() == Some(&own))
 }
 
-/// Its request was the only one that came with its token, and it has not joined: perhaps it was not
-/// its own, and that of its kubelet came too late.
+/// A warning if the join failed although the token's only request was approved. That request may
+/// have been somebody else's, and the kubelet's own came too late.
 fn doubtful(node: &Node) -> Option<String> {
     let token = node.bootstrap_token.as_ref()?;
     let is_it =
@@ -80,8 +81,8 @@ fn doubtful(node: &Node) -> Option<String> {
 }
 
 fn noted(at: &At<'_>, failure: &Failure<'_>, count: u32) -> LastFailure {
-    // What comes after the join is tried again as it is: a member must never be reset for it. And a
-    // Node that is not Ready is waited for without end.
+    // A step after the join is retried without a reset: a member must never be reset for it.
+    // Waiting for a Ready Node has no limit on attempts.
     let rule = if count >= limits::ATTEMPTS_MAX && at.kind != JobKind::WaitReady {
         Rule::StopAndAsk
     } else if at.kind.follows_join() {
@@ -109,7 +110,8 @@ fn forget_attempt(node: &mut Node) {
     node.preflight_judged = 0;
 }
 
-/// A reported reset is what lets init move on; without it only an operator does.
+/// Frees the init permit after a reported reset. Without such a report, only an operator can free
+/// it.
 fn free_init_permit(state: &mut State, cluster: &ClusterId, at: &At<'_>) {
     let record = state.clusters.get_mut(cluster).filter(|record| !record.initialised);
     let permit = record.and_then(|record| record.permits.get_mut(&PermitKind::Init));

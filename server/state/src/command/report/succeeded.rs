@@ -36,26 +36,26 @@ fn others_go_on(state: &mut State, at: &At<'_>, place: &Placement, members: &[Et
 fn initialised(state: &mut State, cluster: &ClusterId, now_ms: u64) {
     let Some(record) = state.clusters.get_mut(cluster) else { return };
     record.initialised = true;
-    // Through a link the leader uploads `kubeadm-certs` itself, and only while somebody needs it.
+    // In a linked cluster the leader uploads `kubeadm-certs` itself, and only while it is needed.
     if record.secrets_by_custodian() {
         record.certificates_uploaded_ms = now_ms;
     }
     let closed = record.spec.has_closed_cluster_info();
     let first = record.first_token.clone().and_then(|id| state.bootstrap_tokens.get_mut(&id));
     if let Some(token) = first.filter(|token| token.expires_ms == 0) {
-        // `kubeadm init` has made it, even if it was revoked meanwhile: then its deletion follows.
+        // `kubeadm init` has created the token even if it was revoked meanwhile. In that case its
+        // deletion follows.
         token.expires_ms = now_ms.saturating_add(token.ttl_ms);
         if token.state == BootstrapTokenState::Minted {
-            // Nobody could discover the cluster with it.
+            // With a closed `cluster-info`, nobody could use it for discovery.
             token.state = if closed { BootstrapTokenState::Ending } else { BootstrapTokenState::Present };
         }
     }
     state.event(false, Reason::ClusterInitialised, "the first control plane is up".into(), Some(cluster.clone()), None);
 }
 
-/// Frees the permit on evidence that the holder votes; otherwise asks for evidence, which must be
-/// younger than this. `abandoned`: the machine was reset, so what is left of it in etcd is of no
-/// use to anybody.
+/// Frees the permit if there is evidence that its holder is an etcd voter. Otherwise asks for fresh
+/// evidence. `abandoned` means that the machine was reset, so whatever it left in etcd is useless.
 pub(super) fn settle_etcd_permit(state: &mut State, cluster: &ClusterId, id: &NodeId, voter: bool, abandoned: bool) {
     let Some(record) = state.clusters.get_mut(cluster) else { return };
     let is_elsewhere = record.spec.has_external_etcd();

@@ -12,7 +12,8 @@ pub(super) fn apply(state: &mut State, job: &Job, task: &Task, outcome: JobOutco
     let Some(cluster) = node.placement().map(|place| place.cluster.clone()) else { return };
     let is_done = job.state == JobState::Done;
     node.missed_tasks = if is_done { 0 } else { node.missed_tasks.saturating_add(1) };
-    // Looks are many, and their traces are on nodes and tokens.
+    // These tasks are frequent, so they are not kept. Their results are recorded on nodes and
+    // tokens.
     if is_done && task.is_of_requests() {
         node.jobs.retain(|other| other.id != job.id);
     }
@@ -21,7 +22,8 @@ pub(super) fn apply(state: &mut State, job: &Job, task: &Task, outcome: JobOutco
     } else if is_done {
         carry_out(state, &cluster, task, &job.evidence.members, context);
     } else {
-        // What the cluster does not take must not hold up all others: the next look decides anew.
+        // A decision that the cluster refuses must not hold up the others. The next listing decides
+        // again.
         if let Task::ConcludeRequests(verdicts) = task {
             state.conclude_seen(&cluster, verdicts);
         }
@@ -35,7 +37,7 @@ pub(super) fn apply(state: &mut State, job: &Job, task: &Task, outcome: JobOutco
 fn carry_out(state: &mut State, cluster: &ClusterId, task: &Task, members: &[EtcdMember], context: Context) {
     match task {
         Task::ApplyTokens(tokens) => {
-            // One that was ended meanwhile stays ended: a deletion follows.
+            // A token that was revoked meanwhile stays revoked; its deletion follows.
             move_tokens(state, tokens, BootstrapTokenState::Minted, BootstrapTokenState::Present);
             for id in tokens {
                 state.bootstrap_tokens.get_mut(id).into_iter().for_each(BootstrapToken::end_renewal);
@@ -55,7 +57,8 @@ fn carry_out(state: &mut State, cluster: &ClusterId, task: &Task, members: &[Etc
         Task::ListEtcdMembers(about) => judge_members(state, cluster, about, members),
         Task::ConcludeRequests(said) => state.conclude_seen(cluster, said),
         Task::LabelNodes(relabel) => state.note_relabelled(cluster, relabel),
-        // Done with a list, which has been taken; or whoever asked looks at the task.
+        // Nothing to do: the list of requests is handled by the caller, and whoever asked for the
+        // others reads the task.
         Task::ObserveRequests { .. } | Task::ConfirmEndpoint(_) | Task::RestoreRenewals => {}
     }
 }
