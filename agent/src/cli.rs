@@ -1,4 +1,4 @@
-//! The command line. Everything that it decides is in [`sources`]; the rest prints.
+//! The command line. All decisions are in [`sources`]; the rest only prints.
 
 mod commands;
 mod console;
@@ -192,7 +192,7 @@ pub fn main() -> ExitCode {
         Err(error) => return end(1, &format!("cannot start: {error}")),
     };
     let code = runtime.block_on(Box::pin(dispatch(cli.command)));
-    // A blocked read of standard input must not hold the process.
+    // A blocked read of standard input must not keep the process from exiting.
     runtime.shutdown_timeout(Duration::from_secs(1));
     code
 }
@@ -230,20 +230,19 @@ fn set_up_log(verbose: u8, format: LogFormat) {
     let log = tracing_subscriber::fmt()
         .with_writer(std::io::stderr)
         .with_target(false)
-        // In a journal or a file, colours would only be in the way of whoever searches it.
+        // In a journal or a file, colour codes would only hinder searching.
         .with_ansi(std::io::stderr().is_terminal())
-        // It would say on standard error that standard error is gone, and panic.
+        // Otherwise it would report a closed standard error on standard error, and panic.
         .log_internal_errors(false)
         .with_env_filter(filter.unwrap_or_else(|| EnvFilter::new(default)));
-    // An error means that there is a log already.
+    // An error means that a logger is already installed.
     drop(match format {
         LogFormat::Text => log.try_init(),
         LogFormat::Json => log.json().flatten_event(true).try_init(),
     });
 }
 
-/// Writes to standard output. Whoever reads it may have seen enough and gone, which is no failure
-/// of ours.
+/// Writes to standard output. A closed pipe is not an error: the reader may have seen enough.
 fn print(text: &str) {
     let _gone = std::io::stdout().write_all(text.as_bytes());
 }

@@ -1,6 +1,5 @@
-//! gRPC channels over rustls. TLS is made here and handed to tonic as a ready stream, so that
-//! verification is the one of `muster-trust` (the pin as the only anchor) and nothing of tonic's
-//! own.
+//! gRPC channels over rustls. The TLS connection is made here and handed to tonic, so that only
+//! `muster-trust` verifies the server, with the pin as the only trust anchor.
 
 use std::io;
 use std::sync::Arc;
@@ -18,15 +17,15 @@ use tonic::transport::{Channel, Endpoint};
 
 use crate::url::ServerUrl;
 
-/// TCP and TLS together: a server that is up answers within milliseconds, one behind a bad link
-/// within seconds.
+/// The timeout for TCP connect and TLS handshake together. A running server answers within
+/// milliseconds, or within seconds over a bad link.
 const CONNECT_LIMIT: Duration = Duration::from_secs(10);
 
-/// An idle stream is asked for a sign of life this often; a dead server or a lost route is noticed
-/// within this and [`KEEP_ALIVE_LIMIT`].
+/// The interval of HTTP/2 keep-alive pings. A dead server or a lost route is noticed within this
+/// plus [`KEEP_ALIVE_LIMIT`].
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
 
-/// How long the sign of life may take.
+/// How long the answer to a ping may take.
 const KEEP_ALIVE_LIMIT: Duration = Duration::from_secs(10);
 
 /// Why no channel could be opened.
@@ -51,8 +50,8 @@ pub enum ConnectError {
 }
 
 impl ConnectError {
-    /// The day that this machine's clock shows, if the server is of the fleet and its certificate
-    /// is not valid then.
+    /// This machine's date, if the server belongs to the fleet but its certificate is not valid on
+    /// that date.
     pub(crate) fn day_of_clock(&self) -> Option<String> {
         match self {
             Self::Io { source, .. } => VerifyError::find(source)?.day_of_clock(),
@@ -66,11 +65,11 @@ impl ConnectError {
 /// # Errors
 /// [`ConnectError`].
 pub async fn connect_server(url: &ServerUrl, config: Arc<ClientConfig>) -> Result<Channel, ConnectError> {
-    // Boxed, for it is large and many hold one.
+    // Boxed, because the future is large and many callers hold one.
     Box::pin(connect_and_identify(url, config)).await.map(|(channel, _)| channel)
 }
 
-/// The same, and the certificates that the server has shown.
+/// Connects to a Muster server and also returns the certificates that it presented.
 ///
 /// # Errors
 /// [`ConnectError`].
@@ -78,8 +77,7 @@ pub(crate) async fn connect_and_identify(
     url: &ServerUrl,
     config: Arc<ClientConfig>,
 ) -> Result<(Channel, Vec<CertificateDer<'static>>), ConnectError> {
-    // The name that was dialled proves nothing and is checked by nobody: a server is who its SPIFFE
-    // id says.
+    // The host name is not verified: a server is identified by its SPIFFE id.
     let name = ServerName::try_from(url.host().to_owned())
         .unwrap_or_else(|_| ServerName::from(std::net::IpAddr::from([0, 0, 0, 0])));
     let address = url.authority();

@@ -1,9 +1,9 @@
-//! The one clock of the agent. It decides nothing about a cluster: servers stamp, machines only say
-//! what they read.
+//! The agent's only clock. It decides nothing about a cluster: servers set the timestamps, and
+//! machines only report their time.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Milliseconds since the Unix epoch; 0 on a machine whose clock stands before it.
+/// Milliseconds since the Unix epoch; 0 if the machine's clock is before the epoch.
 #[expect(clippy::disallowed_methods, reason = "this is the named clock of the agent")]
 pub fn unix_ms() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();

@@ -7,7 +7,7 @@ use crate::identity::KeyError;
 use crate::journal::JournalError;
 use crate::state_lock::StateLockError;
 
-/// A good end.
+/// How an agent ends without an error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
     /// The server has recorded that the node is Ready.
@@ -19,7 +19,7 @@ pub enum Outcome {
     Stopped,
 }
 
-/// A bad end.
+/// Why an agent failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// Keys or certificate.
@@ -42,10 +42,10 @@ pub enum Error {
         /// The last error.
         last: String,
     },
-    /// The fleet wants nothing of this machine.
+    /// The fleet refused this machine.
     #[error("the fleet refused this machine ({reason}): {message}")]
     Refused {
-        /// A closed word.
+        /// The reason, one of a fixed set of words.
         reason: String,
         /// The server's sentence: why, and what an operator can do.
         message: String,
@@ -69,7 +69,7 @@ impl Error {
     }
 }
 
-/// Metadata of a refusal in which a server says why, in a closed word.
+/// The gRPC metadata key for the reason of a refusal, one of a fixed set of words.
 const REASON: &str = "muster-reason";
 
 /// Why an attempt to reach a server failed.
@@ -84,14 +84,14 @@ pub(crate) enum LinkError {
     /// The server ended the conversation.
     #[error("the server closed the stream")]
     Closed,
-    /// The fleet wants nothing of this machine for now.
+    /// The fleet refuses this machine for now.
     #[error("the fleet refuses this machine ({reason}): {message}")]
     Refused {
-        /// A closed word.
+        /// The reason, one of a fixed set of words.
         reason: String,
         /// The server's sentence: why, and what an operator can do.
         message: String,
-        /// It has nothing to do with this machine, and passes by itself.
+        /// The refusal is temporary and has nothing to do with this machine.
         passes: bool,
     },
     /// The fleet does not know this machine as the node that it was.
@@ -102,7 +102,7 @@ pub(crate) enum LinkError {
     Protocol(String),
 }
 
-/// What a fleet refuses for a reason, it says in a sentence that stands alone.
+/// The text of a status. A refusal with a reason has a complete sentence, so it needs no code.
 fn in_words(status: &tonic::Status) -> String {
     match status.metadata().get(REASON) {
         Some(_) => status.message().to_owned(),
@@ -111,7 +111,7 @@ fn in_words(status: &tonic::Status) -> String {
 }
 
 impl LinkError {
-    /// Whether somebody is there, and the certificates of the two ends do not fit any more.
+    /// Whether a server was reached, but one end did not accept the other's certificate.
     pub(crate) fn is_rejection(&self) -> bool {
         let said = |code| matches!(code, tonic::Code::Unauthenticated | tonic::Code::PermissionDenied);
         match self {
@@ -121,16 +121,16 @@ impl LinkError {
         }
     }
 
-    /// Whether the server refused for this reason, a closed word.
+    /// Whether the server refused with this reason.
     pub(crate) fn is_for(&self, reason: &str) -> bool {
         let LinkError::Status(status) = self else { return false };
         status.metadata().get(REASON).is_some_and(|word| word.as_bytes() == reason.as_bytes())
     }
 }
 
-/// Whether TLS failed by a certificate. In TLS 1.3 a client has finished its handshake before the
-/// server looks at its certificate, so the refusal may come with any later read and lies somewhere
-/// down the chain of causes, of which HTTP/2 keeps only the text.
+/// Whether TLS failed because of a certificate. In TLS 1.3 the client finishes its handshake before
+/// the server checks the client certificate, so the refusal may come with any later read. It is
+/// then somewhere in the chain of causes, and HTTP/2 keeps only its text.
 fn is_refused_tls(error: &(dyn std::error::Error + 'static)) -> bool {
     let mut next = Some(error);
     while let Some(error) = next {

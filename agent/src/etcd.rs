@@ -20,13 +20,13 @@ const CA: &str = "/etc/kubernetes/pki/etcd/ca.crt";
 const CERTIFICATE: &str = "/etc/kubernetes/pki/etcd/healthcheck-client.crt";
 const KEY: &str = "/etc/kubernetes/pki/etcd/healthcheck-client.key";
 
-/// An etcd on the same machine answers in milliseconds, or is electing.
+/// A local etcd answers in milliseconds, unless it is holding an election.
 const LIMIT: Duration = Duration::from_secs(5);
 
-/// Why the own etcd could not be asked.
+/// Why the local etcd could not be queried.
 #[derive(Debug, thiserror::Error)]
 pub enum EtcdError {
-    /// Its certificates are not on the machine: it is no control plane with an etcd of its own.
+    /// Its certificates are missing: this machine is not a control plane with a local etcd.
     #[error("cannot read {path}: {source}")]
     Files {
         /// The certificate or key file of etcd.

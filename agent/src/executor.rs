@@ -1,4 +1,4 @@
-//! Who does the steps: stock kubeadm on a machine, or a rehearsal of it.
+//! Runs the steps: with stock kubeadm on a machine, or as a rehearsal.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -15,7 +15,8 @@ use crate::preflight::{Preflight, Standing};
 use crate::rehearsal::Rehearsal;
 use crate::report::{Ended, Progress};
 
-/// News that wait for the session. Lines beyond are dropped, ends never.
+/// The capacity of the queue to the session. When it is full, output lines are dropped, but results
+/// never are.
 pub const NEWS_WAITING: usize = 1024;
 
 /// One call, with all that it needs.
@@ -29,13 +30,13 @@ pub struct Job {
     pub mode: Mode,
     /// Frozen name of the node.
     pub node_name: String,
-    /// Opened.
+    /// The decrypted payload.
     pub payload: Payload,
     /// For calls about certificate requests.
     pub requests: RequestsTask,
     /// What the kind needs that is no secret, such as an operator's argument; may be empty.
     pub argument: String,
-    /// Where this attempt's kubeadm configuration was laid down before, if it was.
+    /// The path of this attempt's kubeadm configuration, if an earlier step wrote it.
     pub config_path: Option<String>,
     /// From the step; `None`: the default of the kind.
     pub limit: Option<Duration>,
@@ -45,22 +46,22 @@ pub struct Job {
     pub stop: CancellationToken,
 }
 
-/// What a call tells while it runs and when it has ended.
+/// What a call reports while it runs and when it has ended.
 #[derive(Debug)]
 pub enum News {
-    /// The call reached another phase, so many milliseconds after it began.
+    /// The call reached another phase, this many milliseconds after it began.
     Progress(Key, Progress, u64),
     /// It printed a line, scrubbed.
     Line(Key, String),
-    /// The call ended, so many milliseconds after it began.
+    /// The call ended, this many milliseconds after it began.
     Ended(Key, Ended, u64),
-    /// An interrupted call was looked into.
+    /// An interrupted call was probed.
     Probed(Evidence),
     /// A job has run the preflight checks.
     Inspected(Box<Preflight>),
 }
 
-/// Where a call tells its news.
+/// The channel on which a call reports.
 #[derive(Debug, Clone)]
 pub struct Feed {
     key: Key,
@@ -74,12 +75,12 @@ impl Feed {
         Self { key, began: Instant::now(), news }
     }
 
-    /// Tells of progress. With the queue full it is dropped: the next one says more.
+    /// Reports progress. It is dropped if the queue is full; the next report supersedes it.
     pub fn progress(&self, progress: Progress) {
         drop(self.news.try_send(News::Progress(self.key.clone(), progress, self.elapsed_ms())));
     }
 
-    /// Tells a scrubbed line, or drops it when the queue is full.
+    /// Reports a scrubbed line, or drops it if the queue is full.
     pub fn line(&self, line: String) {
         drop(self.news.try_send(News::Line(self.key.clone(), line)));
     }
@@ -89,10 +90,10 @@ impl Feed {
         drop(self.news.send(News::Inspected(Box::new(report))).await);
     }
 
-    /// Tells the end.
+    /// Reports the result.
     pub async fn ended(self, ended: Ended) {
         let elapsed_ms = self.elapsed_ms();
-        // Nobody listens when the agent itself has ended; the journal then says that the call is
+        // The receiver is gone if the agent has ended. The journal then shows the call as
         // unfinished.
         drop(self.news.send(News::Ended(self.key, ended, elapsed_ms)).await);
     }
@@ -122,7 +123,7 @@ impl Executor {
         matches!(self, Self::Rehearsal(_))
     }
 
-    /// Looks the machine over. `kubernetes_version` is the cluster's, once it is known.
+    /// Runs the preflight checks. `kubernetes_version` is the cluster's, once it is known.
     pub async fn preflight(&self, standing: Standing, kubernetes_version: Option<&str>) -> Preflight {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.preflight(standing).await,
@@ -130,15 +131,15 @@ impl Executor {
         }
     }
 
-    /// The machine is another node from now on. What lies on a real one an operator has to clean,
-    /// and its preflight report says so.
+    /// Called when the machine becomes a different node. A rehearsed machine is cleaned here. A
+    /// real one must be cleaned by an operator, and its preflight report says so.
     pub fn be_another_node(&self, state_dir: &std::path::Path) {
         if let Self::Rehearsal(rehearsal) = self {
             rehearsal.be_clean(state_dir);
         }
     }
 
-    /// Whether a machine that has joined is a member still, as far as a look at its files tells.
+    /// Whether a machine that has joined is still a member, judging by its files.
     pub fn is_member(&self) -> bool {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.is_member(),
@@ -146,14 +147,15 @@ impl Executor {
         }
     }
 
-    /// Ends what an earlier life left running, and mends what a power cut left half written.
+    /// Ends the processes that an earlier run left behind, and repairs what a power cut left half
+    /// written.
     pub async fn take_over(&self) {
         if let Self::Kubeadm(kubeadm) = self {
             kubeadm.take_over().await;
         }
     }
 
-    /// Looks into an interrupted call.
+    /// Gathers evidence about an interrupted call.
     pub async fn evidence(&self, key: &Key, kind: JobKind, node_name: &str, state_dir: &std::path::Path) -> Evidence {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.evidence(node_name).await,

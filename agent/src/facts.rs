@@ -15,7 +15,7 @@ pub use muster_cluster::facts::{Dropped, Facts};
 /// Where the facts are read.
 #[derive(Debug, Clone)]
 pub struct Sources {
-    /// `/sys/class/dmi/id`, or where a laboratory put its own.
+    /// `/sys/class/dmi/id`, or a test lab's replacement.
     pub dmi: PathBuf,
     /// `/sys/class/net`.
     pub net: PathBuf,
@@ -48,8 +48,8 @@ pub fn invented(name: &str) -> Facts {
     let hex = hex::encode(digest);
     // Locally administered and unicast, so that it can be no real machine's.
     let mac = format!("02:{}:{}:{}:{}:{}", &hex[0..2], &hex[2..4], &hex[4..6], &hex[6..8], &hex[8..10]);
-    // RFC 2544's range for tests; 17 bits are enough to keep a rehearsed fleet apart by eye,
-    // not a promise.
+    // From RFC 2544's benchmarking range. 17 bits are enough to tell rehearsed machines apart by
+    // eye, but uniqueness is not guaranteed.
     let address = format!("198.{}.{}.{}", 18 + (digest[10] & 1), digest[11], 1 + digest[12] % 254);
     Facts {
         uuid: format!("{}-{}-4{}-8{}-{}", &hex[0..8], &hex[8..12], &hex[13..16], &hex[17..20], &hex[20..32]),

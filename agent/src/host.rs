@@ -17,7 +17,7 @@ use crate::report::EtcdMembers;
 
 pub use machine::Machine;
 
-/// Lines of output kept of a program, the newest: an error stands at the end.
+/// How many of a program's last output lines are kept. Errors come at the end.
 pub const LINES_MAX: usize = 4_000;
 
 /// Bytes kept of a line; kubeadm's longest are lists of SANs.
@@ -31,7 +31,7 @@ pub struct Call {
     pub arguments: Vec<String>,
     /// Standard input of the program; `None` for an empty one.
     pub stdin: Option<Zeroizing<Vec<u8>>>,
-    /// After this it is ended, with all that it started.
+    /// After this time it is killed, with all its child processes.
     pub limit: Duration,
     /// Ends it early, when the agent itself must end.
     pub stop: CancellationToken,
@@ -42,13 +42,13 @@ pub struct Call {
 pub enum Exit {
     /// By itself, with this code; `None` if a signal ended it.
     Code(Option<i32>),
-    /// By its limit.
+    /// It reached its time limit.
     TimedOut,
     /// By [`Call::stop`].
     Stopped,
 }
 
-/// What a program left.
+/// The result of a program.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Output {
     /// The exit code or signal.
@@ -66,11 +66,11 @@ impl Output {
     }
 }
 
-/// Takes each line of a program while it runs. Lines are raw: whoever gets them scrubs them first.
+/// Receives each line of a running program. Lines are raw: the receiver must scrub them.
 pub type OnLine<'a> = &'a mut (dyn FnMut(&str) + Send);
 
-/// The machine. Paths are the machine's own, absolute; where its root lies is the implementation's
-/// affair.
+/// The machine. Paths are absolute paths on the machine; the implementation decides where its root
+/// is mounted.
 #[async_trait]
 pub trait Host: Send + Sync + 'static {
     /// The content of a file.
@@ -92,8 +92,8 @@ pub trait Host: Send + Sync + 'static {
     /// mode 0755.
     fn lay(&self, path: &str, mode: u32, content: &[u8]) -> io::Result<()>;
 
-    /// Makes everything last that was written to the file systems of these directories, by
-    /// whomever. Absent ones are fine.
+    /// Flushes the file systems of these directories to disk, including other programs' writes.
+    /// Missing directories are ignored.
     fn synchronise(&self, dirs: &[&str]) -> io::Result<()>;
 
     /// Removes a file; an absent one is fine.
@@ -108,14 +108,14 @@ pub trait Host: Send + Sync + 'static {
     /// The clock, milliseconds since the Unix epoch.
     fn unix_ms(&self) -> u64;
 
-    /// Runs a program to its end. One that is cut short takes its whole process group with it.
+    /// Runs a program to its end. If it is cut short, its whole process group is killed.
     async fn run(&self, call: Call, on_line: OnLine<'_>) -> io::Result<Output>;
 
-    /// Ends the kubeadm and kubectl that an earlier life of this agent left running, and waits
-    /// until they are gone.
+    /// Ends the kubeadm and kubectl processes that an earlier run of this agent left behind, and
+    /// waits until they are gone.
     async fn end_orphans(&self);
 
-    /// The members as the own etcd lists them; `linearizable` makes it ask a quorum.
+    /// The members as the local etcd lists them. With `linearizable` it asks a quorum.
     async fn etcd_members(&self, linearizable: bool) -> Result<EtcdMembers, EtcdError>;
 }
 

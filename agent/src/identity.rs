@@ -1,8 +1,8 @@
-//! Who this machine is: its keys, made on it and never leaving it, and the certificate that a fleet
-//! gave it.
+//! This machine's identity: its keys, which are made here and never leave, and its certificate from
+//! the fleet.
 //!
-//! Every key is on the disk before anybody hears of it, so that a crash never loses a key that a
-//! server has bound.
+//! Every key is on disk before it is sent anywhere, so a crash never loses a key that a server has
+//! registered.
 
 mod fleet;
 
@@ -46,13 +46,13 @@ pub struct Identity {
     /// Servers that were removed from the fleet, by number.
     #[serde(default)]
     pub removed_servers: BTreeSet<u64>,
-    /// Pins of roots that the fleet had before: the machine may have been told one of them.
+    /// Pins of the fleet's earlier roots. The machine may have been configured with one of them.
     #[serde(default)]
     former_pins: BTreeSet<String>,
 }
 
 impl Identity {
-    /// Of what a server answered.
+    /// Builds the identity from a server's answer.
     pub fn new(node_id: &str, fleet: &str, generation: u64, key: u64, chain: &[Vec<u8>], root: &[u8]) -> Self {
         Self {
             node_id: node_id.to_owned(),
@@ -90,7 +90,7 @@ impl Identity {
         decode(&self.root)
     }
 
-    /// First and last moment of the certificate, milliseconds since the Unix epoch.
+    /// The certificate's validity period, in milliseconds since the Unix epoch.
     ///
     /// # Errors
     /// If it is no node's certificate.
@@ -104,8 +104,9 @@ fn decode(text: &str) -> Result<CertificateDer<'static>, KeyError> {
     hex::decode(text).map(CertificateDer::from).map_err(|error| KeyError::Certificate(error.to_string()))
 }
 
-/// When a certificate is to be renewed: at two thirds of its life, at most a twentieth earlier by
-/// `share` (0 to 255), so that machines that enrolled together do not renew together.
+/// When to renew a certificate: after two thirds of its lifetime, less a jitter of up to a
+/// twentieth, chosen by `share` (0 to 255). So machines that enrolled together do not renew
+/// together.
 pub fn renew_at_ms((not_before, not_after): (u64, u64), share: u8) -> u64 {
     let life = not_after.saturating_sub(not_before);
     let early = life / 20 / 255 * u64::from(share);
@@ -139,7 +140,7 @@ pub struct IdentityKey {
     pair: KeyPair,
 }
 
-// By hand: it is a private key.
+// Written by hand so that it does not print the private key.
 impl fmt::Debug for IdentityKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "IdentityKey({})", self.fingerprint())
@@ -152,7 +153,7 @@ impl IdentityKey {
         Pin::of_spki(&self.pair.subject_public_key_info())
     }
 
-    /// PKCS#10 in DER. It names nobody: names come from operators.
+    /// A certificate signing request (PKCS#10, DER). Its subject is empty: operators assign names.
     ///
     /// # Errors
     /// If signing fails.
@@ -168,7 +169,7 @@ impl IdentityKey {
         self.pair.serialized_der()
     }
 
-    /// What this machine shows, with the certificates `chain`.
+    /// The TLS client identity of this key with the certificates in `chain`.
     pub fn with_chain(&self, chain: Vec<CertificateDer<'static>>) -> TlsIdentity {
         let key = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(self.pkcs8().to_vec()));
         TlsIdentity { chain, key }
@@ -187,7 +188,7 @@ impl Keyring {
     /// # Errors
     /// If the disk refuses.
     pub fn open(dir: &Path) -> Result<Self, KeyError> {
-        // One that was there already, made by hand perhaps, is closed to everybody else, too.
+        // An existing directory, perhaps made by hand, also gets mode 0700.
         let closed =
             files::make_directory(dir, 0o700).and_then(|()| fs::set_permissions(dir, Permissions::from_mode(0o700)));
         closed.map_err(|source| KeyError::Disk { path: dir.to_owned(), source })?;
@@ -296,8 +297,8 @@ pub fn is_ephemeral(dir: &Path) -> bool {
     let kind = |path: &Path| rustix::fs::statfs(path).ok().map(|found| i128::from(found.f_type) & 0xffff_ffff);
     match kind(dir) {
         Some(TMPFS | RAMFS) => true,
-        // What is written lies in the upper directory; one that cannot be seen from here may be
-        // anything.
+        // Writes go to the overlay's upper directory. If that is not visible from here, its file
+        // system is unknown.
         Some(OVERLAY) => upper_dir().and_then(|upper| kind(&upper)).is_some_and(|kind| kind == TMPFS || kind == RAMFS),
         _ => false,
     }
@@ -313,7 +314,7 @@ fn upper_dir() -> Option<PathBuf> {
     options.split(',').find_map(|option| option.strip_prefix("upperdir=")).map(PathBuf::from)
 }
 
-/// How long an unreachable server is waited for before a renewal is tried again.
+/// The delay before a failed renewal is tried again.
 pub const RENEW_AGAIN: Duration = Duration::from_secs(60);
 
 #[cfg(test)]

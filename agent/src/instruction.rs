@@ -1,5 +1,5 @@
-//! What a server asks of this machine, in the agent's own words. Made from the wire in
-//! [`crate::wire`] alone.
+//! The agent's own types for what a server asks of this machine. Only [`crate::wire`] builds them
+//! from protobuf messages.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -10,10 +10,10 @@ use zeroize::Zeroizing;
 
 pub use muster_cluster::JobKind;
 
-/// The name of a piece of work, for ever.
+/// The permanent name of one step of one attempt.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Key {
-    /// Which start of the join.
+    /// The number of the join attempt.
     pub attempt: u32,
     /// Id of the step in it.
     pub step: String,
@@ -25,7 +25,7 @@ impl fmt::Display for Key {
     }
 }
 
-/// A payload as it came: only this machine's sealing key opens it.
+/// A payload as it was received. Only this machine's sealing key decrypts it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SealedPayload {
     /// HPKE's encapsulated key.
@@ -41,7 +41,7 @@ pub struct Step {
     pub id: String,
     /// The work of the step.
     pub kind: JobKind,
-    /// Not gated.
+    /// The step may run now.
     pub open: bool,
     /// The server has recorded its success.
     pub done: bool,
@@ -58,15 +58,15 @@ pub struct Step {
 /// What is to be done about certificate requests.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RequestsTask {
-    /// Pending ones that need not be told of again, by uid.
+    /// The uids of pending requests that need not be reported again.
     pub passed_over: BTreeSet<String>,
-    /// Nodes of which it is to be told whether they are there and Ready.
+    /// The Nodes for which to report whether they exist and are Ready.
     pub node_names: Vec<ObjectName>,
-    /// To be said to the cluster.
+    /// The decisions to submit to the cluster.
     pub verdicts: Vec<Verdict>,
 }
 
-/// What is to be said of one certificate request.
+/// The decision about one certificate request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Verdict {
     /// uid of its object.
@@ -92,7 +92,7 @@ pub struct Instruction {
     pub node_name: String,
     /// Name of the cluster.
     pub cluster: String,
-    /// The phase in people's words.
+    /// The phase, as it is shown to people.
     pub phase: String,
     /// The fleet counts the join as failed.
     pub has_failed: bool,
@@ -120,7 +120,7 @@ impl Instruction {
     }
 }
 
-/// A file to lay down before a call.
+/// A file to write before a call.
 #[derive(Clone, PartialEq, Eq)]
 pub struct FileToLay {
     /// Absolute, without `..`; checked when it is made.
@@ -144,11 +144,10 @@ pub struct ObjectName {
     pub name: String,
 }
 
-/// What a call needs, in the clear. It is held for the length of the call and never written as
-/// such.
+/// What a call needs, decrypted. It is kept only during the call and never stored as a whole.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Payload {
-    /// To lay down.
+    /// The files to write.
     pub files: Vec<FileToLay>,
     /// Path of kubeadm's configuration among them.
     pub config_path: Option<String>,

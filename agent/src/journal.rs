@@ -1,4 +1,5 @@
-//! What this machine has begun and ended, on disk before it acts, so that a reboot resumes.
+//! The steps that this machine has begun and ended. It is written to disk before the agent acts, so
+//! that work resumes after a reboot.
 //!
 //! The journal holds no secret: names of steps, paths, scrubbed messages.
 
@@ -20,7 +21,7 @@ const FORMAT: u32 = 4;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "state")]
 pub enum State {
-    /// The call was about to be made. In a new life this means: find out what became of it.
+    /// The call was about to be made. After a restart, the agent must find out how far it got.
     Started {
         /// The last phase that kubeadm was seen to enter, for people.
         phase: String,
@@ -29,7 +30,7 @@ pub enum State {
     Succeeded {
         /// What it saw, for the report.
         seen: Seen,
-        /// Its length.
+        /// Its duration in milliseconds.
         elapsed_ms: u64,
         /// A server has recorded it.
         reported: bool,
@@ -38,7 +39,7 @@ pub enum State {
     Failed {
         /// The cause of the failure.
         failure: Failure,
-        /// Its length.
+        /// Its duration in milliseconds.
         elapsed_ms: u64,
         /// A server has recorded it.
         reported: bool,
@@ -70,7 +71,7 @@ pub struct Entry {
 /// Everything that must outlive this process, identity aside.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Journal {
-    /// Id of the node whose joins these are; empty before the machine was one.
+    /// The id of the node that this journal belongs to; empty before the first enrolment.
     pub node: String,
     /// The attempt that this machine works on; it never goes back.
     pub attempt: u32,
@@ -82,11 +83,11 @@ pub struct Journal {
     pub joined: bool,
     /// Where this attempt's kubeadm configuration lies.
     pub config_path: Option<String>,
-    /// Files with credentials of this join that lie on the machine.
+    /// Paths of the files on this machine that hold credentials of this join.
     pub litter: Vec<String>,
 }
 
-/// JSON has no keys of two parts.
+/// The stored form. JSON can't have two-part keys, so the entries are a list.
 #[derive(Serialize, Deserialize)]
 struct StoredJournal {
     format: u32,
@@ -128,21 +129,23 @@ impl Journal {
         serde_json::to_vec_pretty(&stored).unwrap_or_default()
     }
 
-    /// The journal of the node `id`: this one, or a new one if this is another node's, because
-    /// attempts and steps are counted for each node. What lies on the machine outlives that: files
-    /// to remove, and a join that was begun and has to be reset. Not one that had succeeded:
-    /// whoever let the machine in as another node decides what becomes of the old one.
+    /// The journal of node `id`: this one, or a new one if this belongs to another node, because
+    /// attempts and steps are counted per node.
+    ///
+    /// A new journal inherits the files to remove, and a half-done join that needs a reset. It does
+    /// not inherit a finished join: the operator who admitted the machine as another node decides
+    /// what happens to the old one.
     #[must_use]
     pub fn of_node(self, id: &str) -> Self {
         if self.node == id {
             return self;
         }
         let is_half_done = self.changed_by.is_some() && !self.joined;
-        // Attempts are counted from 1, so this one is over.
+        // Attempts are counted from 1, so attempt 0 is always an earlier one.
         Self { node: id.to_owned(), changed_by: is_half_done.then_some(0), litter: self.litter, ..Self::default() }
     }
 
-    /// How far the machine is on its way.
+    /// How far this machine's join has come.
     pub const fn standing(&self) -> Standing {
         Standing { joined: self.joined, begun: self.changed_by.is_some() }
     }

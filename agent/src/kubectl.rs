@@ -1,5 +1,5 @@
-//! The machine's own kubectl: a custodian's calls with `admin.conf`, and looks at the own Node with
-//! `kubelet.conf`.
+//! The machine's own kubectl: a custodian's calls with `admin.conf`, and queries for its own Node
+//! with `kubelet.conf`.
 
 mod endpoint;
 mod labels;
@@ -26,10 +26,10 @@ const KUBELET: &str = "/etc/kubernetes/kubelet.conf";
 /// Conflicts are forced: the objects are Muster's own.
 const APPLY: [&str; 5] = ["apply", "--server-side", "--force-conflicts", "-f", "-"];
 
-/// A look takes milliseconds, or the API server is not there.
+/// The time limit of a query. It takes milliseconds unless the API server is down.
 const LOOK_LIMIT: Duration = Duration::from_secs(15);
 
-/// First and longest pause between two looks at a Node that is not Ready.
+/// The first and the longest pause when polling a Node that is not Ready.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(10));
 
 /// One custodian's call.
@@ -88,7 +88,7 @@ impl Kubectl<'_> {
         if output.succeeded() { Ok(output.stdout) } else { Err(Ended::Failed(self.failure(&output))) }
     }
 
-    /// Runs kubectl to its own end, good or bad.
+    /// Runs kubectl until it exits, with any exit code.
     async fn run(
         &self,
         arguments: &[&str],
@@ -131,7 +131,7 @@ fn mk_call(
     Call { program: "kubectl", arguments: all, stdin, limit, stop: stop.clone() }
 }
 
-/// Runs kubectl for a look; `None` if it could not be run at all or was cut short.
+/// Runs a read-only kubectl query; `None` if it could not be run or was cut short.
 async fn look(host: &dyn Host, kubeconfig: &str, arguments: &[&str]) -> Option<Output> {
     let call = mk_call(kubeconfig, arguments, None, LOOK_LIMIT, &CancellationToken::new());
     host.run(call, &mut |_| {}).await.ok().filter(|output| matches!(output.exit, Exit::Code(_)))
@@ -230,13 +230,13 @@ fn parse_node(json: &str) -> Option<NodeObservation> {
     Some(observation)
 }
 
-/// Told while kubectl is missing. The machine may well have joined, so it is never taken for a
-/// failure that a reset mends.
+/// Reported while kubectl is missing. The machine may have joined, so this is never treated as a
+/// failure that a reset would fix.
 const NO_KUBECTL: &str =
     "kubectl is not on this machine, and its agent needs it to see its Node: install it, or boot an image that has it";
 
-/// Watches the own Node until it is Ready. A missing network plugin is told as it is, and is no
-/// failure.
+/// Watches this machine's Node until it is Ready. A missing network plugin is reported as progress,
+/// not as a failure.
 pub async fn wait_ready(host: &dyn Host, job: &Job, feed: &Feed) -> Ended {
     let deadline = job.limit.map(|limit| Instant::now() + limit);
     let mut pause = PAUSES.0;

@@ -5,8 +5,8 @@
 //! [`executor`] does the steps, with [`kubeadm`] or as a [`rehearsal`]. [`run`] is the whole agent;
 //! several may run in one process.
 //!
-//! Deliberately absent: clients of Kubernetes, Raft and storage. The agent is small and static, and
-//! knows the machine's own programs and its servers.
+//! Deliberately absent: clients of Kubernetes, Raft and storage. The agent is a small static binary
+//! that talks only to the machine's own programs and to its servers.
 
 pub mod cli;
 pub mod client;

@@ -1,9 +1,9 @@
 //! Every decision of the agent: what is run, probed, reported and forgotten, and when. Pure: no
 //! clock, disk or network.
 //!
-//! [`Decider::on`] takes the phase and one thing that happened and gives the next phase and what to
-//! do, in order. A [`Action::Save`] comes before every action that could not be repeated; the
-//! session executes actions strictly in order.
+//! [`Decider::on`] takes the current state and one event, and returns the next state and a list of
+//! actions. An [`Action::Save`] comes before every action that can't be repeated; the session
+//! executes actions strictly in order.
 
 mod event;
 mod probe;
@@ -18,9 +18,8 @@ use crate::report::{Ended, Failure, Outcome, Progress, Seen};
 pub use event::{Action, Input, Mode};
 pub use probe::{Evidence, Membership, Tristate, Verdict, judge};
 
-/// How often an interrupted call is asked about before lacking answers count as no. With the
-/// session's five seconds between them that is four minutes, the time that kubeadm itself gives a
-/// control plane to come up.
+/// How often an interrupted call is probed before a missing answer counts as no. At five seconds
+/// per probe that is four minutes, the time that kubeadm itself gives a control plane to start.
 pub const PROBES_MAX: u32 = 48;
 
 /// The one call that changes the machine.
@@ -39,7 +38,7 @@ impl Busy {
     }
 }
 
-/// Where the agent stands.
+/// The agent's state.
 #[derive(Debug, Clone, Default)]
 pub struct Decider {
     journal: Journal,
@@ -48,16 +47,16 @@ pub struct Decider {
     stopping: bool,
     sequence: u64,
     unacknowledged: BTreeMap<u64, Key>,
-    /// Said again on this stream although it was acknowledged once.
+    /// Results that were acknowledged earlier and have been sent again on this stream.
     repeated: BTreeSet<Key>,
     busy: Option<Busy>,
     watching: Option<(Key, JobKind)>,
-    /// Latest news of running calls, for a new stream.
+    /// The latest progress of running calls, to be sent on a new stream.
     latest: BTreeMap<Key, (Progress, u64)>,
 }
 
 impl Decider {
-    /// The phase of a new life with the journal of the last.
+    /// The state at a start of the agent, from the journal of its last run.
     pub fn new(journal: Journal) -> Self {
         Self { journal, ..Self::default() }
     }
@@ -82,7 +81,7 @@ impl Decider {
         !self.journal.entries.values().any(|entry| entry.state.is_unreported())
     }
 
-    /// Whether the server has said that all is done, and nothing runs or waits to be told.
+    /// Whether the server has said that all is done, and nothing is running or unreported.
     pub fn is_complete(&self) -> bool {
         let complete = self.instruction.as_ref().is_some_and(|instruction| instruction.complete);
         complete && self.is_idle() && self.is_told()
@@ -110,8 +109,8 @@ impl Decider {
     }
 
     fn instructed(&mut self, instruction: Instruction, actions: &mut Vec<Action>) {
-        // A server that lags behind the log shows an attempt that is over; its work must not be
-        // done again.
+        // A server that lags behind the log may show an earlier attempt. Its work must not be done
+        // again.
         if instruction.attempt < self.journal.attempt {
             return;
         }
@@ -160,7 +159,7 @@ impl Decider {
         }
     }
 
-    /// Whether no further step of the join needs what was laid down for it.
+    /// Whether no further step of the join needs the files that were written for it.
     fn join_is_over(&self) -> bool {
         let Some(instruction) = &self.instruction else {
             return false;
@@ -174,12 +173,12 @@ impl Decider {
             return;
         }
         actions.push(Action::Sweep(std::mem::take(&mut self.journal.litter)));
-        // After the files: a crash in between sweeps twice, which is harmless; the other order
-        // would leave them for ever.
+        // Save after removing the files. A crash in between only sweeps twice; in the other order
+        // it would leave the files for ever.
         actions.push(Action::Save);
     }
 
-    /// Begins what is to be begun, if anything is.
+    /// Starts the next step, if one may run.
     fn proceed(&mut self, actions: &mut Vec<Action>) {
         let Some(instruction) = self.instruction.clone() else {
             return;
@@ -230,8 +229,8 @@ impl Decider {
             actions.push(Action::Probe { key, kind, again: false });
             return;
         }
-        // What another attempt left half done would stand in the way. A machine that is a member is
-        // left alone: kubeadm refuses, and whoever wants it reset says so.
+        // What an earlier attempt left half done must be reset first. A machine that is a member is
+        // not reset: kubeadm refuses to join it, and a reset must be asked for explicitly.
         let half_done = self.journal.changed_by.is_some_and(|attempt| attempt < key.attempt) && !self.journal.joined;
         let mode = if kind.begins_join() && half_done { Mode::ResetFirst } else { Mode::Fresh };
         self.open(key, kind, mode, actions);
@@ -268,8 +267,8 @@ impl Decider {
         actions.push(Action::Run { key, kind, mode });
     }
 
-    /// Whether the server still wants this step to run now; it may have changed its mind while the
-    /// machine was looked into.
+    /// Whether the server still wants this step to run now. The instruction may have changed during
+    /// the probe.
     fn is_wanted(&self, key: &Key) -> bool {
         let Some(instruction) = &self.instruction else {
             return false;
@@ -312,7 +311,7 @@ impl Decider {
         if let (Progress::Phase(word), Some(entry)) = (&progress, self.journal.entries.get_mut(&key))
             && let State::Started { phase } = &mut entry.state
         {
-            // For people who look into the journal; not worth a write of its own.
+            // Only for people who read the journal, so it is not worth its own write.
             phase.clone_from(word);
         }
         self.latest.insert(key.clone(), (progress.clone(), elapsed_ms));
@@ -337,7 +336,7 @@ impl Decider {
         self.proceed(actions);
     }
 
-    /// Writes down how a call ended, and says so.
+    /// Records a call's result in the journal, and reports it.
     fn conclude(&mut self, key: &Key, kind: JobKind, ended: Ended, elapsed_ms: u64, actions: &mut Vec<Action>) {
         let state = match ended {
             Ended::Succeeded(seen) => {

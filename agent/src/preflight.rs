@@ -3,11 +3,12 @@
 
 pub use muster_cluster::facts::{Finding, Preflight};
 
-/// How far this machine is on its way, as its journal says.
+/// How far this machine's join has come, according to its journal.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Standing {
     /// It is a member.
     pub joined: bool,
-    /// A join has changed it and was not undone, so what lies on it is this join's own.
+    /// A join has changed the machine and was not reset, so kubeadm's files on it belong to this
+    /// join.
     pub begun: bool,
 }

@@ -1,10 +1,10 @@
 //! A rehearsal of kubeadm: the same steps, phases, reports and failures, and nothing done to the
 //! machine.
 //!
-//! What is "done" is a line in `<state>/rehearsal.log`, on the disk before the step ends:
-//! `<attempt> <step>` for a step and `<attempt> <step> reset` for a reset before it. So a test can
-//! see that nothing was done twice. `reset` alone is the machine made clean, as an operator has to
-//! make a real one before it can be another node.
+//! Each finished step adds a line to `<state>/rehearsal.log`, on disk before the step ends:
+//! `<attempt> <step>` for a step, and `<attempt> <step> reset` for a reset before it. So a test can
+//! check that nothing was done twice. `reset` alone means that the machine was cleaned, as an
+//! operator must clean a real one before it can become another node.
 
 use std::fs::OpenOptions;
 use std::io::{self, Write};
@@ -25,7 +25,7 @@ use crate::report::{Ended, EtcdMember, EtcdMembers, Failure, NodeObservation, Pr
 /// The machine was made clean: what was done before does not count.
 const CLEANED: &str = "reset";
 
-/// A failure to play.
+/// A failure to simulate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Injection {
     /// In this attempt.
@@ -47,7 +47,7 @@ pub struct Options {
     pub phase: (Duration, Duration),
     /// Times are the same for the same seed; the node's name or id.
     pub seed: String,
-    /// To play.
+    /// The failures to simulate.
     pub failures: Vec<Injection>,
 }
 
@@ -62,7 +62,7 @@ impl Default for Options {
     }
 }
 
-/// Plays kubeadm.
+/// Simulates kubeadm.
 #[derive(Debug, Clone)]
 pub struct Rehearsal {
     options: Arc<Options>,
@@ -110,14 +110,14 @@ impl Rehearsal {
         }
     }
 
-    /// Plays the operator who cleans a machine that is another node from now on.
+    /// Simulates the operator who cleans a machine before it becomes another node.
     pub(crate) fn be_clean(&self, state_dir: &Path) {
         if let Err(failure) = log(state_dir, CLEANED) {
             tracing::warn!("{}", failure.message);
         }
     }
 
-    /// Plays a call.
+    /// Simulates a call.
     pub(crate) async fn execute(&self, job: Job, feed: &Feed) -> Ended {
         if job.mode == Mode::GiveUp {
             return Ended::Failed(Failure::untouched(Cause::Interrupted, "rehearsed: interrupted and reset"));
@@ -158,13 +158,13 @@ impl Rehearsal {
         }));
     }
 
-    /// Writes down that it is done, then says so.
+    /// Logs that the step is done, then returns its result.
     fn finish(&self, job: &Job) -> Ended {
         let line = line_of(&job.key);
-        // What may be repeated is written once; what must not be repeated is written whenever it is
-        // done.
+        // A repeatable step is logged once. Any other is logged each time, so that tests see a
+        // repeat.
         let repeatable = job.mode == Mode::Remainder || !job.kind.is_join_call();
-        // A look leaves nothing behind.
+        // A step that only observes is not logged.
         let is_look = matches!(job.kind, JobKind::ObserveRequests | JobKind::ConfirmEndpoint);
         let is_written = is_look || (repeatable && is_logged(&job.state_dir, &line));
         if !is_written && let Err(failure) = log(&job.state_dir, &line) {

@@ -110,9 +110,9 @@ pub struct CertificateRequest {
 /// The certificate requests that are pending.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RequestsSeen {
-    /// Those to be told of.
+    /// The requests to report.
     pub requests: Vec<CertificateRequest>,
-    /// Those to be passed over that still are pending, by uid.
+    /// The uids of requests that were to be skipped and are still pending.
     pub passed_over: Vec<String>,
     /// The Nodes that were asked for, and whether each is there and Ready.
     pub nodes: Vec<(String, bool)>,
@@ -144,7 +144,7 @@ pub enum Ended {
     Succeeded(Seen),
     /// The call failed, for this cause.
     Failed(Failure),
-    /// The agent is being stopped; the next life finds out what became of the call.
+    /// The agent is being stopped. Its next run finds out how far the call got.
     Stopped,
 }
 

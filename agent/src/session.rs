@@ -38,8 +38,8 @@ use link::{Dialled, Incoming, Link};
 pub use life::run;
 pub(crate) use link::first_instruction;
 
-/// When a machine connects anew that was told of another root: once its server shows it, and not
-/// all machines at once.
+/// When a machine reconnects after it was told of a new root: late enough for its server to present
+/// that root, and spread out so that not all machines reconnect at once.
 const LOOK_AFTER: Duration = Duration::from_secs(2);
 const LOOK_WITHIN: Duration = Duration::from_secs(20);
 
@@ -71,9 +71,9 @@ struct Session {
     news: (mpsc::Sender<News>, mpsc::Receiver<News>),
     events: (mpsc::Sender<Event>, mpsc::Receiver<Event>),
     tasks: TaskTracker,
-    /// Of the running calls.
+    /// The cancellation tokens of the running calls.
     stops: BTreeMap<Key, CancellationToken>,
-    /// Opened and not yet taken by its call.
+    /// A decrypted payload that its call has not taken yet.
     opened: Option<(Key, Payload)>,
     lines: link::Lines,
     clocks: Clocks,
@@ -85,7 +85,7 @@ struct Clocks {
     last_error: String,
     failed_since: Option<Instant>,
     preflight_at: Instant,
-    /// When it connects anew to see which root the fleet has.
+    /// When to reconnect to see which root the fleet has.
     look_at: Option<Instant>,
     renew: renew::Schedule,
 }
@@ -187,8 +187,8 @@ impl Session {
                 Err(Error::Refused { reason, message })
             }
             Err(error) => {
-                // The pauses grow to half a minute, so this is no flood; and a machine that hangs
-                // must say why.
+                // The pauses grow to half a minute, so this does not flood the log. And a machine
+                // that is stuck must say why.
                 tracing::warn!(%error, "no server takes this machine's stream yet; trying on");
                 self.agent
                     .status
@@ -211,7 +211,7 @@ impl Session {
     fn on_heard(&mut self, heard: Incoming) -> Result<(), Error> {
         match heard {
             Incoming::Welcome { node_urls, enrolment_urls, offset_ms, root_pin } => {
-                // What is true of it, the next connection proves.
+                // The announced root is not trusted yet. The next TLS handshake proves it.
                 let is_news = !root_pin.is_empty() && self.identity.pin()?.to_string() != root_pin;
                 self.clocks.look_at =
                     is_news.then(|| Instant::now() + LOOK_AFTER + LOOK_WITHIN / 255 * u32::from(random_share()));
@@ -278,7 +278,7 @@ impl Session {
             News::Probed(evidence) => self.step(Input::Probed(evidence)),
             News::Ended(key, ended, elapsed_ms) => {
                 self.stops.remove(&key);
-                // What it printed is with the server before its end is.
+                // Send the step's output before its result.
                 if let Some(link) = &self.link {
                     self.lines.send(link);
                 }
@@ -307,7 +307,7 @@ impl Session {
             Event::Renewed(Ok(identity)) => {
                 tracing::info!(generation = identity.generation, "certificate renewed");
                 self.adopt(identity)?;
-                // The new certificate counts from its first use.
+                // Reconnect: the new certificate takes effect with its first use.
                 self.link = None;
                 self.step(Input::Detached)
             }
@@ -328,7 +328,7 @@ impl Session {
     }
 }
 
-/// What of an error ends the session.
+/// How the session ends, if this error ends it.
 fn end_by(error: &LinkError) -> Option<End> {
     match error {
         LinkError::NotThisNode => Some(End::NotThisNode),

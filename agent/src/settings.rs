@@ -1,4 +1,4 @@
-//! What the agent was told to be, from whichever source.
+//! The agent's settings, from whichever source.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -14,7 +14,7 @@ use crate::identity::KeyError;
 use crate::url::ServerUrl;
 use muster_common::files;
 
-/// An enrolment token. It never prints.
+/// An enrolment token. `Debug` does not show it.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Token(Zeroizing<String>);
 
@@ -36,7 +36,7 @@ impl Token {
         TokenProof::new(&self.0, Purpose::Machine, statement)
     }
 
-    /// Its public part, or that it has none.
+    /// Its public id, or a marker that the token is malformed.
     pub(crate) fn id(&self) -> &str {
         muster_trust::token_id(&self.0).unwrap_or(muster_cluster::claim::MALFORMED_TOKEN)
     }
@@ -48,7 +48,7 @@ impl fmt::Debug for Token {
     }
 }
 
-/// What the command line asks for. Claims like all else.
+/// The role, name and labels that the machine asks for. They are only claims.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Wanted {
     /// `worker`, `control-plane`, or empty for whatever the fleet decides.
@@ -59,8 +59,8 @@ pub struct Wanted {
     pub labels: BTreeMap<String, String>,
 }
 
-/// What an agent is told by a file: `/etc/muster/agent.toml`, or the file of that name in its state
-/// directory, where it keeps what it was told last.
+/// A settings file: `/etc/muster/agent.toml`, or the file of that name in the state directory,
+/// where the agent stores its last settings.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FileSettings {
@@ -96,9 +96,9 @@ pub enum FactSource {
 pub struct Settings {
     /// Enrolment listeners, at least one.
     pub servers: Vec<ServerUrl>,
-    /// Of the fleet root: the only anchor of trust.
+    /// The pin of the fleet root, the only trust anchor.
     pub pin: Pin,
-    /// To be admitted with; without one an operator approves.
+    /// The token that admits the machine. Without one, an operator must approve it.
     pub token: Option<Token>,
     /// For keys and journal; made with mode 0700.
     pub state_dir: PathBuf,
@@ -112,13 +112,13 @@ pub struct Settings {
     pub wanted: Wanted,
     /// When the agent is to stop: how long a running call may still take.
     pub grace: Duration,
-    /// Keep other agents off the state directory, which takes an open file. Without it the caller
-    /// sees to that: a rehearsal of ten thousand machines in one process.
+    /// Lock the state directory against other agents, which costs a file descriptor. Without it the
+    /// caller must ensure that, as a rehearsal of ten thousand machines in one process does.
     pub exclusive: bool,
 }
 
 impl Settings {
-    /// The least: servers, pin and state directory; all else by default.
+    /// Settings with servers, pin and state directory, and defaults for everything else.
     pub fn new(servers: Vec<ServerUrl>, pin: Pin, state_dir: PathBuf) -> Self {
         Self {
             servers,
@@ -135,9 +135,9 @@ impl Settings {
         }
     }
 
-    /// Keeps where the fleet is and what to ask for in the state directory, so that the machine's
-    /// service goes on after a reboot with what somebody typed. The token is not kept: it is
-    /// secret, and used up by then.
+    /// Stores servers, pin, role, name and labels in the state directory, so that after a reboot
+    /// the service continues with what somebody typed. The token is not stored: it is secret, and
+    /// used up by then.
     ///
     /// # Errors
     /// If the disk refuses.

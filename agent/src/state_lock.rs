@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use muster_common::files;
 
-/// Holds two short words.
+/// The lock file. It holds the process id and the instance id.
 const FILE: &str = "agent.lock";
 
 /// The right to use a state directory. The kernel takes it back when the process ends, however it
@@ -29,7 +29,7 @@ pub enum StateLockError {
     InUse {
         /// The directory.
         dir: PathBuf,
-        /// Number of the other process.
+        /// The id of the other process.
         process: String,
     },
     /// The disk refused.
@@ -43,8 +43,8 @@ pub enum StateLockError {
 }
 
 impl StateLock {
-    /// Takes the directory, which is made with mode 0700 where it is absent, for the agent
-    /// `instance` of this process.
+    /// Locks the directory for the agent `instance` of this process. A missing directory is made
+    /// with mode 0700.
     ///
     /// # Errors
     /// [`StateLockError`].
@@ -67,7 +67,7 @@ impl StateLock {
         Ok(Self { _file: file })
     }
 
-    /// The agent that uses the directory, or did so last.
+    /// The instance id of the agent that uses the directory, or used it last.
     pub fn instance(dir: &Path) -> Option<u64> {
         word(dir, 1)?.parse().ok()
     }

@@ -11,7 +11,7 @@ use crate::clock::unix_ms;
 
 const FILE: &str = "status.json";
 
-/// Where the machine is on its way, in words.
+/// The machine's progress, in words.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Status {
@@ -38,10 +38,10 @@ impl Status {
     }
 }
 
-/// The file, and what stands in it. Cheap to clone.
+/// The status file and its current content. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct StatusFile {
-    /// Without one nobody reads it: a rehearsal of many machines.
+    /// `None` in a rehearsal of many machines, where nobody reads the file.
     path: Option<PathBuf>,
     now: Arc<Mutex<Status>>,
 }
@@ -51,7 +51,7 @@ impl StatusFile {
         Self { path: Some(state_dir.join(FILE)), now: Arc::default() }
     }
 
-    /// Changes what it says. A disk that refuses takes nothing away but the picture.
+    /// Changes the status. A failed write only leaves the screen out of date.
     pub(crate) fn tell(&self, change: impl FnOnce(&mut Status)) {
         let Some(path) = &self.path else { return };
         let mut now = self.now.lock().unwrap_or_else(PoisonError::into_inner);
@@ -61,7 +61,8 @@ impl StatusFile {
             now.since_ms = unix_ms();
         }
         if *now != before {
-            // Whole for who reads it at that moment; after a power cut it is written anew.
+            // The rename gives readers a complete file. No fsync is needed: after a power cut it is
+            // written again.
             let new = path.with_extension("new");
             let written = serde_json::to_vec(&*now).map_err(Into::into).and_then(|text| fs::write(&new, text));
             if let Err(error) = written.and_then(|()| fs::rename(&new, path)) {

@@ -1,5 +1,4 @@
-//! Between the messages of the wire and the agent's own words. Conversions live here and nowhere
-//! else.
+//! Converts between protobuf messages and the agent's own types. All conversions are here.
 
 use muster_proto::enrolment::v1 as enrolment;
 use muster_proto::join::v1 as join;
@@ -72,7 +71,7 @@ fn step(message: join::Step) -> Result<Step, WireError> {
     })
 }
 
-/// Names become paths of the API and arguments of kubectl.
+/// Names are validated, because they become API paths and arguments of kubectl.
 fn requests_task(message: join::RequestsTask) -> Result<RequestsTask, WireError> {
     let verdict = |verdict: join::RequestVerdict| {
         let name = object(&format!("certificatesigningrequest//{}", verdict.name))?;
@@ -121,7 +120,7 @@ fn opened(message: join::StepPayload) -> Result<Payload, WireError> {
     })
 }
 
-/// Where files of a payload may lie: kubeadm's own folder, and Muster's for what one join needs.
+/// The folders that a payload may write to: kubeadm's, and Muster's for the files of one join.
 const WRITTEN: [&str; 2] = ["/etc/kubernetes/", "/run/muster/"];
 
 fn file(message: join::File) -> Result<FileToLay, WireError> {
@@ -137,7 +136,7 @@ fn file(message: join::File) -> Result<FileToLay, WireError> {
     Ok(FileToLay { path, mode: message.mode, content, transient: message.transient })
 }
 
-/// A path must say where it leads: absolute, and down all the way.
+/// Checks that a path is absolute and has no `..`.
 fn path(path: String) -> Result<String, WireError> {
     let good = path.starts_with('/')
         && !path.ends_with('/')
@@ -239,7 +238,7 @@ fn node(node: NodeObservation) -> join::NodeObservation {
     }
 }
 
-/// That this machine holds a token.
+/// The proof that this machine holds a token.
 pub fn token_proof(proof: TokenProof) -> enrolment::TokenProof {
     let TokenProof { id, public_key, signature } = proof;
     enrolment::TokenProof { id, public_key, signature }

@@ -39,13 +39,13 @@ pub(super) async fn run(args: RunArgs) -> ExitCode {
         Err(code) => return code,
     };
     let executor = executor(&args);
-    // Once somebody listens for it, SIGHUP ends nobody: the agent outlives the session in which a
-    // printed line was pasted.
+    // With a handler installed, SIGHUP does not end the process. So the agent outlives the terminal
+    // session in which it was started.
     drop(signal(SignalKind::hangup()));
     let (shutdown, at_once) = (CancellationToken::new(), CancellationToken::new());
     tokio::spawn(cancel_on_signals(shutdown.clone(), at_once.clone()));
-    // The settings make sense and the keys are there; a fleet that does not answer yet is no
-    // failure to start. Without systemd nobody listens.
+    // Tell systemd that the start succeeded: the settings are valid. A fleet that does not answer
+    // yet is not a failure to start. Without systemd this does nothing.
     drop(sd_notify::notify(&[NotifyState::Ready]));
     let end_of_run = tokio::select! {
         end_of_run = session::run(settings, executor, shutdown) => end_of_run,
@@ -70,8 +70,8 @@ fn executor(args: &RunArgs) -> Executor {
         let seed = args.rehearse_as.clone().unwrap_or_default();
         return Executor::Rehearsal(Rehearsal::new(Options { seed, ..Options::default() }));
     }
-    // What this agent starts is marked with its state directory, which no other agent uses: so its
-    // next start finds what it left running.
+    // The agent tags its child processes with its state directory, which no other agent uses. So
+    // after a restart it can find those that it left running.
     let dir = std::path::absolute(&args.place.state_dir).unwrap_or_else(|_| args.place.state_dir.clone());
     Executor::kubeadm(Arc::new(mk_machine(&args.place, dir.display().to_string())))
 }
@@ -127,12 +127,12 @@ fn print_rows(rows: &[Row]) {
     }
 }
 
-/// For units: whether there is a fleet to go to.
+/// For systemd units: whether a server is configured.
 pub(super) fn configured(place: &Folders) -> ExitCode {
     match Surroundings::of_process() {
         Ok(around) if around.name_a_server(&place.state_dir) => ExitCode::SUCCESS,
         Ok(_) => end(1, &SettingsError::NoServer.to_string()),
-        // The agent itself says what is wrong, and goes on saying so.
+        // Start the agent anyway: it reports what is wrong, at every restart.
         Err(_) => ExitCode::SUCCESS,
     }
 }
@@ -212,7 +212,7 @@ pub(super) async fn reset(place: &Folders, yes: bool) -> ExitCode {
     if !yes && !confirmed() {
         return end(2, "nothing was done; say yes, or give --yes");
     }
-    // A running agent would write its journal anew, or begin the next step.
+    // A running agent would rewrite its journal, or begin the next step.
     let _lock = match StateLock::take(&place.state_dir, 0) {
         Ok(lock) => lock,
         Err(error) => return end_with(&error.into()),
@@ -258,7 +258,7 @@ fn confirmed() -> bool {
         return false;
     }
     print!("Reset this machine and forget its identity? Type yes: ");
-    // Without the question there is nothing to say yes to.
+    // If the question can't be shown, the answer is no.
     if std::io::stdout().flush().is_err() {
         return false;
     }

@@ -1,5 +1,5 @@
-//! `muster-agent console`: the machine's own screen. Somebody who stands before it sees which
-//! machine it is, what to compare, and what it waits for.
+//! `muster-agent console`: the machine's own screen. It shows which machine this is, the key to
+//! compare, and what the machine waits for.
 
 use std::io::{IsTerminal, Write as _};
 use std::process::ExitCode;
@@ -10,18 +10,18 @@ use crate::clock::unix_ms;
 use crate::facts::{self, Facts, Sources};
 use crate::status::Status;
 
-/// Between two looks.
+/// The refresh interval.
 const LOOK: Duration = Duration::from_secs(1);
 /// The narrowest screen that a machine starts with.
 const COLUMNS: usize = 80;
 /// The column in which the values of all rows begin.
 const INDENT: usize = 14;
-/// Of a key, with `sha256:` before it.
+/// The length of a fingerprint's first half, including `sha256:`.
 const KEY_HALF: usize = 7 + 32;
-/// To the upper left, and nothing of what was there before.
+/// Moves the cursor to the top left and clears the screen.
 const CLEAR: &str = "\x1b[H\x1b[2J";
 
-/// On a terminal until it is ended; elsewhere once.
+/// On a terminal, refreshes the page until the process is ended. Otherwise prints it once.
 pub(super) async fn run(place: &Folders) -> ExitCode {
     let sources = Sources { dmi: place.dmi_dir.clone(), ..Sources::default() };
     let mut shown = String::new();
@@ -47,7 +47,7 @@ fn page(facts: &Facts, status: Option<&Status>, now_ms: u64) -> String {
         None => rows.push(("State", "no agent has run here yet: it starts where a kernel argument, a credential or /etc/muster/agent.toml names a server".to_owned())),
         Some(status) => {
             let node = [&status.cluster, &status.node].map(String::as_str).join("/");
-            // In halves: somebody compares it by eye, and it is wider than the screen.
+            // Split in two: people compare the key by eye, and it is wider than the screen.
             let (key, rest) = status.key.split_at_checked(KEY_HALF).unwrap_or((status.key.as_str(), ""));
             rows.extend([
                 ("Fleet", status.servers.join(", ")),
@@ -92,7 +92,8 @@ fn row(name: &str, value: &str) -> String {
     text
 }
 
-/// Firmware and servers may say anything, and a terminal obeys.
+/// Replaces control characters. Text from firmware and servers is untrusted, and a terminal would
+/// execute escape sequences.
 fn plain(text: &str) -> String {
     text.chars().map(|letter| if letter.is_control() { ' ' } else { letter }).collect()
 }

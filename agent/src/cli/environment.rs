@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-/// What of it the agent uses.
+/// The variables that the agent uses.
 #[derive(Default)]
 pub(super) struct Environment {
     /// `MUSTER_AGENT_*` without the prefix, in lower case; empty values left out.
@@ -17,7 +17,7 @@ pub(super) struct Environment {
 }
 
 impl Environment {
-    /// That of this process. Values that are no UTF-8 are nobody's settings.
+    /// Reads the environment of this process. Values that are not UTF-8 are ignored.
     #[expect(clippy::disallowed_methods, reason = "this is the one place that reads it")]
     pub(super) fn of_process() -> Self {
         let text = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());

@@ -1,19 +1,19 @@
-//! Credentials that a hypervisor puts into the firmware's table: `io.systemd.credential:NAME=VALUE`
-//! among the OEM strings (SMBIOS type 11, smbios-type-11(7)). systemd passes them on from 252 on;
-//! below that the agent reads them itself.
+//! Credentials that a hypervisor passes in the SMBIOS table, as OEM strings of the form
+//! `io.systemd.credential:NAME=VALUE` (SMBIOS type 11, smbios-type-11(7)). systemd passes them on
+//! since version 252; with older versions the agent reads them itself.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-/// What stands before a name.
+/// The prefix of Muster's credentials.
 const PREFIX: &str = "io.systemd.credential:muster.";
-/// The type of a structure of OEM strings, and of the last one.
+/// The SMBIOS structure types for OEM strings and for the end of the table.
 const OEM_STRINGS: u8 = 11;
 const END: u8 = 127;
 
-/// `muster.*` by its short name, from the structures in `table` (`/sys/firmware/dmi/tables/DMI`),
-/// which only root can read. None where there is no such table, or one that breaks off.
+/// The `muster.*` credentials by short name, from `table` (`/sys/firmware/dmi/tables/DMI`), which
+/// only root can read. Empty if there is no such table. Parsing stops where it is truncated.
 pub fn credentials(table: &Path) -> BTreeMap<String, String> {
     let table = fs::read(table).unwrap_or_default();
     let (mut rest, mut found) = (table.as_slice(), BTreeMap::new());
@@ -28,8 +28,9 @@ pub fn credentials(table: &Path) -> BTreeMap<String, String> {
     found
 }
 
-/// Type, strings and what follows (DSP0134, 6.1): a formatted part of the length in its second
-/// byte, then strings that each end with a zero, and one more zero.
+/// Splits off one structure: its type, its strings, and the rest of the table (DSP0134, 6.1). A
+/// structure is a formatted part whose length is in its second byte, then zero-terminated strings,
+/// then one more zero.
 fn structure(table: &[u8]) -> Option<(u8, &[u8], &[u8])> {
     let (kind, length) = (*table.first()?, usize::from(*table.get(1)?));
     let strings = table.get(length.max(4)..)?;

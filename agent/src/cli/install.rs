@@ -1,4 +1,4 @@
-//! `muster-agent install`: the agent as a service, of this system or of one that is on a disk and
+//! `muster-agent install`: installs the agent as a service, on this system or on a disk image that
 //! does not run yet.
 
 use std::os::unix::fs::symlink;
@@ -12,18 +12,17 @@ use super::environment::Environment;
 use super::sources::{SettingsError, told_settings};
 use super::{InstallArgs, end};
 
-/// Where the service finds its token, which only root can read. Once the machine has enrolled it is
-/// not needed any more.
+/// The service's token file, readable only by root. It is not needed after enrolment.
 const TOKEN: &str = "/etc/muster/token";
 const UNIT: &str = "muster-agent.service";
 /// The same unit that packages bring.
 const UNIT_TEXT: &str = include_str!("../../../deploy/systemd/muster-agent.service");
-/// Where packages and images have the agent: it stays there.
+/// Where packages and images install the agent. From there it is not copied.
 const OWN_PLACES: [&str; 2] = ["/usr/bin/muster-agent", "/usr/local/bin/muster-agent"];
-/// Of the agent in a system that an initramfs starts: a file system of its own, because some mount
-/// /run so that nothing in it can be run.
+/// Where the agent is put for the system that an initramfs starts. It is a separate tmpfs, because
+/// some systems mount /run with `noexec`.
 const NEXT_ROOT_PLACE: &str = "/run/muster-boot";
-/// Of that file system: several times the agent.
+/// Mount options of that tmpfs. Its size is several times the agent's.
 const NEXT_ROOT_OPTIONS: &std::ffi::CStr = c"mode=0755,size=64m";
 
 pub(super) fn run(args: &InstallArgs) -> ExitCode {
@@ -43,7 +42,7 @@ enum Failed {
     Service(String),
 }
 
-/// What happened to a path.
+/// Maps an I/O error to a failure at `path`.
 fn at(path: &Path) -> impl Fn(io::Error) -> Failed {
     move |error| Failed::Disk(path.to_owned(), error)
 }
@@ -68,10 +67,10 @@ fn install(args: &InstallArgs) -> Result<String, Failed> {
             write(&within(TOKEN), 0o600, token.expose().as_bytes())?;
             file.token_file = Some(TOKEN.into());
         }
-        // Text, lists of text and paths have a TOML.
+        // Strings, lists of strings and paths can always be serialised as TOML.
         write(&settings, 0o644, toml::to_string(&file).unwrap_or_default().as_bytes())?;
     }
-    // By hand, because systemctl can't be asked in a system that does not run.
+    // Done by hand, because systemctl can't be used on a system that does not run.
     enable(&units, if has_unit { Path::new("/usr/lib/systemd/system") } else { Path::new("/etc/systemd/system") })?;
     if !(is_own && Path::new("/run/systemd/system").exists()) {
         return Ok(format!("installed in {}; it starts with that system", args.root.display()));
@@ -81,8 +80,8 @@ fn install(args: &InstallArgs) -> Result<String, Failed> {
     Ok("installed, and started as muster-agent.service; `muster-agent console` shows what it waits for".to_owned())
 }
 
-/// Puts agent and unit where the next root finds them. What the machine was told stands on the
-/// kernel command line, or in its firmware.
+/// Puts the agent and its unit where the next root file system finds them. The settings come from
+/// the kernel command line or the firmware.
 fn hand_over() -> Result<String, Failed> {
     let place = Path::new(NEXT_ROOT_PLACE);
     let program = std::env::current_exe().map_err(at(Path::new("muster-agent")))?;
@@ -108,7 +107,7 @@ fn write(path: &Path, mode: u32, content: &[u8]) -> Result<(), Failed> {
     files::replace(path, mode, content).map_err(at(path))
 }
 
-/// What `systemctl enable` would do: the unit that lies in `folder` is wanted by those in `units`.
+/// Does what `systemctl enable` would: links the unit in `folder` into `units`.
 fn enable(units: &Path, folder: &Path) -> Result<(), Failed> {
     let wants = units.join("multi-user.target.wants");
     files::make_directory(&wants, 0o755).map_err(at(&wants))?;

@@ -18,7 +18,8 @@ const GIVE_UP_ONCE: u64 = 600;
 /// Longest token read from a file or standard input, bytes.
 const TOKEN_BYTES_MAX: u64 = 4096;
 
-/// As `LoadCredential=` without a path does: what the system was given, then the folders for it.
+/// Where `LoadCredential=` without a path looks: the system's credentials, then the credential
+/// stores.
 const CREDENTIAL_STORES: [&str; 5] =
     ["/run/credentials/@system", "/etc/credstore", "/run/credstore", "/usr/local/lib/credstore", "/usr/lib/credstore"];
 
@@ -39,15 +40,15 @@ pub struct Surroundings {
     pub file: FileSettings,
 }
 
-/// Why the settings make no sense.
+/// Why the settings are invalid.
 #[derive(Debug, thiserror::Error)]
 pub enum SettingsError {
-    /// Nothing says where to go.
+    /// No source names a server.
     #[error(
         "no server is known: give --server https://boot.example:9443, MUSTER_AGENT_SERVER or muster.server= on the kernel command line"
     )]
     NoServer,
-    /// Nothing says whom to trust.
+    /// No source gives the CA pin.
     #[error(
         "no pin is known: give --ca-hash sha256:…, MUSTER_AGENT_CA_HASH or muster.ca= on the kernel command line; `muster pin` prints it"
     )]
@@ -89,7 +90,7 @@ pub enum SettingsError {
 }
 
 impl SettingsError {
-    /// 2 for wrong usage, 3 for a value that makes no sense.
+    /// 2 for wrong usage, 3 for an invalid value.
     pub const fn exit_code(&self) -> u8 {
         match self {
             Self::NoServer | Self::NoPin | Self::TokenArgument => 2,
@@ -99,10 +100,10 @@ impl SettingsError {
 }
 
 impl Surroundings {
-    /// Those of this process.
+    /// Reads the sources of this process.
     ///
     /// # Errors
-    /// If the settings file is there and makes no sense.
+    /// If the settings file exists and is invalid.
     pub fn of_process() -> Result<Self, SettingsError> {
         let Environment { settings, credentials, .. } = Environment::of_process();
         Ok(Self {
@@ -115,7 +116,7 @@ impl Surroundings {
         })
     }
 
-    /// Reads all that `run` would take from them if it had no arguments.
+    /// Checks every setting that `run` without arguments would read from these sources.
     ///
     /// # Errors
     /// [`SettingsError`].
@@ -140,9 +141,9 @@ impl Surroundings {
         self.credentials.as_ref().and_then(of_systemd).or_else(|| self.firmware.get(short).cloned())
     }
 
-    /// Whether anything says where the fleet is, or said so before. This is asked in
-    /// `ExecCondition=`, where systemd 252 has no credentials yet: it counts that the service will
-    /// get one.
+    /// Whether any source names a server, or did so at an earlier start. This runs in
+    /// `ExecCondition=`, where systemd 252 provides no credentials yet. So it is enough that a
+    /// credential store has one.
     pub(super) fn name_a_server(&self, state_dir: &Path) -> bool {
         let file = self.file.server.first();
         self.pick(None, "server", "server", file).is_some()
@@ -188,8 +189,8 @@ fn read_token(path: &Path) -> Result<Token, SettingsError> {
     Token::new(&text).ok_or_else(|| error("it is empty".to_owned()))
 }
 
-/// What `install` was told, as a settings file, and the token beside it; none if it was told
-/// nothing: then the machine's kernel command line or firmware says all.
+/// The arguments of `install` as a settings file and a token. `None` if there were none: the
+/// settings then come from the kernel command line or the firmware.
 ///
 /// # Errors
 /// [`SettingsError`].
@@ -217,7 +218,7 @@ pub(super) fn told_settings(told: &ToldArgs) -> Result<Option<(FileSettings, Opt
 /// [`SettingsError`].
 pub(super) fn settings(args: &RunArgs, around: &Surroundings) -> Result<Settings, SettingsError> {
     match settings_from(args, around) {
-        // As after a reboot: nobody says where to go, and the agent knows it.
+        // For example after a reboot: no source names a server, but the agent remembers one.
         Err(SettingsError::NoServer) if args.place.state_dir.join(REMEMBERED).exists() => {
             let file = read_file(&args.place.state_dir.join(REMEMBERED))?;
             settings_from(args, &Surroundings { file, ..around.clone() })
@@ -227,9 +228,9 @@ pub(super) fn settings(args: &RunArgs, around: &Surroundings) -> Result<Settings
 }
 
 fn settings_from(args: &RunArgs, around: &Surroundings) -> Result<Settings, SettingsError> {
-    // First, so that a secret on the command line is spoken of whatever else is wrong.
+    // Checked first, so that a secret on the command line is reported whatever else is wrong.
     let token = match around.token(&args.told) {
-        // A token is for enrolling; whoever has enrolled starts without the file that it came from.
+        // The token is only for enrolling. An enrolled machine starts without its token file.
         Err(SettingsError::Token { .. }) if args.place.state_dir.join("identity.json").exists() => None,
         token => token?,
     };

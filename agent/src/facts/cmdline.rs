@@ -10,7 +10,7 @@ pub struct KernelArguments {
     values: BTreeMap<String, String>,
 }
 
-// By hand: muster.token may be among them.
+// Written by hand to show only the names: the values may include `muster.token`.
 impl std::fmt::Debug for KernelArguments {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_set().entries(self.values.keys()).finish()

@@ -31,11 +31,11 @@ const VIRTUAL: &[&str] = &[
     "wg",
 ];
 
-/// More are not sent: a machine has a handful.
+/// The most entries that are sent. A machine has only a few.
 const LIST_MAX: usize = 64;
 
-/// MACs of interfaces that look physical, sorted. One called `eth0` counts even when it is half of
-/// a veth pair: that is what machines of a laboratory have.
+/// MACs of interfaces that look physical, sorted. `eth0` counts even if it is one end of a veth
+/// pair, as on the machines of a test lab.
 pub(super) fn macs(net: &Path) -> Vec<String> {
     let Ok(entries) = fs::read_dir(net) else {
         return Vec::new();
@@ -44,7 +44,7 @@ pub(super) fn macs(net: &Path) -> Vec<String> {
         .flatten()
         .filter(|entry| entry.file_name().to_str().is_some_and(|name| !is_virtual(name)))
         .filter_map(|entry| {
-            // In a bond each interface shows the bond's address; its own stands here.
+            // In a bond each interface shows the bond's address. This file has its own.
             let own = fs::read_to_string(entry.path().join("bonding_slave/perm_hwaddr"));
             own.or_else(|_| fs::read_to_string(entry.path().join("address"))).ok()
         })
@@ -71,8 +71,8 @@ pub(super) fn addresses(proc: &Path) -> Vec<String> {
     found.into_iter().take(LIST_MAX).map(|address| address.to_string()).collect()
 }
 
-/// The address that the kernel would send from. Connecting a UDP socket sends nothing; the address
-/// called is of the range for documentation.
+/// The source address that the kernel would choose. Connecting a UDP socket sends nothing, and the
+/// destination is from the documentation range.
 fn source_v4() -> Option<IpAddr> {
     source((Ipv4Addr::UNSPECIFIED, 0).into(), (Ipv4Addr::new(203, 0, 113, 1), 9).into())
 }

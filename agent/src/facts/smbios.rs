@@ -9,8 +9,8 @@ use crate::facts::{Dropped, Facts};
 /// Longest value kept, bytes; real ones are tens.
 const VALUE_BYTES_MAX: usize = 256;
 
-/// Values that say nothing, one in each line, compared without case, outer blanks and final dot.
-/// Whoever meets another adds it there.
+/// Placeholder values, one per line. They are compared ignoring case, surrounding spaces and a
+/// final dot. Add new ones to that file.
 const PLACEHOLDERS: &str = include_str!("placeholders.txt");
 
 /// The facts that the firmware has, from the files under `dir`.
@@ -49,7 +49,7 @@ fn tidy(text: &str) -> String {
 pub(super) fn placeholder(value: &str) -> bool {
     let plain = value.trim().trim_end_matches('.').to_lowercase();
     let digits: Vec<char> = plain.chars().filter(|c| c.is_alphanumeric()).collect();
-    // "0000", "ffffffff-ffff-…", "xxxx", "....": one and the same sign throughout.
+    // One repeated character, as in "0000", "ffffffff-ffff-…", "xxxx" or "....".
     let uniform =
         digits.windows(2).all(|pair| pair[0] == pair[1]) && (digits.len() != 1 || matches!(digits[0], '0' | 'x'));
     uniform || PLACEHOLDERS.lines().filter(|line| !line.starts_with('#')).any(|known| known == plain)

@@ -13,8 +13,7 @@ use crate::host::{Call, Host, OnLine, Output, process};
 use crate::report::EtcdMembers;
 use muster_common::files;
 
-/// Where programs are looked for after the agent's own PATH: what systemd gives services may lack
-/// some.
+/// Searched for programs after the agent's PATH, because systemd's PATH may lack some of them.
 const USUAL_DIRS: &[&str] =
     &["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin", "/opt/bin"];
 
@@ -104,8 +103,7 @@ impl Host for Machine {
         let path = self.at(path);
         if let Some(dir) = path.parent() {
             files::make_directory(dir, 0o755)?;
-            // A link of the mounted machine leads to where it leads there, and not to this host's
-            // own files.
+            // A symlink in the mounted root must not lead to this host's own files.
             if !fs::canonicalize(dir)?.starts_with(fs::canonicalize(&self.root)?) {
                 let why = format!("{} leads out of {}", dir.display(), self.root.display());
                 return Err(io::Error::new(io::ErrorKind::PermissionDenied, why));
@@ -133,8 +131,8 @@ impl Host for Machine {
     }
 
     fn port_in_use(&self, port: u16) -> bool {
-        // Read, not tried: a port that is bound for a trial is missing to the API server that
-        // starts at that moment.
+        // Read the kernel's table instead of trying to bind: a trial bind could take the port from
+        // an API server that is just starting.
         ["/proc/net/tcp", "/proc/net/tcp6"]
             .iter()
             .any(|table| listens(&fs::read_to_string(table).unwrap_or_default(), port))

@@ -1,5 +1,5 @@
-//! Runs programs in groups of their own, so that none of them outlives its limit, its call or the
-//! agent.
+//! Runs each program in its own process group, so that none outlives its time limit, its call or
+//! the agent.
 
 use std::fs;
 use std::io;
@@ -15,15 +15,14 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::host::{Call, Exit, LINE_BYTES_MAX, LINES_MAX, OnLine, Output};
 
-/// The variable that marks the agent's programs and what they start.
+/// The environment variable that tags the agent's child processes and their descendants.
 pub(super) const TAG: &str = "MUSTER_AGENT_CALL";
 
-/// How long a program may take to end by itself once it was asked to: kubeadm and kubectl hold no
-/// state that needs more.
+/// The time between SIGTERM and SIGKILL. kubeadm and kubectl hold no state that needs more.
 const GRACE: Duration = Duration::from_secs(5);
 
-/// Lines between the readers and the caller; a program that prints faster is slowed down by its
-/// pipe.
+/// The capacity of the queue from the readers to the caller. A program that prints faster blocks on
+/// its pipe.
 const LINES_WAITING: usize = 64;
 
 struct OutputLine {
@@ -42,7 +41,7 @@ pub(super) async fn run(
     let mut child = Command::new(path)
         .args(arguments)
         .env(TAG, tag)
-        // The agent's own affairs, a credential among them.
+        // These variables are only for the agent, and one of them is a credential.
         .env_remove("MUSTER_AGENT_TOKEN")
         .env_remove("CREDENTIALS_DIRECTORY")
         .env_remove("NOTIFY_SOCKET")
@@ -61,7 +60,7 @@ pub(super) async fn run(
     }
     if let (Some(mut stdin), Some(content)) = (child.stdin.take(), call.stdin.take()) {
         tokio::spawn(async move {
-            // A program that ends without reading is told by its exit code.
+            // If the program ends without reading, its exit code shows the failure.
             drop(stdin.write_all(&content).await);
         });
     }
@@ -78,8 +77,8 @@ pub(super) async fn run(
                 Some(line) => keep(&mut output, line, on_line),
                 None => printing = false,
             },
-            // A daemon that it started may hold the pipes open for ever; what it printed itself is
-            // in them already.
+            // Do not wait for the pipes to close: a daemon that the program started may hold them
+            // open for ever. The program's own output is already in them.
             status = child.wait() => break Exit::Code(status?.code()),
         }
     };
@@ -103,7 +102,7 @@ fn keep(output: &mut Output, line: OutputLine, on_line: OnLine<'_>) {
 
 /// Takes the lines that were printed before the program ended.
 async fn drain(received: &mut mpsc::Receiver<OutputLine>, output: &mut Output, on_line: OnLine<'_>) {
-    // Bounded in time for the sake of a daemon that goes on printing.
+    // The time is limited, because such a daemon may keep printing.
     let until = Instant::now() + Duration::from_secs(1);
     while let Ok(Some(line)) = tokio::time::timeout_at(until, received.recv()).await {
         keep(output, line, on_line);
@@ -127,7 +126,7 @@ async fn read_lines(stream: impl AsyncRead + Unpin, from_stdout: bool, lines: mp
     }
 }
 
-/// Ends a program and its group: asks, waits, then forces.
+/// Ends a program and its process group: SIGTERM, a grace period, then SIGKILL.
 async fn end_group(group: Option<Pid>, child: &mut Child) {
     let Some(group) = group else { return };
     // An error means that the group is gone.
@@ -135,8 +134,7 @@ async fn end_group(group: Option<Pid>, child: &mut Child) {
         return;
     }
     let asked = Instant::now();
-    // The child itself is reaped here; the rest of its group is not ours to wait for, only to
-    // signal.
+    // Reap the child. The rest of its group can only be signalled, not waited for.
     drop(timeout(GRACE, child.wait()).await);
     while asked.elapsed() < GRACE && kill_process_group(group, Signal::TERM).is_ok() {
         sleep(Duration::from_millis(20)).await;
@@ -145,10 +143,10 @@ async fn end_group(group: Option<Pid>, child: &mut Child) {
     drop(child.wait().await);
 }
 
-/// Ends every program named in `names` that carries `tag`. A call of an earlier life cannot be
-/// taken over: nobody reads its output, so it would die at its next line; what became of it is
-/// found out by probing afterwards. Other programs with the tag are daemons that kubeadm started
-/// (the kubelet, where the machine has no systemd) and are left alone.
+/// Ends every process named in `names` that carries `tag`. A call of an earlier run can't be
+/// adopted: nobody reads its output, so it would die at its next line. A probe finds out afterwards
+/// how far it got. Other tagged processes are daemons that kubeadm started (the kubelet, on a
+/// machine without systemd) and are left alone.
 pub(super) async fn end_tagged(tag: &str, names: &[&str]) {
     let wanted = format!("{TAG}={tag}");
     let asked = Instant::now();

@@ -1,5 +1,4 @@
-//! The fleet that this machine belongs to: by which root it knows it, and which servers it speaks
-//! to.
+//! The fleet that this machine belongs to: its trusted root, and which servers are accepted.
 
 use muster_trust::{Anchor, Pin, ServerVerifier};
 use rustls_pki_types::CertificateDer;
@@ -15,12 +14,12 @@ impl Identity {
         Pin::of_certificate(&self.root()?).map_err(|error| KeyError::Certificate(error.to_string()))
     }
 
-    /// Whether the fleet that gave it has, or had, a root with that pin.
+    /// Whether the issuing fleet has, or had, a root with that pin.
     pub fn is_of(&self, pin: Pin) -> bool {
         self.pin().is_ok_and(|own| own == pin) || self.former_pins.contains(&pin.to_string())
     }
 
-    /// The same in a fleet that has another root from now on.
+    /// This identity with `root` as the fleet's new root.
     ///
     /// # Errors
     /// If the stored text is damaged.
@@ -30,13 +29,13 @@ impl Identity {
         Ok(next)
     }
 
-    /// Whether the certificate is of authorities that the fleet has exchanged since.
+    /// Whether the certificate was issued under a root that the fleet has since replaced.
     pub fn is_behind(&self) -> bool {
         let issued_under = self.chain().ok().and_then(|chain| Pin::of_certificate(chain.last()?).ok());
         issued_under.is_some_and(|pin| self.pin().is_ok_and(|own| own != pin))
     }
 
-    /// Lets this machine speak to servers of its fleet alone, and to none that was removed.
+    /// A verifier that accepts only servers of this fleet that were not removed.
     ///
     /// # Errors
     /// If the stored text is damaged.

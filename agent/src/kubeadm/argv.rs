@@ -1,16 +1,17 @@
-//! kubeadm's arguments. No secret is ever among them: secrets are in the files that they name.
+//! kubeadm's arguments. They never contain a secret: secrets are in the files that they name.
 
 use crate::instruction::JobKind;
 
-/// What is left for later when a control plane prepares: all that needs etcd or the own API server.
+/// The phases that a control plane skips while it prepares: all that need etcd or its own API
+/// server.
 const PREPARE_SKIPS: &[&str] = &["etcd-join", "kubelet-wait-bootstrap", "control-plane-join", "wait-control-plane"];
 
-/// What is done already when a control plane finishes.
+/// The phases that are already done when a control plane finishes its join.
 const FINISH_SKIPS: &[&str] = &["preflight", "control-plane-prepare", "check-etcd", "kubelet-start", "etcd-join"];
 
-/// Arguments of the call for one of the kinds that make a member; `None` for the others. `theirs`
-/// are the phases that the configuration skips by itself: kubeadm forgets them when the flag is
-/// given, so the flag has both.
+/// The arguments for a step that makes a member; `None` for other kinds. `theirs` are the
+/// configuration's own `skipPhases`. kubeadm ignores those if `--skip-phases` is given, so the flag
+/// lists both sets.
 pub fn join_arguments(kind: JobKind, config: &str, theirs: &[String]) -> Option<Vec<String>> {
     let (words, ours): (&[&str], &[&str]) = match kind {
         JobKind::Init => (&["init"], &[]),

@@ -69,7 +69,7 @@ fn over_limit(limit: Duration, phase: Option<String>) -> Diagnosis {
     Diagnosis {
         cause: Cause::TimedOut,
         message: format!("kubeadm was ended after {} s, at {at}", limit.as_secs()),
-        // Wherever it was, it may have been writing.
+        // In any phase, kubeadm may have been writing, so the machine does not count as untouched.
         phase: Some(at.to_owned()),
     }
 }

@@ -1,4 +1,4 @@
-//! Which words of kubeadm stand for which cause.
+//! Maps kubeadm's error messages to causes.
 
 pub use muster_cluster::Cause;
 
@@ -21,7 +21,7 @@ impl Diagnosis {
     }
 }
 
-/// kubeadm's checks (`[ERROR Name]: …`), the most telling first.
+/// kubeadm's preflight checks (`[ERROR Name]: …`), the most specific first.
 const CHECKS: &[(&str, Cause)] = &[
     ("FileAvailable--etc-kubernetes-kubelet.conf", Cause::AlreadyJoined),
     ("FileAvailable-", Cause::Leftovers),
@@ -36,8 +36,7 @@ const CHECKS: &[(&str, Cause)] = &[
     ("KubernetesVersion", Cause::UnsupportedVersion),
 ];
 
-/// Words of the error and what they stand for; the first row that fits wins, so the more telling
-/// come first.
+/// Parts of error messages and their causes. The first match wins, so the more specific come first.
 const WORDS: &[(&str, Cause)] = &[
     ("no space left on device", Cause::DiskFull),
     ("none of the public keys", Cause::PinMismatch),
@@ -95,7 +94,7 @@ pub fn diagnose<'a>(output: impl IntoIterator<Item = &'a str>) -> Option<Diagnos
     let phase = error.split("error execution phase ").nth(1).and_then(|rest| rest.split(':').next());
     let failed_checks = error.contains("preflight") && !checks.is_empty();
     let cause = if failed_checks { of_checks(&checks) } else { of_words(&error) };
-    // `[ERROR Name]: text` is told as `Name: text`.
+    // `[ERROR Name]: text` is reported as `Name: text`.
     let told = || checks.iter().map(|check| check.replacen("]: ", ": ", 1)).collect::<Vec<_>>().join("; ");
     let message = if failed_checks { told() } else { error.clone() };
     Some(Diagnosis {

@@ -9,8 +9,8 @@ struct Document {
     skip_phases: Option<Vec<String>>,
 }
 
-/// The phases that the configuration itself asks to skip. kubeadm forgets them as soon as
-/// `--skip-phases` is given ("flag wins"), so they must be repeated there.
+/// The phases that the configuration itself asks to skip. kubeadm ignores them if `--skip-phases`
+/// is given ("flag wins"), so they must be repeated there.
 ///
 /// # Errors
 /// If it is not YAML.
@@ -52,7 +52,8 @@ fn mask_line(line: &str) -> String {
     out
 }
 
-/// Bytes of a value up to the end of its flow mapping or line; a quoted one whole.
+/// The length in bytes of the value at the start of `text`: up to the end of its flow mapping or
+/// line, or up to its closing quote.
 fn value_length(text: &str) -> usize {
     let spaces = text.len() - text.trim_start().len();
     let value = &text[spaces..];

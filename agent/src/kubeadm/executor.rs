@@ -26,15 +26,15 @@ const RESET_LIMIT: Duration = Duration::from_secs(5 * 60);
 /// Uploading and the custodian's calls take a second.
 const SHORT_LIMIT: Duration = Duration::from_secs(2 * 60);
 
-/// After kubeadm says that the member was promoted its own etcd must show it; it applies the log
+/// How long the local etcd may take to show the promotion that kubeadm reported. It applies its log
 /// within seconds.
 const VOTE_LIMIT: Duration = Duration::from_secs(60);
 
-/// Between two looks at something that changes by itself.
+/// The polling interval.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
 
-/// What kubeadm and the kubelet leave on a machine, and the preflight report looks for, beside
-/// static Pods.
+/// The files, other than static Pods, that kubeadm and the kubelet leave on a machine. The
+/// preflight check looks for them.
 pub(super) const TRACES: &[&str] = &[
     "/etc/kubernetes/admin.conf",
     "/etc/kubernetes/kubelet.conf",
@@ -89,7 +89,8 @@ impl Kubeadm {
         }
     }
 
-    /// Ends what an earlier life left running, and mends what a power cut left half written.
+    /// Ends the processes that an earlier run left behind, and repairs what a power cut left half
+    /// written.
     pub async fn take_over(&self) {
         self.host.end_orphans().await;
         match kubelet_certificate::mend(self.host.as_ref()) {
@@ -101,8 +102,7 @@ impl Kubeadm {
         }
     }
 
-    /// Removes files with credentials. What cannot be removed is told; nothing else can be done
-    /// about it.
+    /// Removes files with credentials. A failure is logged; nothing more can be done about it.
     pub fn sweep(&self, paths: &[String]) {
         for path in paths {
             if let Err(error) = self.host.remove(path) {
@@ -149,8 +149,8 @@ impl Kubeadm {
         }
         match self.evidence_of_success(job.kind).await {
             Ok(seen) => {
-                // The kubelet does not: its certificate could be half there after a power cut, and
-                // no token is left then.
+                // The kubelet does not fsync. After a power cut its certificate could be half
+                // written, and by then there is no token to get another.
                 if let Err(error) = self.host.synchronise(&WRITTEN) {
                     tracing::error!(%error, "what kubeadm has written may not outlive a power cut");
                 }
@@ -160,7 +160,7 @@ impl Kubeadm {
         }
     }
 
-    /// Lays the files down and composes the calls.
+    /// Writes the files and builds the arguments of the calls.
     fn prepare(&self, job: &Job) -> Result<Vec<Vec<String>>, Diagnosis> {
         self.lay(&job.payload.files)?;
         let config = job.payload.config_path.as_ref().or(job.config_path.as_ref());
@@ -176,8 +176,8 @@ impl Kubeadm {
         })
     }
 
-    /// Asks kubeadm for its own word on the configuration, before it changes anything. Only a
-    /// verdict counts: a kubeadm that has no such command judges when it begins.
+    /// Runs `kubeadm config validate` before anything is changed. Only "invalid configuration"
+    /// counts as a failure: a kubeadm without that command validates when it starts.
     async fn judge(&self, job: &Job, scrubber: &Scrubber, feed: &Feed) -> Result<(), Diagnosis> {
         let Some(config) = job.payload.config_path.as_ref().filter(|_| job.kind.begins_join()) else { return Ok(()) };
         if job.mode == Mode::Remainder {
@@ -203,7 +203,7 @@ impl Kubeadm {
         Ok(())
     }
 
-    /// kubeadm says that it is done: where etcd was joined, etcd must say so too.
+    /// After kubeadm reported success for an etcd join, waits until etcd confirms it.
     async fn evidence_of_success(&self, kind: JobKind) -> Result<Seen, Diagnosis> {
         if !matches!(kind, JobKind::JoinEtcd | JobKind::JoinWhole)
             || !self.host.exists("/etc/kubernetes/manifests/etcd.yaml")
@@ -230,7 +230,8 @@ impl Kubeadm {
     async fn clean_up(&self, job: &Job, diagnosis: Diagnosis, scrubber: &Scrubber, feed: &Feed) -> Ended {
         let untouched = diagnosis.left_untouched() && job.kind.begins_join() && job.mode != Mode::Remainder;
         let clean = if untouched {
-            // Among them may be CA keys: they stay on no machine that is no control plane.
+            // The files may include CA keys, which must not stay on a machine that is not a control
+            // plane.
             let mut laid: Vec<String> = job.payload.files.iter().map(|file| file.path.clone()).collect();
             laid.extend((job.kind == JobKind::Init).then(|| kubelet_certificate::CURRENT.to_owned()));
             self.sweep(&laid);
@@ -238,7 +239,7 @@ impl Kubeadm {
         } else {
             self.undo(job, scrubber, feed).await
         };
-        // The next life resets what this one could not.
+        // The agent's next run resets what this one could not.
         if !clean && job.stop.is_cancelled() {
             return Ended::Stopped;
         }
@@ -253,8 +254,8 @@ impl Kubeadm {
         Ended::Failed(Failure { cause: diagnosis.cause, message: message + &left, clean })
     }
 
-    /// Whether the machine is clean after one `kubeadm reset`, or a second: what a call that was
-    /// cut short had started may have written once more during the first.
+    /// Runs `kubeadm reset`, twice if needed, and returns whether the machine is clean. A process
+    /// that an interrupted call started may write again during the first reset.
     async fn undo(&self, job: &Job, scrubber: &Scrubber, feed: &Feed) -> bool {
         self.reset(job, scrubber, feed).await || (!job.stop.is_cancelled() && self.reset(job, scrubber, feed).await)
     }
@@ -277,7 +278,7 @@ impl Kubeadm {
         end == CallEnd::Done && put_back.is_ok() && self.traces().is_empty()
     }
 
-    /// What kubeadm left, of the things it leaves.
+    /// The files of kubeadm that exist on the machine.
     pub(super) fn traces(&self) -> Vec<String> {
         let exists = |path: &&&str| self.host.exists(path);
         let mut traces: Vec<String> = TRACES.iter().filter(exists).map(|path| (*path).to_owned()).collect();

@@ -1,8 +1,8 @@
-//! The certificate by which this machine's kubelet shows itself to API servers.
+//! The client certificate of this machine's kubelet.
 //!
-//! The kubelet keeps it in a file of its own and prefers that file to any bootstrap token (kubelet
-//! pkg/kubelet/certificate/bootstrap). So one of an earlier cluster, or one that a power cut left
-//! half written, would keep the machine out for good.
+//! The kubelet keeps it in its own file and prefers that file to any bootstrap token (kubelet
+//! pkg/kubelet/certificate/bootstrap). So a certificate of an earlier cluster, or one that a power
+//! cut left half written, would keep the machine out for ever.
 
 use std::io;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use super::{Kubeadm, Scrubber};
 use crate::executor::{Feed, Job};
 use crate::host::Host;
 
-/// Certificate and key in one file, as the kubelet reads it: in use, or a link to what is in use.
+/// The certificate and key that the kubelet uses, in one file. It may be a symlink.
 pub(super) const CURRENT: &str = "/var/lib/kubelet/pki/kubelet-client-current.pem";
 
 /// Where the kubelet keeps that file and those before it, named by date.
@@ -36,8 +36,9 @@ fn is_whole(pem: &[u8]) -> bool {
     CertificateDer::from_pem_slice(pem).is_ok() && PrivateKeyDer::from_pem_slice(pem).is_ok()
 }
 
-/// Puts right what a power cut left, as far as that can be done here: the certificate before the
-/// newest is good for weeks more, and who has a bootstrap token needs none. Says what was done.
+/// Repairs a certificate that a power cut broke, if that is possible here: the previous certificate
+/// is still valid for weeks, and a kubelet with a bootstrap token needs none. Returns what was
+/// done.
 pub(super) fn mend(host: &dyn Host) -> io::Result<Option<&'static str>> {
     if !is_broken(host) {
         return Ok(None);
@@ -59,17 +60,17 @@ pub(super) fn mend(host: &dyn Host) -> io::Result<Option<&'static str>> {
     Ok(None)
 }
 
-/// kubeadm makes a kubeconfig there for a moment: memory on every system with /run.
+/// Where kubeadm writes a temporary kubeconfig. /run is in memory.
 const MADE_IN: &str = "/run/muster";
-/// It signs one certificate.
+/// The time limit for kubeadm to sign one certificate.
 const LIMIT: Duration = Duration::from_secs(60);
 
 impl Kubeadm {
-    /// Gives the first kubelet of a cluster the certificate that it would else ask for as soon as
-    /// the API server answers. While `kubeadm init` runs, the cluster approves such a request by
-    /// itself, whoever is meant to approve. And if nobody approves it in time, kubeadm leaves a
-    /// kubelet.conf with a certificate that is never renewed, and the kubelet does not start any
-    /// more after a year.
+    /// Gives a cluster's first kubelet its certificate in advance. Otherwise the kubelet would
+    /// request one as soon as the API server answers, with two problems. While `kubeadm init` runs,
+    /// the cluster approves that request by itself, whoever should approve. And if nobody approves
+    /// it in time, kubeadm leaves a kubelet.conf whose certificate is never renewed, so the kubelet
+    /// fails after a year.
     pub(super) async fn certify_kubelet(&self, job: &Job, scrubber: &Scrubber, feed: &Feed) {
         let Some(config) = &job.payload.config_path else { return };
         let host = self.host.as_ref();
@@ -80,7 +81,7 @@ impl Kubeadm {
         let made = host.read(&path).map(Zeroizing::new).ok().and_then(|yaml| of_kubeconfig(&yaml));
         let laid = match made {
             Some(pem) if end == CallEnd::Done => host.lay(CURRENT, 0o600, &pem),
-            // Such as where the authority's key is elsewhere: kubeadm's own way is left.
+            // For example with an external CA. kubeadm's usual way then applies.
             _ => Ok(()),
         };
         if let Err(error) = host.remove(&path).and(laid) {
@@ -106,8 +107,7 @@ struct Login {
     client_key_data: String,
 }
 
-/// The kubelet's file, from a kubeconfig that has its certificate and key inside; `None` if it has
-/// not.
+/// The kubelet's PEM file, from a kubeconfig with embedded certificate and key; else `None`.
 fn of_kubeconfig(yaml: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
     let config: Kubeconfig = serde_saphyr::from_str(std::str::from_utf8(yaml).ok()?).ok()?;
     let Login { client_certificate_data, client_key_data } = config.users.into_iter().next()?.user;

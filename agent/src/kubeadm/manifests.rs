@@ -1,12 +1,12 @@
 //! The folder where the kubelet looks for static Pods.
 //!
-//! The kubelet runs every file there whose name begins with no dot, whatever comes after it
-//! (kubelet pkg/kubelet/config/file.go). Of two files for one Pod it runs one, without a word: a
-//! copy `etcd.yaml.bak` can so take the place of what kubeadm has just written.
+//! The kubelet runs every file there whose name does not begin with a dot, whatever its extension
+//! (kubelet pkg/kubelet/config/file.go). Of two files for one Pod it silently runs only one. So a
+//! copy such as `etcd.yaml.bak` can override what kubeadm has just written.
 //!
-//! Other Pods were there before Kubernetes, such as the one that holds the control plane's virtual
-//! address. `kubeadm reset` empties the folder (`cmd/phases/reset/cleanupnode.go` of 1.36), and
-//! without that Pod no later attempt finds the endpoint.
+//! Some Pods were there before kubeadm ran, such as the one that holds the control plane's virtual
+//! IP. `kubeadm reset` empties the folder (`cmd/phases/reset/cleanupnode.go` of 1.36), and without
+//! that Pod no later attempt can reach the endpoint.
 
 use std::io;
 
@@ -17,8 +17,8 @@ use crate::host::Host;
 /// Where the kubelet looks for static Pods.
 const MANIFESTS: &str = "/etc/kubernetes/manifests";
 
-/// `kubeadm reset` does not touch this folder. It outlives the agent: one that dies in a reset puts
-/// them back in its next life.
+/// Where other Pods are saved during a reset. `kubeadm reset` does not touch this folder. If the
+/// agent dies during a reset, its next run puts them back.
 const KEPT: &str = "/etc/kubernetes/manifests-kept";
 
 /// Pods that kubeadm makes (kubeadm constants.go).
@@ -57,7 +57,7 @@ fn is_kubeadms(name: &str, content: &[u8]) -> bool {
 }
 
 /// Paths of the files that the kubelet runs as kubeadm's Pods: what kubeadm wrote, and copies of
-/// it. What can't be read counts as one.
+/// it. An unreadable file counts, too.
 pub(super) fn of_kubeadm(host: &dyn Host) -> Vec<String> {
     let Ok(mut names) = host.files(MANIFESTS) else { return vec![MANIFESTS.to_owned()] };
     names.sort_unstable();
@@ -66,13 +66,14 @@ pub(super) fn of_kubeadm(host: &dyn Host) -> Vec<String> {
     names.iter().map(path).collect()
 }
 
-/// Those of them that kubeadm did not write: the kubelet may run them in place of its own.
+/// The manifests among `paths` that kubeadm did not write. The kubelet may run them instead of
+/// kubeadm's.
 pub(super) fn copies(paths: &[String]) -> Vec<String> {
     let is_own = |path: &&String| OF_KUBEADM.iter().any(|pod| **path == format!("{MANIFESTS}/{pod}.yaml"));
     paths.iter().filter(|path| path.starts_with(MANIFESTS) && !is_own(path)).cloned().collect()
 }
 
-/// Keeps what is none of kubeadm's, before a reset.
+/// Saves the manifests that are not kubeadm's, before a reset.
 pub(super) fn keep(host: &dyn Host) -> io::Result<()> {
     for name in host.files(MANIFESTS)? {
         let content = host.read(&format!("{MANIFESTS}/{name}"))?;

@@ -1,6 +1,6 @@
 //! Reads kubeadm's phases off its output.
 
-/// Words in brackets that are no phase of their own: remarks within another one.
+/// Bracketed prefixes that are not phases, but remarks within a phase.
 const REMARKS: &[&str] = &["patches", "kubelet", "kubelet-check", "control-plane-check", "apiclient", "init"];
 
 /// The phase that kubeadm enters with this line, e.g. `etcd` in

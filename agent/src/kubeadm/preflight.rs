@@ -1,4 +1,4 @@
-//! Looks a machine over for what kubeadm will need.
+//! Checks that a machine has what kubeadm will need.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ impl Kubeadm {
         !self.traces().is_empty()
     }
 
-    /// The machine as it is.
+    /// Inspects the machine.
     pub async fn preflight(&self, standing: Standing) -> Preflight {
         let host = self.host.as_ref();
         let mut report = Preflight {
@@ -54,7 +54,7 @@ impl Kubeadm {
     }
 }
 
-/// What of it does not pass.
+/// The checks that the report does not pass.
 fn findings(report: &Preflight, standing: Standing, has: impl Fn(&str) -> bool, holds_etcd: bool) -> Vec<Finding> {
     let mut findings = Vec::new();
     let stranger = !standing.joined && !standing.begun;
@@ -114,13 +114,13 @@ fn findings(report: &Preflight, standing: Standing, has: impl Fn(&str) -> bool, 
     findings
 }
 
-/// A reset would delete a member's data, and the agent does not know whether there is another
-/// member.
+/// Whether the machine has etcd data. A reset would delete it, and the agent does not know whether
+/// another member has a copy.
 fn holds_etcd(host: &dyn Host) -> bool {
     host.exists("/etc/kubernetes/manifests/etcd.yaml") || host.is_filled_dir("/var/lib/etcd/member")
 }
 
-/// What can go wrong with a machine that has joined, and nobody else notices.
+/// Problems of a joined machine that nothing else would report.
 fn of_member(host: &dyn Host, report: &Preflight) -> Vec<Finding> {
     let mut findings = Vec::new();
     if report.joined && kubelet_certificate::is_broken(host) {
@@ -157,9 +157,9 @@ async fn runtime_version(host: &dyn Host, name: &str) -> String {
     format!("{name} {version}").trim_end().to_owned()
 }
 
-/// The phases that the help of `kubeadm join` lists between its two fences, without those inside of
-/// another. Only what is listed there can be run alone: `kubeadm join phase ANYTHING --help`
-/// succeeds for every word.
+/// The top-level phases that `kubeadm join --help` lists between its two code fences. Only those
+/// can be run alone. Trying one does not tell: `kubeadm join phase ANYTHING --help` always
+/// succeeds.
 fn join_phases(help: &[String]) -> Vec<String> {
     let is_fence = |line: &&String| line.trim() == "```";
     let listed = help.iter().skip_while(|line| !is_fence(line)).skip(1).take_while(|line| !is_fence(line));

@@ -32,7 +32,7 @@ impl Kubeadm {
         }
     }
 
-    /// A learner answers for itself alone: it cannot ask a quorum.
+    /// Lists etcd's members, falling back to a serializable read: a learner can't ask a quorum.
     async fn members_in_any_state(&self) -> Option<EtcdMembers> {
         if !self.host.exists("/etc/kubernetes/manifests/etcd.yaml") {
             return None;

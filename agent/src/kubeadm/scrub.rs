@@ -5,7 +5,7 @@ use zeroize::Zeroizing;
 /// What stands in a secret's place.
 const BLANK: &str = "[redacted]";
 
-/// Shorter values are not searched for: they would blank out ordinary words, and are no secrets.
+/// Shorter values are not searched for: they are not secrets, and would blank out ordinary words.
 const SECRET_BYTES_MIN: usize = 6;
 
 /// Knows the secrets of one call, and the forms of kubeadm's secrets in general.
@@ -16,7 +16,7 @@ pub struct Scrubber {
 }
 
 impl Scrubber {
-    /// A scrubber for these values; one of several lines is searched for line by line.
+    /// A scrubber for these values. A multi-line value is searched for line by line.
     pub fn new(values: &[Zeroizing<String>]) -> Self {
         let mut secrets: Vec<Zeroizing<String>> = values
             .iter()
@@ -41,8 +41,7 @@ impl Scrubber {
     }
 }
 
-/// Without colours, which kubeadm gives to what it finds in the kernel, and without tabs, with
-/// which it begins its errors.
+/// Removes colour codes, which kubeadm uses for kernel checks, and tabs, which begin its errors.
 fn legible(line: &str) -> String {
     let mut parts = line.split('\u{1b}');
     let first = parts.next().unwrap_or_default().to_owned();
@@ -53,7 +52,7 @@ fn legible(line: &str) -> String {
     text.replace('\t', "  ")
 }
 
-/// `abcdef.0123456789abcdef` becomes `abcdef.[redacted]`: the id is no secret and helps.
+/// `abcdef.0123456789abcdef` becomes `abcdef.[redacted]`: the id is public and helps debugging.
 fn blank_tokens(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut rest = text;

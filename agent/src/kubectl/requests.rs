@@ -11,17 +11,19 @@ use super::Kubectl;
 use crate::instruction::{ObjectName, RequestsTask, Verdict};
 use crate::report::{CertificateRequest, Ended, RequestsSeen, Seen};
 
-/// Told of in one report; the server takes no more.
+/// The most requests in one report. The server accepts no more.
 const REQUESTS_MAX: usize = 32;
-/// Of one requester in one report: an honest one has one, and nobody may crowd out the others.
+/// The most requests of one requester in one report. An honest requester has one, and nobody may
+/// crowd out the others.
 const OF_ONE_MAX: usize = 4;
 /// Bytes of requests in one report: it must fit the server's limit for a message of an agent, 256
 /// KiB.
 const BYTES_MAX: usize = 160 * 1024;
 
-/// Pending requests, a line of JSON each, so that kubectl leaves out the thousands that are
-/// settled. Go's `%q` is JSON's for all that an honest request holds; a line that is none is left
-/// out. One whose PKCS#10 is longer than any honest one, 5,000 characters of base64, shows none.
+/// A kubectl template that prints each pending request as one line of JSON, and omits the thousands
+/// that are settled. Go's `%q` gives valid JSON for everything in an honest request; other lines
+/// are ignored. A PKCS#10 of more than 5,000 base64 characters, longer than any honest one, is
+/// printed as empty.
 const PENDING: &str = concat!(
     r#"go-template={{range .items}}{{if not .status.conditions}}"#,
     r#"{"uid":{{printf "%q" .metadata.uid}},"name":{{printf "%q" .metadata.name}},"#,
@@ -42,8 +44,7 @@ const KUBELET: &str = "system:node:";
 /// Who may have made a request that concerns a server: a bootstrap token or a kubelet.
 const REQUESTERS: [&str; 2] = ["system:bootstrap:", KUBELET];
 
-/// What kubectl says where the API server does not take an answer to a request, however often it is
-/// given.
+/// kubectl's errors for a decision that the API server will refuse however often it is retried.
 const REFUSALS: [&str; 5] = [
     "Error from server (Conflict)",
     "Error from server (NotFound)",
@@ -67,8 +68,8 @@ struct Pending {
 impl Kubectl<'_> {
     /// Lists pending requests of kubelets, and looks at the Nodes that matter for them.
     pub async fn observe_requests(&self, task: &RequestsTask) -> Ended {
-        // Line by line: what is kept of an output is bounded, and whoever makes thousands of
-        // requests must not hide one.
+        // Filter line by line: the kept output is limited, so an attacker could hide one request
+        // among thousands.
         let mut sieve = Sieve::new(task);
         let listed = ["get", "certificatesigningrequests", "-o", PENDING];
         match self.run(&listed, None, &mut |line| sieve.line(line)).await {
@@ -93,9 +94,9 @@ impl Kubectl<'_> {
         Ok(self.stdout(&look).await?.concat().trim() == "True")
     }
 
-    /// Says to the cluster what was decided. A request that is another by now, or gone, is left
-    /// alone, and so is one of which the API server does not take it: they are looked at anew, and
-    /// must not hold up the others.
+    /// Submits the decisions to the cluster. A request is skipped if it has changed, is gone, or
+    /// the API server refuses its decision. It is listed again later, and must not hold up the
+    /// others.
     pub async fn conclude_requests(&self, verdicts: &[Verdict]) -> Ended {
         for verdict in verdicts {
             let name = &verdict.name.name;
@@ -119,7 +120,8 @@ impl Kubectl<'_> {
     }
 }
 
-/// Only the conditions count at `/approval`; uid and version make sure that it is what was seen.
+/// The body for `/approval`, where only the conditions count. The uid and resource version ensure
+/// that the request is still the one that was judged.
 fn approval(verdict: &Verdict) -> serde_json::Value {
     let word = if verdict.approve { "Approved" } else { "Denied" };
     json!({
@@ -132,12 +134,13 @@ fn approval(verdict: &Verdict) -> serde_json::Value {
     })
 }
 
-/// What of the pending requests is to be told: those of one requester together, so that two with
-/// one token are seen as two, and those of tokens first, since a machine waits for each.
+/// Selects the pending requests to report. Those of one requester stay together, so that the server
+/// sees when one token made two. Those of bootstrap tokens come first, since a machine waits for
+/// each.
 struct Sieve<'a> {
     task: &'a RequestsTask,
     seen: RequestsSeen,
-    /// Requesters, and which of the groups is whose.
+    /// For each requester, its index in `groups`.
     places: BTreeMap<String, usize>,
     /// Pending requests and the length of their lines, by requester, in the order in which they
     /// came.

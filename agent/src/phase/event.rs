@@ -11,9 +11,9 @@ pub enum Mode {
     Fresh,
     /// After `kubeadm reset`.
     ResetFirst,
-    /// Only what an interrupted one left to do.
+    /// Only the rest of an interrupted call.
     Remainder,
-    /// Not at all: reset, and fail as interrupted.
+    /// Do not make the call: reset the machine and fail as interrupted.
     GiveUp,
 }
 
@@ -24,20 +24,20 @@ pub enum Input {
     Attached,
     /// The stream to the server has ended.
     Detached,
-    /// The agent is to end: what runs may end, nothing begins.
+    /// The agent is stopping: running calls may finish, but no new one starts.
     Stopping,
     /// The current instruction.
     Instruction(Instruction),
     /// A server has recorded the report with this sequence.
     Acknowledged(u64),
-    /// The payload of the call that was to be opened is open.
+    /// The payload of the next call was decrypted.
     Opened {
         /// Its configuration.
         config_path: Option<String>,
         /// Files of it that hold a credential of this join.
         transient: Vec<String>,
     },
-    /// The interrupted call was looked into.
+    /// The interrupted call was probed.
     Probed(Evidence),
     /// A running call made progress.
     Progress(Key, Progress, u64),
@@ -50,17 +50,17 @@ pub enum Input {
 pub enum Action {
     /// Write the journal, and do nothing further until it is on the disk.
     Save,
-    /// Gather evidence about this call; `again` is set when the last look was unclear, so wait a
-    /// little before.
+    /// Gather evidence about this call. `again` is set if the last probe was unclear: wait a little
+    /// first.
     Probe {
         /// Name of the call.
         key: Key,
         /// The work of the step.
         kind: JobKind,
-        /// Not the first look.
+        /// This is not the first probe.
         again: bool,
     },
-    /// Unseal the payload of this call, and say so.
+    /// Decrypt the payload of this call, and feed the result back as an input.
     Open(Key),
     /// Make the call.
     Run {

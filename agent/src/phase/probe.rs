@@ -1,10 +1,10 @@
-//! What to do with a call that an earlier life of the agent began and did not end: decided by
-//! evidence, never by hope.
+//! What to do with a call that an earlier run of the agent left unfinished. The decision rests only
+//! on evidence from the machine.
 
 use crate::instruction::JobKind;
 use crate::report::EtcdMembers;
 
-/// An answer that may be lacking.
+/// Yes, no, or no answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Tristate {
     /// The question was answered, and the answer is yes.
@@ -62,14 +62,14 @@ pub enum Verdict {
     Remainder,
     /// Reset the machine, then make it again.
     ResetThenAgain,
-    /// It rests on an earlier call whose work is gone: reset and report the failure.
+    /// The call depends on an earlier one whose work is gone: reset, and report the failure.
     GiveUp,
     /// Ask again later.
     Unclear,
 }
 
-/// The verdict on an interrupted `kind`. With `patient`, an answer that is lacking is waited for;
-/// without, it counts as no.
+/// The verdict on an interrupted call of `kind`. If `patient`, a missing answer is waited for;
+/// otherwise it counts as no.
 pub fn judge(kind: JobKind, evidence: &Evidence, patient: bool) -> Verdict {
     match kind {
         JobKind::Init => judge_init(evidence, patient),
@@ -88,8 +88,8 @@ fn unless_traces(evidence: &Evidence, otherwise: Verdict) -> Verdict {
     if evidence.traces { otherwise } else { Verdict::Again }
 }
 
-/// From the moment the control plane answers, every further phase of init may be repeated; before,
-/// none can be trusted.
+/// Once the control plane answers, every later phase of init can be repeated. Before that, nothing
+/// that init did can be trusted.
 fn judge_init(evidence: &Evidence, patient: bool) -> Verdict {
     if !evidence.admin_conf || !evidence.manifests {
         return unless_traces(evidence, Verdict::ResetThenAgain);
@@ -102,8 +102,8 @@ fn judge_init(evidence: &Evidence, patient: bool) -> Verdict {
     }
 }
 
-/// kubeadm finds its own peer URL and goes on, so the phase may be repeated as long as what it
-/// rests on is there.
+/// kubeadm recognises its own peer URL and continues, so the phase can be repeated as long as the
+/// files of the earlier phases exist.
 fn judge_etcd(evidence: &Evidence) -> Verdict {
     if evidence.membership == Membership::Voter {
         Verdict::Completed

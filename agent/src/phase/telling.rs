@@ -1,4 +1,4 @@
-//! What the server is told, again and again until it has recorded it.
+//! Reports to the server. They are repeated until the server has recorded them.
 
 use std::collections::BTreeSet;
 
@@ -7,8 +7,8 @@ use crate::journal::State;
 use crate::phase::{Action, Busy, Decider};
 use crate::report::{Outcome, Report};
 
-/// Ends of earlier streams that are told before the first of them is acknowledged. What waits for
-/// the server is bounded, and a custodian may have done hundreds of tasks since it was heard last.
+/// The most old results that are in flight without an acknowledgement. The send queue is bounded,
+/// and a custodian may have finished hundreds of tasks while it was disconnected.
 const TOLD_AT_ONCE: usize = 64;
 
 impl Decider {
@@ -27,7 +27,7 @@ impl Decider {
         }
     }
 
-    /// Tells the next of the ends that the server has not recorded.
+    /// Sends the next results that the server has not recorded.
     fn tell_untold(&mut self, actions: &mut Vec<Action>) {
         let room = TOLD_AT_ONCE.saturating_sub(self.unacknowledged.len());
         let told: BTreeSet<&Key> = self.unacknowledged.values().collect();
@@ -46,8 +46,8 @@ impl Decider {
         busy.into_iter().chain(self.watching.as_ref().map(|(key, _)| key))
     }
 
-    /// The server shows as undone what this machine has ended: its report was lost with a server.
-    /// Once per stream.
+    /// Resends results that were acknowledged but that the instruction shows as not done: the
+    /// report was lost with a server. Each is resent once per stream.
     pub(super) fn repeat_unrecorded(&mut self, actions: &mut Vec<Action>) {
         let Some(instruction) = &self.instruction else {
             return;

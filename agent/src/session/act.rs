@@ -16,11 +16,11 @@ use crate::session::Session;
 use crate::session::link::Link;
 use crate::wire;
 
-/// Between two looks at an interrupted call whose state was unclear.
+/// The pause before an interrupted call is probed again.
 const PROBE_AGAIN: Duration = Duration::from_secs(5);
 
 impl Session {
-    /// One step of the phase, and all that follows from it.
+    /// Feeds one input to the decider and executes all actions that follow.
     pub(super) fn step(&mut self, input: Input) -> Result<(), Error> {
         let mut next = Some(input);
         while let Some(input) = next.take() {

@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-/// Before the second try.
+/// The pause before the second try.
 const FIRST: Duration = Duration::from_millis(250);
 
-/// Never longer: a fleet that comes back is noticed within half a minute.
+/// The longest pause. A fleet that comes back is noticed within half a minute.
 const LONGEST: Duration = Duration::from_secs(30);
 
-/// The pause before try number `tries` (from 0) over `servers` servers. Every server is tried once
-/// before the pause doubles. `share` (0 to 255) spreads it over its upper half, so that ten
-/// thousand machines do not come back at one moment.
+/// The pause before try number `tries` (from 0), with `servers` servers. Every server is tried once
+/// before the pause doubles. `share` (0 to 255) picks a point in the upper half of the pause, so
+/// that ten thousand machines do not reconnect at the same moment.
 pub(super) fn pause(tries: u32, servers: usize, share: u8) -> Duration {
     let Some(before) = tries.checked_sub(1) else {
         return Duration::ZERO;

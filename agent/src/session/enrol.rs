@@ -33,9 +33,9 @@ const PROTOCOL: u32 = 2;
 /// How long a conversation lasts.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Patience {
-    /// Until an operator has decided.
+    /// Until an operator has approved or denied the machine.
     UntilDecided,
-    /// Until it is clear that one has to.
+    /// Only until it is clear that an operator must decide.
     None,
 }
 
@@ -49,22 +49,22 @@ pub(super) enum EnrolmentOutcome {
     Refused(proto::Refused),
 }
 
-/// A machine that proves who it is.
+/// A machine that is enrolling.
 pub(super) struct Applicant<'a> {
     agent: &'a Agent,
     servers: Vec<ServerUrl>,
-    /// That of the fleet root.
+    /// The pin of the fleet root.
     pin: Pin,
     token: Option<Token>,
     /// Public id of a token that was refused, for the operator.
     refused_token: String,
-    /// The last one that was issued for its key, DER.
+    /// The last certificate that was issued for its key, DER.
     certificate: Vec<u8>,
     key: IdentityKey,
     number: u64,
     sealing_public_key: Vec<u8>,
     tls: Arc<ClientConfig>,
-    /// For who only wants to be seen.
+    /// Ignores certificate dates. Only for showing a machine with a wrong clock to operators.
     tls_at_any_time: Arc<ClientConfig>,
 }
 
@@ -72,7 +72,7 @@ impl<'a> Applicant<'a> {
     /// With the key of `identity`, or the first one; `token` is to let the machine in.
     pub(super) fn new(agent: &'a Agent, identity: Option<&Identity>, token: Option<Token>) -> Result<Self, Error> {
         let removed = identity.into_iter().flat_map(|identity| &identity.removed_servers).map(ToString::to_string);
-        // A fleet that has exchanged its root is not known by the pin that the machine was told.
+        // If the fleet has rotated its root, the configured pin is out of date: use the stored one.
         let known = identity.filter(|identity| identity.is_of(agent.settings.pin)).and_then(|known| known.pin().ok());
         let pin = known.unwrap_or(agent.settings.pin);
         let verifier = ServerVerifier::new(Anchor::Pin(pin)).refusing(removed);
@@ -100,10 +100,9 @@ impl<'a> Applicant<'a> {
         self.key.fingerprint()
     }
 
-    /// Asks one server after the other, for as long as it takes an operator to decide. A refusal is
-    /// waited out, because an operator may put right what it is about; a token that is refused is
-    /// not shown again, and the machine waits to be approved. With `once` somebody waits for the
-    /// result, and a refusal is one.
+    /// Asks one server after another until an operator decides. After a refusal it keeps trying,
+    /// because an operator may fix the cause. A refused token is not used again; the machine waits
+    /// for approval instead. With `once` somebody waits for the result, so a refusal is final.
     ///
     /// # Errors
     /// [`Error::Refused`] with `once`, [`Error::Unreachable`] when the settings have a limit, and
@@ -124,7 +123,7 @@ impl<'a> Applicant<'a> {
                     tracing::info!(node = %identity.node_id, fleet = %identity.fleet, "enrolled");
                     return Ok(*identity);
                 }
-                // To come again is the answer to a probe.
+                // The server probes whether the machine is there. The answer is to connect again.
                 Ok(EnrolmentOutcome::Refused(refused)) if refused.reason() == Reason::Probe => {
                     (offset, tries, unreachable_since) = (at.wrapping_sub(1), 1, Instant::now());
                 }
@@ -153,13 +152,15 @@ impl<'a> Applicant<'a> {
         }
     }
 
-    /// Where its token does not let it in, the machine shows itself to operators without it.
+    /// If the token does not admit the machine, the machine asks without it, so that operators see
+    /// it.
     async fn after_refusal(&mut self, refused: &proto::Refused, at: usize) {
         let waits_for_name = refused.reason() == Reason::NameTaken;
         let Some(token) = self.token.take_if(|_| is_about_token(refused) || waits_for_name) else { return };
         token.id().clone_into(&mut self.refused_token);
         if waits_for_name {
-            // The token is good once the name is free. What comes of this, the next try hears.
+            // The token will work once the name is free. The next try learns the result of this
+            // call.
             let _seen = Box::pin(self.ask(at, Patience::None)).await;
             self.token = Some(token);
         } else {
@@ -167,7 +168,7 @@ impl<'a> Applicant<'a> {
         }
     }
 
-    /// Asks the server at that place, counted round and round.
+    /// Asks the server with index `at`, modulo the number of servers.
     pub(super) async fn ask(&self, at: usize, patience: Patience) -> Result<EnrolmentOutcome, LinkError> {
         let server = self.servers.get(at % self.servers.len().max(1)).ok_or_else(|| protocol("no server was given"))?;
         match client::connect_server(server, Arc::clone(&self.tls)).await {
@@ -182,8 +183,8 @@ impl<'a> Applicant<'a> {
         }
     }
 
-    /// Stands in the queue for an operator to see, with a clock by which no certificate counts:
-    /// nothing is taken from the server, and no token shown.
+    /// Enters the approval queue although this machine's clock makes every certificate invalid, so
+    /// that an operator sees it. It accepts nothing from the server and proves no token.
     async fn be_seen(&self, server: &ServerUrl, day: String) -> Result<EnrolmentOutcome, LinkError> {
         let channel = client::connect_server(server, Arc::clone(&self.tls_at_any_time)).await?;
         self.converse(channel, Patience::None, Some(day)).await.map(|_| EnrolmentOutcome::Pending)
@@ -195,7 +196,7 @@ impl<'a> Applicant<'a> {
         patience: Patience,
         wrong_clock: Option<String>,
     ) -> Result<EnrolmentOutcome, LinkError> {
-        // Hello and proof, nothing else is ever said.
+        // Only two messages are ever sent: hello and proof.
         let (say, said) = mpsc::channel(2);
         let hello = proto::Hello { agent_version: muster_common::program::version(), protocol: PROTOCOL };
         let send =
@@ -218,7 +219,7 @@ impl<'a> Applicant<'a> {
                     return self.accept(issued, &asked).map(|identity| EnrolmentOutcome::Issued(Box::new(identity)));
                 }
                 Some(Heard::Challenge(_)) => return Err(protocol("a second challenge came")),
-                // A message of a newer server, of which this agent needs nothing.
+                // An unknown message from a newer server is ignored.
                 None => {}
             }
         }
@@ -256,8 +257,8 @@ impl<'a> Applicant<'a> {
         }
     }
 
-    /// What is checked of a certificate before it is kept: it is for the own key, of the fleet that
-    /// asked, under the pin.
+    /// Checks a certificate before it is stored: it must be for this machine's key, from the fleet
+    /// that sent the challenge, and under the pinned root.
     fn accept(&self, issued: proto::Issued, asked: &str) -> Result<Identity, LinkError> {
         if issued.fleet != asked {
             return Err(protocol("the certificate is of another fleet than the challenge"));

@@ -1,5 +1,4 @@
-//! What the fleet says of its servers, kept for the day on which the machine has to find them by
-//! itself.
+//! Stores what the fleet says about its servers, for when the machine must find them on its own.
 
 use super::Session;
 use super::link::Link;
@@ -16,8 +15,8 @@ impl Session {
         Ok(())
     }
 
-    /// Remembers whom the fleet has removed, and leaves the server if it is one of them. A voter
-    /// says so, also where a relay passes it on.
+    /// Stores the ids of removed servers, and disconnects if the current server is one of them. The
+    /// list always comes from a voter, even through a relay.
     pub(super) fn learn_removed(&mut self, removed: &[u64]) -> Result<(), Error> {
         let known = self.identity.removed_servers.len();
         self.identity.removed_servers.extend(removed);

@@ -1,5 +1,5 @@
-//! An agent from its start to its end: it enrols, is a node, and enrols again when the fleet does
-//! not know it as that node any more.
+//! An agent from start to end: it enrols, runs as a node, and enrols again if the fleet no longer
+//! knows that node.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -28,9 +28,9 @@ pub(super) struct Agent {
     pub(super) facts: Facts,
     /// For the machine's screen.
     pub(super) status: StatusFile,
-    /// Tells this start of the agent from any other.
+    /// A random id of this run of the agent.
     pub(super) instance: u64,
-    /// Streams that it has begun.
+    /// How many streams this run has opened.
     pub(super) streams: Arc<AtomicU64>,
 }
 
@@ -49,7 +49,7 @@ pub async fn run(settings: Settings, executor: Executor, shutdown: CancellationT
     let status = if settings.exclusive { StatusFile::in_dir(&settings.state_dir) } else { StatusFile::default() };
     let agent =
         Agent { status, settings: Arc::new(settings), executor, keyring, facts, instance, streams: Arc::default() };
-    // Large, and moved only once.
+    // Boxed, because the future is large.
     Box::pin(agent.live(&shutdown)).await
 }
 
@@ -57,8 +57,7 @@ fn new_instance() -> u64 {
     let mut bytes = [0; 8];
     match aws_lc_rs::rand::fill(&mut bytes) {
         Ok(()) => u64::from_ne_bytes(bytes).max(1),
-        // Without randomness the process's number tells two agents of one machine apart, which is
-        // all that is left then.
+        // Without randomness, the process id at least tells two agents on one machine apart.
         Err(_) => u64::from(std::process::id()),
     }
 }
@@ -73,8 +72,8 @@ impl Agent {
             let identity = match stored {
                 Some(identity) if is_known && is_of_fleet => identity,
                 stored => tokio::select! {
-                    // A token lets a machine in once. Whom an operator has removed since, an
-                    // operator lets in again.
+                    // A token admits a machine only once. After a removal, an operator must approve
+                    // it again.
                     identity = self.enrol(stored.as_ref(), !is_of_fleet) => identity?,
                     () = shutdown.cancelled() => return Ok(Outcome::Stopped),
                 },
@@ -118,7 +117,7 @@ impl Agent {
         Ok(JournalFile::in_dir(&self.settings.state_dir).load()?.node)
     }
 
-    /// The journal of this node. Where the machine was another one before, that begins anew.
+    /// The journal of this node. If the machine was another node before, a new journal is started.
     pub(super) fn journal_of(&self, file: &JournalFile, identity: &Identity) -> Result<Journal, Error> {
         let stored = file.load()?;
         let was_another = !stored.node.is_empty() && stored.node != identity.node_id;

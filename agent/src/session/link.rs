@@ -42,8 +42,8 @@ use crate::url::ServerUrl;
 use crate::wire;
 use voter_check::VoterCheck;
 
-/// Messages that wait for the server. Reports are resent on the next stream, so a full queue means:
-/// give this one up.
+/// The capacity of the send queue. If it is full the stream is given up; reports are resent on the
+/// next one.
 const SAY_WAITING: usize = 256;
 
 /// Port of the node listener, taken where the enrolment reply named none.
@@ -52,20 +52,20 @@ const NODE_PORT: u16 = 9444;
 /// A server that took the connection answers the stream within this, or is stuck.
 const ANSWER_LIMIT: Duration = Duration::from_secs(15);
 
-/// So many answers, and none that is better, that do not accept the certificate, and the machine
-/// proves its key at an enrolment listener: the certificate has expired, or the fleet was restored
-/// under a new id.
+/// After this many rejections of its certificate, with no success in between, the machine proves
+/// its key at an enrolment listener. The certificate has probably expired, or the fleet was
+/// restored under a new id.
 const REJECTIONS_MAX: u32 = 3;
 
-/// After so many rounds in vain over all node listeners that the machine knows, it asks an
-/// enrolment listener where they are.
+/// After this many failed rounds over all known node listeners, the machine asks an enrolment
+/// listener for their addresses.
 const ROUNDS_MAX: usize = 3;
 
-/// Between the end of a stream that another agent took over and the next try: both would else do
-/// nothing but that.
+/// The extra pause after another agent took over the stream. Without it the two would do nothing
+/// but take it from each other.
 const YIELD: Duration = Duration::from_secs(5);
 
-/// Lines of one message, and bytes of one line, at most: what a server takes.
+/// The most lines per message and bytes per line that a server accepts.
 const LINES_PER_MESSAGE: usize = 100;
 const LINE_BYTES_MAX: usize = 1024;
 
@@ -84,7 +84,7 @@ pub(super) struct Link {
     pub(super) server: ServerUrl,
     /// Which server of the fleet it is.
     pub(super) number: String,
-    /// The root that follows the one by which this machine knows the fleet.
+    /// The successor of the root that this machine trusts, if the server presented one.
     pub(super) next_root: Option<CertificateDer<'static>>,
     pub(super) channel: Channel,
     say: mpsc::Sender<proto::AgentMessage>,
@@ -105,8 +105,8 @@ impl Link {
                 Some(Got::Instruction(instruction)) if self.voter_check.is_voter => {
                     return Ok(Incoming::Instruction(instruction));
                 }
-                // Also from a server that has become a voter since: on the next stream it shows
-                // another certificate.
+                // This includes a server that was promoted to voter during this stream. On the next
+                // stream it presents a voter's certificate.
                 Some(Got::Instruction(_)) => {
                     return Err(LinkError::Protocol("no voter has signed an instruction".to_owned()));
                 }
@@ -120,13 +120,13 @@ impl Link {
                     let proto::Welcome { node_urls, enrolment_urls, root_pin, .. } = welcome;
                     return Ok(Incoming::Welcome { node_urls, enrolment_urls, offset_ms, root_pin });
                 }
-                // A message of a newer server, of which this agent needs nothing.
+                // An unknown message from a newer server is ignored.
                 None => {}
             }
         }
     }
 
-    /// Says a report. `false`: the server does not read.
+    /// Queues a report. Returns `false` if the server is not reading.
     pub(super) fn tell(&self, report: Report) -> bool {
         self.say(Said::Report(wire::report(report)))
     }
@@ -159,7 +159,7 @@ impl Lines {
         self.waiting.push_back((key, clip(&line, LINE_BYTES_MAX)));
     }
 
-    /// Sends what waits. Lines are a courtesy: what does not fit into the queue is dropped.
+    /// Sends the waiting lines. They are best effort: what does not fit into the queue is dropped.
     pub(super) fn send(&mut self, link: &Link) {
         while let Some((key, line)) = self.waiting.pop_front() {
             let mut lines = vec![line];
@@ -202,7 +202,7 @@ impl Default for Dialler {
 }
 
 impl Dialler {
-    /// A server spoke.
+    /// Called when a server has sent a message.
     pub(super) const fn reached(&mut self) {
         self.tries = 0;
         self.rejections = 0;
@@ -255,7 +255,7 @@ fn node_urls(identity: &Identity, settings: &Settings) -> Vec<ServerUrl> {
 struct Dial {
     wait: Duration,
     offset: usize,
-    /// Whether an enrolment listener is asked first.
+    /// Whether to ask an enrolment listener first.
     asks: bool,
     agent: Agent,
     identity: Identity,
@@ -294,8 +294,8 @@ impl Dial {
         Ok(Dialled { link: link.map(|link| (link, preflight)), identity })
     }
 
-    /// Proves the machine's key at an enrolment listener. The same node gets a certificate that is
-    /// good, and hears where node listeners are.
+    /// Proves the machine's key at an enrolment listener. If it is still the same node, it gets a
+    /// valid certificate and the addresses of the node listeners.
     async fn ask(&self) -> Result<Result<Identity, LinkError>, Error> {
         tracing::info!("asking an enrolment listener who this machine is and where to go");
         let applicant = Applicant::new(&self.agent, Some(&self.identity), None)?;
@@ -311,7 +311,7 @@ impl Dial {
     }
 }
 
-/// TLS with the machine's certificate, to servers of its fleet alone.
+/// The TLS configuration with the machine's certificate. It accepts only servers of its fleet.
 fn tls(identity: &Identity, keyring: &Keyring) -> Result<Arc<ClientConfig>, Error> {
     let shown = keyring.key(identity.key)?.with_chain(identity.chain()?);
     let verifier = identity.server_verifier()?;
@@ -369,8 +369,8 @@ pub(crate) async fn first_instruction(
     preflight: &Preflight,
 ) -> Result<proto::Instruction, Error> {
     let (config, key) = (tls(identity, keyring)?, keyring.key(identity.key)?);
-    // As the agent that runs here, if there is one: it makes way for a moment, and nobody takes the
-    // two for rivals.
+    // Use the instance id of the running agent, if there is one. That agent then gives way for a
+    // moment, and the server does not take the two for rivals.
     let instance = StateLock::instance(&settings.state_dir).unwrap_or_default();
     let hello = hello(&settings.facts(), preflight, identity.generation, false, instance);
     let mut last = "no server was given".to_owned();

@@ -1,4 +1,4 @@
-//! Renews the certificate with a new key, which is on the disk before anybody hears of it.
+//! Renews the certificate with a new key, which is on disk before it is sent anywhere.
 
 use muster_proto::join::v1::RenewRequest;
 use muster_proto::join::v1::join_service_client::JoinServiceClient;
@@ -20,20 +20,20 @@ use crate::session::link::Link;
 pub(super) struct Schedule {
     at_ms: u64,
     expires_ms: u64,
-    /// This machine's clock less the fleet's, by which certificates live.
+    /// This machine's clock minus the fleet's. Certificates are dated by the fleet's clock.
     offset_ms: i64,
     running: bool,
     not_before: Option<Instant>,
 }
 
 impl Schedule {
-    /// For this certificate, when a server has said last that this machine's clock is `offset_ms`
-    /// ahead.
+    /// The schedule for this certificate. `offset_ms` is how far this machine's clock is ahead, as
+    /// last reported by a server.
     pub(super) fn of(identity: &Identity, offset_ms: i64) -> Result<Self, KeyError> {
         let validity = identity.validity()?;
         let at_ms = renew_at_ms(validity, random_share());
         Ok(Self {
-            // Authorities that were exchanged are forgotten some day.
+            // Renew at once if the CA was rotated: the fleet will stop trusting the old one.
             at_ms: if identity.is_behind() { 0 } else { at_ms },
             expires_ms: validity.1,
             offset_ms,

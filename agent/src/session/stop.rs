@@ -12,8 +12,8 @@ use crate::session::Session;
 const TASKS_LIMIT: Duration = Duration::from_secs(15);
 
 impl Session {
-    /// Lets a running call end within the grace, then ends it; its journal entry tells the next
-    /// life to find out.
+    /// Gives a running call the grace period to finish, then cancels it. Its journal entry makes
+    /// the next run probe it.
     pub(super) async fn stop(mut self) -> Result<Outcome, Error> {
         tracing::info!("stopping; a running call may take {} s more", self.agent.settings.grace.as_secs());
         self.step(Input::Stopping)?;
@@ -33,7 +33,7 @@ impl Session {
             stop.cancel();
         }
         self.tasks.close();
-        // Tasks that wait to tell their end must not wait for ever.
+        // Tasks that are blocked sending their result must not wait for ever.
         self.news.1.close();
         self.events.1.close();
         if timeout(TASKS_LIMIT, self.tasks.wait()).await.is_err() {
@@ -42,7 +42,7 @@ impl Session {
     }
 }
 
-/// An agent that is dropped in the middle takes its calls with it, as a process that ends does.
+/// Dropping a running agent cancels its calls, as the end of the process would.
 impl Drop for Session {
     fn drop(&mut self) {
         for stop in self.stops.values() {

@@ -1,5 +1,5 @@
-//! What time brings: lines to be sent, another look at the machine, a new certificate, the end of
-//! patience.
+//! Periodic work: sending output lines, repeating the preflight checks, renewing the certificate,
+//! and timeouts.
 
 use std::time::Duration;
 
@@ -9,18 +9,18 @@ use tracing::Instrument;
 use super::{Event, Session, renew};
 use crate::error::Error;
 
-/// How often lines are sent and clocks are looked at while something is under way.
+/// How often lines are sent and timers are checked while something is under way.
 const TICK: Duration = Duration::from_millis(500);
-/// How often clocks are looked at while nothing is: for most of its life the agent leaves its
-/// machine alone.
+/// How often timers are checked while idle. The agent is idle most of the time and should not load
+/// its machine.
 const IDLE_TICK: Duration = Duration::from_secs(5);
 
-/// How often a machine that is no member, or none any more, is looked over again, so that what is
-/// mended on it is noticed.
+/// How often the preflight checks are repeated on a machine that is not a member, so that fixes are
+/// noticed.
 pub(super) const PREFLIGHT_AGAIN: Duration = Duration::from_secs(30);
 
-/// With `once`: how long a failed join may stand before the agent gives up. The server's longest
-/// pause between attempts is five minutes; when none came by then, it is waiting for an operator.
+/// With `once`: how long a join may stay failed before the agent gives up. The server retries
+/// within five minutes at most; if it has not by then, it is waiting for an operator.
 const FAILED_PATIENCE: Duration = Duration::from_secs(6 * 60);
 
 impl Session {

@@ -1,4 +1,4 @@
-//! Whose word a machine takes for what it does as root.
+//! Whom a machine trusts for the instructions that it runs as root.
 
 use std::time::Duration;
 
