@@ -270,7 +270,7 @@ async fn a_custodians_tasks_are_done_while_its_own_node_is_not_ready() {
     must_be_ready(fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1")).end().await);
     let mut log = log(dir.path(), "n1");
     log.sort();
-    assert_eq!(log, ["1 join", "1 ready", "1 job-1", "1 job-2"]);
+    assert_eq!(log, ["1 job-1", "1 job-2", "1 join", "1 ready"]);
 }
 
 #[tokio::test]
