@@ -95,7 +95,7 @@ fn nodes_that_wait_hear_of_a_new_control_plane_once_it_begins_to_join() {
         Some(instruct @ Command::Instruct(_)) => Some(instruct),
         own => {
             let others = friendly::next(&world.state).into_iter();
-            let tasks = others.filter(|command| world::friendly::is_of_task(command));
+            let tasks = others.filter(world::friendly::is_of_task);
             own.into_iter()
                 .chain(tasks)
                 .for_each(|command| drop(world.command(CommandEnvelope { request: None, command })));

@@ -223,7 +223,7 @@ impl World {
                 return;
             }
             let own = next_for(&self.state, node);
-            let others = next(&self.state).into_iter().filter(|command| is_of_task(command));
+            let others = next(&self.state).into_iter().filter(is_of_task);
             let moves: Vec<Command> = own.into_iter().chain(others).collect();
             assert!(!moves.is_empty(), "{id} is stuck at {} before {}", self.node(id).message, step.step_id());
             for command in moves {

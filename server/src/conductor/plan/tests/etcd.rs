@@ -63,7 +63,7 @@ impl World {
             Command::OpenTask(task) => matches!(task.task, Task::ListEtcdMembers(_)),
             _ => false,
         };
-        planned.iter().filter_map(command).cloned().filter(is_about_etcd).collect()
+        planned.iter().filter_map(command).filter(|&command| is_about_etcd(command)).cloned().collect()
     }
 }
 
