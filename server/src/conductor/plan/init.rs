@@ -28,7 +28,7 @@ pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Option<Planned> {
 
 /// The first control plane. If the cluster file names a node with the endpoint's address, it is
 /// that node, and it is waited for. Otherwise a node that claims that address, or else the lowest
-/// id.
+/// id among those that are attached: a permit that was freed must not return to a dead machine.
 fn candidate<'a>(view: View<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
     let ready = || view.state.nodes_of(&cluster.id).filter(|node| is_control_plane(node) && node.may_begin());
     let named =
@@ -39,7 +39,7 @@ fn candidate<'a>(view: View<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
         return named(&owner.name);
     }
     let owner = ready().find(|node| node.facts.addresses.iter().any(|address| address == host));
-    owner.or_else(|| ready().next())
+    owner.or_else(|| ready().find(|node| view.attached.contains(&node.id)))
 }
 
 fn is_control_plane(node: &Node) -> bool {

@@ -5,7 +5,7 @@ use muster_state::{
     NodeId,
     command::{DropEtcdLearner, GrantPermit, OpenTask},
     etcd::{comes_after, left_behind},
-    record::{Cluster, Node, Permit, PermitKind, Task},
+    record::{Cluster, JobState, Node, Permit, PermitKind, Task},
 };
 
 use super::{Planned, View, tasks::custodian};
@@ -66,7 +66,8 @@ fn waits(view: View<'_>, cluster: &Cluster, node: &Node) -> bool {
 }
 
 /// The next holder, among the nodes that can proceed. First a node at the last holder's address,
-/// since that holder may have left a learner in etcd. Then the longest waiting, then the lowest id.
+/// since that holder may have left a learner in etcd. Then one whose agent is attached, then the
+/// longest waiting, then the lowest id.
 fn next<'a>(view: View<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
     let is_next =
         |node: &&Node| node.locked.is_none() && node.is_proven() && wants(node) && !waits(view, cluster, node);
@@ -74,11 +75,13 @@ fn next<'a>(view: View<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
     let permit = cluster.permit(PermitKind::EtcdJoin);
     let turn = |node: &&Node| {
         let since = node.timeline.last().map_or(0, |entry| entry.at_ms);
-        (!comes_after(cluster, &permit, node), since, node.id.clone())
+        (!comes_after(cluster, &permit, node), !view.attached.contains(&node.id), since, node.id.clone())
     };
     waiting.min_by_key(turn)
 }
 
+/// A step that still runs after an operator has freed its permit can't be granted another.
 fn wants(node: &Node) -> bool {
-    node.current_step().is_some_and(|step| step.kind.permit() == Some(PermitKind::EtcdJoin))
+    let step = node.current_step().filter(|step| step.state == JobState::Waiting);
+    step.is_some_and(|step| step.kind.permit() == Some(PermitKind::EtcdJoin))
 }

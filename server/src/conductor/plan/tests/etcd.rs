@@ -1,7 +1,7 @@
 //! What is planned where the leader sees etcd itself.
 
 use muster_state::{
-    command::{EtcdSeen, ObserveEtcd},
+    command::{EtcdSeen, FreePermit, ObserveEtcd},
     record::{Access, WatchedMember},
 };
 
@@ -108,4 +108,32 @@ fn a_machine_that_waits_for_its_old_member_to_go_holds_up_nobody() {
     assert_eq!(world.permit().holder, None);
     assert_eq!(world.planned(), [], "cp2's old voter is listed, and cp1 is not there yet");
     assert!(world.node("cp2").message.contains("muster etcd remove"), "{}", world.node("cp2").message);
+}
+
+#[test]
+fn a_permit_that_was_freed_goes_to_another_node_and_not_back_to_the_one_that_is_gone() {
+    let gone = NodeId::from("id-cp1");
+    for has_begun in [false, true] {
+        let mut world = World::new("v1.36.2", 3, 0);
+        for _ in 0..30 {
+            world.now_ms += 1_000;
+            world.conduct();
+            if world.permit().holder.is_some() {
+                break;
+            }
+            world.machines_act();
+        }
+        if has_begun {
+            let running = JobOutcome::Running { phase: String::new(), observation: None };
+            let report = Report::new(gone.clone(), JobKind::JoinEtcd.step_id().into(), running);
+            let report = Report { attempt: world.node("cp1").attempt, ..report };
+            world.state.apply_command(world.now_ms, report).expect("a report");
+        }
+        world.attached.remove(&gone);
+        let (cluster, kind) = (world.cluster.clone(), PermitKind::EtcdJoin);
+        let free = FreePermit { cluster, kind, holder: gone.clone(), reason: String::new() };
+        world.state.apply_command(world.now_ms, free).expect("freed");
+        world.conduct();
+        assert_eq!(world.permit().holder, Some(NodeId::from("id-cp2")), "begun: {has_begun}");
+    }
 }

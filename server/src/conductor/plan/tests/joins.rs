@@ -1,4 +1,6 @@
-//! Where a join is cut in three, and where it is whole.
+//! Who begins, where a join is cut in three, and where it is whole.
+
+use muster_state::command::FreePermit;
 
 use super::*;
 
@@ -20,4 +22,15 @@ fn joins_are_whole_where_the_phase_of_etcd_is_turned_off_by_its_gate() {
         assert!(world.all_ready());
         assert_eq!(world.node("cp1").steps[0].kind, first);
     }
+}
+
+#[test]
+fn init_that_was_freed_does_not_return_to_the_machine_that_is_gone() {
+    let (mut world, holder) = (World::new("v1.36.2", 2, 0), NodeId::from("id-cp0"));
+    world.conduct();
+    world.attached.remove(&holder);
+    let free = FreePermit { cluster: world.cluster.clone(), kind: PermitKind::Init, holder, reason: String::new() };
+    world.state.apply_command(world.now_ms, free).expect("freed");
+    world.conduct();
+    assert!(world.node("cp1").job(&"init".into()).is_some());
 }
