@@ -281,7 +281,8 @@ fn and_more(all: u64) -> String {
 impl Refusal {
     /// A named record does not exist.
     pub fn not_found(kind: &str, name: impl ToString) -> Self {
-        Self::NotFound { kind: kind.into(), name: name.to_string() }
+        // The name is the caller's text, and a refusal is stored in the state for retries.
+        Self::NotFound { kind: kind.into(), name: crate::limits::clip_to(&name.to_string(), crate::limits::CLAIM_MAX) }
     }
 
     /// A field is wrong.

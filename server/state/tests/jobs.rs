@@ -235,3 +235,10 @@ fn a_new_node_lacks_only_the_labels_that_its_kubelet_may_not_set() {
     report(&mut world, number, done(None));
     assert_eq!(due(&world), None);
 }
+
+#[test]
+fn the_refusal_for_an_unknown_job_does_not_keep_a_long_id() {
+    let (mut world, job) = (World::busy(), JobId("x".repeat(100_000)));
+    let refusal = world.apply(CancelJob { job, by_administrator: false }).unwrap_err();
+    assert!(refusal.to_string().len() < limits::TEXT_MAX);
+}
