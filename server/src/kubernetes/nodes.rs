@@ -116,14 +116,15 @@ async fn relabel_all(api: &Api<Node>, relabel: &Relabel) -> Result<bool, Trouble
     Ok(true)
 }
 
-/// False if the API server did not take it.
+/// False if the Node has changed meanwhile, so that it must be done again. A patch that is rejected
+/// is only logged: it would be rejected again, and hold up all other Nodes.
 async fn patch(api: &Api<Node>, name: &str, change: serde_json::Value) -> Result<bool, Trouble> {
     match answer("labels of a Node", api.patch(name, &PatchParams::default(), &Patch::Merge(change))).await {
         Ok(_) | Err(Trouble::Absent) => Ok(true),
         Err(Trouble::Conflict) => Ok(false),
         Err(Trouble::Rejected(why)) => {
             tracing::warn!(node = %name, err = %why, "the API server does not take labels or taints of a Node");
-            Ok(false)
+            Ok(true)
         }
         Err(other) => Err(other),
     }
