@@ -691,9 +691,8 @@ pub struct PhaseTime {
 pub struct StepStatus {
     #[prost(string, tag = "1")]
     pub id: ::prost::alloc::string::String,
-    /// Waiting, Open, Running, Done, Failed.
-    #[prost(string, tag = "2")]
-    pub state: ::prost::alloc::string::String,
+    #[prost(enumeration = "step_status::State", tag = "2")]
+    pub state: i32,
     #[prost(string, tag = "3")]
     pub phase: ::prost::alloc::string::String,
     #[prost(uint64, tag = "4")]
@@ -702,6 +701,59 @@ pub struct StepStatus {
     pub started: ::core::option::Option<crate::Timestamp>,
     #[prost(message, optional, tag = "6")]
     pub finished: ::core::option::Option<crate::Timestamp>,
+}
+/// Nested message and enum types in `StepStatus`.
+pub mod step_status {
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum State {
+        Unspecified = 0,
+        /// Another step or a permit comes first.
+        Waiting = 1,
+        /// The machine may begin it.
+        Open = 2,
+        Running = 3,
+        Done = 4,
+        Failed = 5,
+    }
+    impl State {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Unspecified => "Unspecified",
+                Self::Waiting => "Waiting",
+                Self::Open => "Open",
+                Self::Running => "Running",
+                Self::Done => "Done",
+                Self::Failed => "Failed",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "Unspecified" => Some(Self::Unspecified),
+                "Waiting" => Some(Self::Waiting),
+                "Open" => Some(Self::Open),
+                "Running" => Some(Self::Running),
+                "Done" => Some(Self::Done),
+                "Failed" => Some(Self::Failed),
+                _ => None,
+            }
+        }
+    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LastFailure {

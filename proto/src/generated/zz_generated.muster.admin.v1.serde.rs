@@ -14004,7 +14004,7 @@ impl serde::Serialize for StepStatus {
         if !self.id.is_empty() {
             len += 1;
         }
-        if !self.state.is_empty() {
+        if self.state != 0 {
             len += 1;
         }
         if !self.phase.is_empty() {
@@ -14023,8 +14023,10 @@ impl serde::Serialize for StepStatus {
         if !self.id.is_empty() {
             struct_ser.serialize_field("id", &self.id)?;
         }
-        if !self.state.is_empty() {
-            struct_ser.serialize_field("state", &self.state)?;
+        if self.state != 0 {
+            let v = step_status::State::try_from(self.state)
+                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.state)))?;
+            struct_ser.serialize_field("state", &v)?;
         }
         if !self.phase.is_empty() {
             struct_ser.serialize_field("phase", &self.phase)?;
@@ -14131,7 +14133,7 @@ impl<'de> serde::Deserialize<'de> for StepStatus {
                             if state__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("state"));
                             }
-                            state__ = Some(map_.next_value()?);
+                            state__ = Some(map_.next_value::<step_status::State>()? as i32);
                         }
                         GeneratedField::Phase => {
                             if phase__.is_some() {
@@ -14172,6 +14174,89 @@ impl<'de> serde::Deserialize<'de> for StepStatus {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.StepStatus", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for step_status::State {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        let variant = match self {
+            Self::Unspecified => "Unspecified",
+            Self::Waiting => "Waiting",
+            Self::Open => "Open",
+            Self::Running => "Running",
+            Self::Done => "Done",
+            Self::Failed => "Failed",
+        };
+        serializer.serialize_str(variant)
+    }
+}
+impl<'de> serde::Deserialize<'de> for step_status::State {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "Unspecified",
+            "Waiting",
+            "Open",
+            "Running",
+            "Done",
+            "Failed",
+        ];
+
+        struct GeneratedVisitor;
+
+        impl serde::de::Visitor<'_> for GeneratedVisitor {
+            type Value = step_status::State;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                write!(formatter, "expected one of: {:?}", &FIELDS)
+            }
+
+            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
+                    })
+            }
+
+            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
+                    })
+            }
+
+            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                match value {
+                    "Unspecified" => Ok(step_status::State::Unspecified),
+                    "Waiting" => Ok(step_status::State::Waiting),
+                    "Open" => Ok(step_status::State::Open),
+                    "Running" => Ok(step_status::State::Running),
+                    "Done" => Ok(step_status::State::Done),
+                    "Failed" => Ok(step_status::State::Failed),
+                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
+                }
+            }
+        }
+        deserializer.deserialize_any(GeneratedVisitor)
     }
 }
 impl serde::Serialize for Synced {

@@ -172,7 +172,7 @@ fn steps(fields: &mut Fields, steps: &[StepStatus]) {
     let mut table = Table::new(["STEP", "STATE", "PHASE", "ELAPSED"]);
     for step in steps {
         let elapsed = if step.started.is_some() { span(step.elapsed_ms / 1000) } else { String::new() };
-        table.row([step.id.clone(), step.state.clone(), step.phase.clone(), elapsed]);
+        table.row([step.id.clone(), step.state().as_str_name().to_owned(), step.phase.clone(), elapsed]);
     }
     fields.section("Steps").block(&table.render(false));
 }

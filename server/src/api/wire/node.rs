@@ -3,7 +3,9 @@
 
 mod waiting;
 
-use muster_proto::admin::v1::{JudgedRequest, LastFailure as WireFailure, Node as Wire, PhaseTime, StepStatus};
+use muster_proto::admin::v1::{
+    JudgedRequest, LastFailure as WireFailure, Node as Wire, PhaseTime, StepStatus, step_status::State as StepState,
+};
 use muster_proto::enrolment::v1::Phase as WirePhase;
 use muster_state::{
     ClusterId, Digest, Phase, State,
@@ -141,16 +143,16 @@ pub fn place_of<'a>(state: &'a State, node: &'a Node) -> (&'a str, Option<Role>)
 }
 
 fn step(state: &State, node: &Node, step: &Job) -> StepStatus {
-    let word = match step.state {
-        JobState::Waiting if state.is_due(node, step) => "Open",
-        JobState::Waiting => "Waiting",
-        JobState::Running => "Running",
-        JobState::Done => "Done",
-        JobState::Failed | JobState::Cancelled => "Failed",
+    let progress = match step.state {
+        JobState::Waiting if state.is_due(node, step) => StepState::Open,
+        JobState::Waiting => StepState::Waiting,
+        JobState::Running => StepState::Running,
+        JobState::Done => StepState::Done,
+        JobState::Failed | JobState::Cancelled => StepState::Failed,
     };
     StepStatus {
         id: step.id.to_string(),
-        state: word.into(),
+        state: progress.into(),
         phase: step.phase.clone(),
         elapsed_ms: step.elapsed_ms,
         started: timestamp(step.started_ms),

@@ -91,7 +91,7 @@ fn steps(node: &Node) -> Markup {
     html! {
         @if node.steps.is_empty() { p.quiet { "None yet." } }
         ol { @for step in &node.steps {
-            li { (plain(&step.id)) ": " (plain(&step.state)) " " span.quiet { (plain(&step.phase)) @if step.elapsed_ms > 0 { " " (for_ms(step.elapsed_ms)) } } }
+            li { (plain(&step.id)) ": " (step.state().as_str_name()) " " span.quiet { (plain(&step.phase)) @if step.elapsed_ms > 0 { " " (for_ms(step.elapsed_ms)) } } }
         } }
         @if let Some(failure) = &node.failure { p.bad { (plain(&failure.cause)) " in " (plain(&failure.step)) ": " (plain(&failure.message)) } }
     }

@@ -1,6 +1,6 @@
 //! One machine: who it is, what it waits for, what it has gone through, and its last lines.
 
-use muster_proto::admin::v1::{Node, event::Type};
+use muster_proto::admin::v1::{Node, event::Type, step_status::State as StepState};
 use ratatui::text::{Line, Span};
 
 use super::text::{Paint, QUIET, STRONG, column, field, fold, wrap};
@@ -43,12 +43,12 @@ pub(super) fn state(node: &Node, paint: Paint, room: usize) -> Lines {
     }
     for step in &node.steps {
         let took = if step.elapsed_ms > 0 { for_ms(step.elapsed_ms) } else { String::new() };
-        let colour = match step.state.as_str() {
-            "Done" => paint.kind(Kind::Good),
-            "Failed" => paint.kind(Kind::Bad),
+        let colour = match step.state() {
+            StepState::Done => paint.kind(Kind::Good),
+            StepState::Failed => paint.kind(Kind::Bad),
             _ => paint.kind(Kind::Moving),
         };
-        let state = Span::styled(column(&step.state, 9), colour);
+        let state = Span::styled(column(step.state().as_str_name(), 9), colour);
         let text = format!("{:>6}  {}", took, plain(&step.phase));
         lines.push(Line::from(vec![Span::raw(column(&step.id, 24)), state, Span::raw(text)]));
     }

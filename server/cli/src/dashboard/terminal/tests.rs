@@ -120,8 +120,7 @@ fn what_machines_and_servers_say_cannot_steer_the_terminal() {
     let mut node = mk_waiting(1);
     (node.name, node.message, node.next) = (String::new(), WORDS.into(), WORDS.into());
     (node.pool, node.key_fingerprint, node.suggested_name) = (WORDS.into(), WORDS.into(), WORDS.into());
-    node.steps =
-        vec![StepStatus { id: WORDS.into(), phase: WORDS.into(), state: WORDS.into(), ..StepStatus::default() }];
+    node.steps = vec![StepStatus { id: WORDS.into(), phase: WORDS.into(), ..StepStatus::default() }];
     let facts = node.facts.as_mut().unwrap();
     (facts.hostname, facts.serial, facts.macs) = (WORDS.into(), WORDS.into(), vec![WORDS.into()]);
     let happened = Happened { node_id: node.id.clone(), message: WORDS.into(), ..Happened::default() };

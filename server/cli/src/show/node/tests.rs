@@ -115,7 +115,7 @@ fn a_description_has_all_sections_and_ends_with_events() {
     node.set_phase(Phase::Failed);
     node.steps = vec![StepStatus {
         id: "join".into(),
-        state: "Running".into(),
+        state: muster_proto::admin::v1::step_status::State::Running.into(),
         started: at(70),
         elapsed_ms: 65_000,
         ..StepStatus::default()

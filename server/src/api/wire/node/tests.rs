@@ -100,7 +100,8 @@ fn a_step_is_open_only_when_it_is_next_and_may_run() {
     let node = state.nodes.get_mut(&ID.into()).unwrap();
     node.attempt = 1;
     node.steps = Job::steps(&node.id, &[JobKind::JoinPrepare, JobKind::JoinEtcd, JobKind::JoinFinish], 0);
-    let words = |state: &State| view(state, ID).steps.into_iter().map(|step| step.state).collect::<Vec<_>>();
+    let words =
+        |state: &State| view(state, ID).steps.into_iter().map(|step| step.state().as_str_name()).collect::<Vec<_>>();
     assert_eq!(words(&state), ["Open", "Waiting", "Waiting"]);
     state.nodes.get_mut(&ID.into()).unwrap().steps[0].state = JobState::Done;
     assert_eq!(words(&state), ["Done", "Waiting", "Waiting"], "the permit is not its own");
