@@ -18,8 +18,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::disk::{Chance, Cut, Fault, Load, Mains, Setup, Variable, serial_in};
 
-/// Part of the path of every snapshot.
-const SNAPSHOT: &str = "/snapshots/snapshot-";
+/// Part of the path of a snapshot while it is written.
+const SNAPSHOT: &str = "/snapshots/.snapshot-";
 
 /// How long a process may live after the failure. It takes milliseconds; the rest is for a busy
 /// machine.
