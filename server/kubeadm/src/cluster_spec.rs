@@ -69,8 +69,13 @@ fn check_pool(spec: &ClusterSpec, pool: &Pool, field: &str, faults: &mut Faults)
         let problem = "must be direct: etcd is outside of the cluster, and its client's files, which kubeadm-certs would have to hold, are not Muster's";
         faults.add(&format!("{field}.certificates"), problem);
     }
-    for taint in &pool.taints {
-        faults.check(&format!("{field}.taints"), taint.parse::<Taint>().map(|_| ()).map_err(|error| error.to_string()));
+    let mut seen = std::collections::BTreeSet::new();
+    for text in &pool.taints {
+        // The API server refuses a Node with two such taints.
+        let twice = || format!("{text:?} has the key and the effect of an earlier taint: take one of them out");
+        let taint = text.parse::<Taint>().map_err(|error| error.to_string());
+        let once = taint.and_then(|taint| seen.insert((taint.key, taint.effect)).then_some(()).ok_or_else(twice));
+        faults.check(&format!("{field}.taints"), once);
     }
 }
 

@@ -82,7 +82,7 @@ pub async fn run(server: &Server, request: Request, order: ApplyOrder) -> Result
     let (id, revision) = (cluster.id.clone(), cluster.revision);
     let command = UpdateCluster { id, revision, spec, custodian_secrets, tokens, endpoint_confirmed };
     let now_ms = server.ledger.now_ms();
-    let lost = server.ledger.read(|state| left_behind::tokens(state, &cluster, &command.spec, now_ms));
+    let lost = server.ledger.read(|state| left_behind::losses(state, &cluster, &command.spec, now_ms));
     if dry_run || lost.is_some() {
         server.ledger.read(|state| command.check(state)).map_err(ProposeError::Refused)?;
     }

@@ -52,7 +52,17 @@ fn a_worker_that_was_away_does_what_was_ordered_and_not_what_was_cancelled() -> 
     let labelled = file.text().replace("role: worker", "role: worker\n      labels: { rack: r7 }");
     let applied = server.muster_with(&["cluster", "apply", "-f", "-"], &labelled)?;
     ensure!(applied.code == 0, "{applied:?}");
-    shows(&server, &["job", "list", "cp1"], &["label-nodes", "Done"])
+    shows(&server, &["job", "list", "cp1"], &["label-nodes", "Done"])?;
+
+    for (taints, why) in [
+        (r#"["a:NoExecute"]"#, "evicts Pods from w1"),
+        (r#"["a=1:NoSchedule", "a=2:NoSchedule"]"#, "the key and the effect of an earlier taint"),
+    ] {
+        let tainted = labelled.replace("role: worker", &format!("role: worker\n      taints: {taints}"));
+        let refused = server.muster_with(&["cluster", "apply", "-f", "-"], &tainted)?;
+        ensure!(refused.code != 0 && refused.stderr.contains(why), "{refused:?}");
+    }
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]

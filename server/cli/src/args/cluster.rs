@@ -145,7 +145,7 @@ pub struct ApplyArgs {
     /// Replace tokens that were made earlier for named nodes and have not been used
     #[arg(long, conflicts_with = "dry_run")]
     pub new_tokens: bool,
-    /// Do not ask before a pool goes that has live tokens
+    /// Do not ask before a pool goes that has live tokens, or a new taint evicts Pods
     #[arg(short, long)]
     pub yes: bool,
     /// How long the tokens for named nodes live

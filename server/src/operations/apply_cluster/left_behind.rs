@@ -16,8 +16,26 @@ fn listed(mut names: Vec<String>) -> String {
     if more == 0 { names.join(", ") } else { format!("{} and {more} more", names.join(", ")) }
 }
 
+/// What the new file would end, if anything. An operator must confirm it.
+pub(super) fn losses(state: &State, cluster: &Cluster, new: &ClusterSpec, now_ms: u64) -> Option<String> {
+    let all: Vec<String> =
+        tokens(state, cluster, new, now_ms).into_iter().chain(evictions(state, cluster, new)).collect();
+    (!all.is_empty()).then(|| all.join("; "))
+}
+
+/// A note on the joined nodes whose pool gets a new `NoExecute` taint.
+fn evictions(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Option<String> {
+    let evicts = |pool: &str| {
+        let (Some(was), Some(is)) = (cluster.spec.pool(pool), new.pool(pool)) else { return false };
+        is.taints.iter().any(|taint| taint.ends_with(":NoExecute") && !was.taints.contains(taint))
+    };
+    let joined = state.nodes_of(&cluster.id).filter(|node| node.has_joined()).filter_map(|node| node.placement());
+    let names: Vec<String> = joined.filter(|place| evicts(&place.pool)).map(|place| place.name.to_string()).collect();
+    (!names.is_empty()).then(|| format!("a new NoExecute taint evicts Pods from {}", listed(names)))
+}
+
 /// A note on the live tokens of pools that are being removed.
-pub(super) fn tokens(state: &State, cluster: &Cluster, new: &ClusterSpec, now_ms: u64) -> Option<String> {
+fn tokens(state: &State, cluster: &Cluster, new: &ClusterSpec, now_ms: u64) -> Option<String> {
     let goes = |pool: &str| cluster.spec.pool(pool).is_some() && new.pool(pool).is_none();
     let tokens = state.enrolment_tokens.values().filter(|token| token.cluster == cluster.id && goes(&token.pool));
     let live = tokens.filter(|token| token.standing(now_ms) == TokenStanding::Live);
