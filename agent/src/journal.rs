@@ -87,6 +87,12 @@ pub struct Journal {
     pub litter: Vec<String>,
 }
 
+/// What every format begins with.
+#[derive(Deserialize)]
+struct FormatOnly {
+    format: u32,
+}
+
 /// The stored form. JSON can't have two-part keys, so the entries are a list.
 #[derive(Serialize, Deserialize)]
 struct StoredJournal {
@@ -155,10 +161,12 @@ impl Journal {
     /// # Errors
     /// If it is not a journal of a format that this agent knows.
     pub fn from_json(bytes: &[u8]) -> Result<Self, JournalError> {
-        let stored: StoredJournal = serde_json::from_slice(bytes).map_err(JournalError::Unreadable)?;
-        if stored.format != FORMAT {
-            return Err(JournalError::Format { found: stored.format });
+        // The format first: the rest of another format does not parse, and is not damaged.
+        let FormatOnly { format } = serde_json::from_slice(bytes).map_err(JournalError::Unreadable)?;
+        if format != FORMAT {
+            return Err(JournalError::Format { found: format });
         }
+        let stored: StoredJournal = serde_json::from_slice(bytes).map_err(JournalError::Unreadable)?;
         Ok(Self {
             node: stored.node,
             attempt: stored.attempt,
@@ -188,7 +196,7 @@ pub enum JournalError {
     Unreadable(serde_json::Error),
     /// An agent of another version wrote it.
     #[error(
-        "the journal has format {found}, this agent knows {FORMAT}; run the agent that wrote it, or `muster-agent reset`"
+        "the journal has format {found}, this agent knows {FORMAT}; run the agent that wrote it. Only if this machine is to leave its cluster: `muster-agent reset`"
     )]
     Format {
         /// Its number.
@@ -299,5 +307,6 @@ mod tests {
         let newer = String::from_utf8(mk_journal().to_json()).unwrap().replace("\"format\": 4", "\"format\": 9");
         std::fs::write(dir.path().join("journal.json"), newer).unwrap();
         assert!(matches!(file.load(), Err(JournalError::Format { found: 9 })));
+        assert!(matches!(Journal::from_json(br#"{"format":3,"entries":7}"#), Err(JournalError::Format { found: 3 })));
     }
 }

@@ -311,7 +311,10 @@ impl<M: Machine> RaftLogStorage<TypeConfig<M>> for LogStore<M> {
 }
 
 fn unreadable(error: codec::Error) -> muster_storage::Error {
-    muster_storage::Error::damaged("the log", error.to_string())
+    muster_storage::Error::damaged(
+        "the log",
+        format!("{error} (if another revision of Muster wrote it, it is whole: run that one)"),
+    )
 }
 
 #[cfg(test)]

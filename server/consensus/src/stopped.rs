@@ -135,7 +135,11 @@ impl<M: Machine> Stopped<M> {
 }
 
 fn unusable(error: StorageError) -> OpenError {
-    muster_storage::Error::damaged("the log", error.to_string()).into()
+    muster_storage::Error::damaged(
+        "the log",
+        format!("{error} (if another revision of Muster wrote it, it is whole: run that one)"),
+    )
+    .into()
 }
 
 #[cfg(test)]
