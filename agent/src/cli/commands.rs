@@ -122,8 +122,9 @@ pub(super) async fn preflight(place: &Folders, output: OutputFormat) -> ExitCode
 }
 
 fn print_rows(rows: &[Row]) {
+    let width = rows.iter().map(|(label, _)| label.len()).fold(13, usize::max);
     for (label, value) in rows {
-        say!("{label:<13} {value}");
+        say!("{label:<width$} {value}");
     }
 }
 
