@@ -1840,7 +1840,7 @@ pub struct TransferLeaderRequest {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TransferLeaderResponse {
-    /// Who leads now.
+    /// Id of the server that leads after the transfer.
     #[prost(uint64, tag = "1")]
     pub leader_id: u64,
     #[prost(uint64, tag = "2")]
@@ -1995,7 +1995,7 @@ pub struct Grant {
     pub id: ::prost::alloc::string::String,
     #[prost(string, tag = "3")]
     pub made_by: ::prost::alloc::string::String,
-    /// What ends it.
+    /// For people: the command or action that takes this access away.
     #[prost(string, tag = "4")]
     pub next: ::prost::alloc::string::String,
     /// Whether a revocation with `with_all` does.

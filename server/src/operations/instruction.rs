@@ -35,7 +35,7 @@ pub struct Instruction {
 pub struct JobOf {
     /// Its id.
     pub id: JobId,
-    /// What is done.
+    /// The kind of work that the agent is to do.
     pub kind: JobKind,
     /// Step, task or order.
     pub input: JobInput,

@@ -9,7 +9,7 @@ use crate::{ClusterId, Refusal, State, record::Relabel, state::Context};
 pub struct RecordLabels {
     /// The cluster.
     pub cluster: ClusterId,
-    /// What was done.
+    /// The Nodes that were changed, with their labels and taints before and after.
     pub relabel: Relabel,
 }
 

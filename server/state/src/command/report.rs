@@ -39,7 +39,7 @@ pub enum JobOutcome {
         /// What the agent saw of its Node.
         observation: Option<Observation>,
     },
-    /// It has succeeded.
+    /// The job has ended without an error; the fields hold what it found.
     Succeeded {
         /// What the own etcd answered, where it was asked.
         members: Option<Vec<EtcdMember>>,

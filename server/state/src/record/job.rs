@@ -64,15 +64,15 @@ pub struct Job {
     pub state: JobState,
     /// The phase of its program, as last reported.
     pub phase: String,
-    /// When it was made.
+    /// Time of its creation, in milliseconds since 1970.
     pub created_ms: u64,
-    /// When it was reported as begun.
+    /// Time of the report that it has begun, in milliseconds since 1970.
     pub started_ms: u64,
-    /// When it ended.
+    /// Time of its end, in milliseconds since 1970.
     pub finished_ms: u64,
-    /// Its length, as the agent measured it.
+    /// Its duration in milliseconds, as the agent measured it.
     pub elapsed_ms: u64,
-    /// How it ended.
+    /// What the machine reported of its end, or why it was cancelled.
     #[serde(default, skip_serializing_if = "is_default")]
     pub evidence: Evidence,
     /// Of a task: failures in a row of tasks that touch the same things, this one included.
