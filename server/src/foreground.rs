@@ -1,15 +1,20 @@
 //! `muster serve`: runs a server in the foreground, with messages for the person who started it.
 
-use std::path::Path;
-use std::sync::{Mutex, PoisonError};
+use std::io::{self, ErrorKind, Write as _};
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, OnceLock, PoisonError};
 
-use muster_cli::{args::ServeArgs, context::default_path};
+use muster_cli::{
+    args::ServeArgs,
+    context::default_path,
+    exit::{Exit, Failure},
+};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     app::{self, FirstContext, Progress, Sockets},
-    config::Config,
+    config::{Config, LogFormat},
     operations::Server,
 };
 
@@ -18,7 +23,7 @@ const CONTEXT: &str = "local";
 
 /// Runs a server until SIGTERM or Ctrl-C; a second signal ends it at once.
 pub async fn run(args: ServeArgs) -> anyhow::Result<()> {
-    let config = Config::load(args.config.as_deref())?;
+    let config = Config::load(args.config.as_deref()).map_err(Failure::invalid)?;
     if args.print_config {
         print!("{}", config.print());
         return Ok(());
@@ -27,8 +32,25 @@ pub async fn run(args: ServeArgs) -> anyhow::Result<()> {
     crate::logging::start(&config.log, traces.as_ref())?;
     let shutdown = CancellationToken::new();
     tokio::spawn(stop_on_signal(shutdown.clone())?);
-    let sockets = Sockets::bind(&config)?;
-    app::serve(config, sockets, &Words::default(), shutdown).await
+    let sockets = Sockets::bind(&config).map_err(with_advice)?;
+    let words = Words { is_for_people: config.log.format == LogFormat::Text, ..Words::default() };
+    app::serve(config, sockets, &words, shutdown).await.map_err(with_advice)
+}
+
+/// Adds what to do about the errors that a first start meets most often.
+fn with_advice(error: anyhow::Error) -> anyhow::Error {
+    let next = match error.chain().find_map(|cause| cause.downcast_ref::<io::Error>()).map(io::Error::kind) {
+        Some(ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => {
+            "run it as root or as the owner of its folders. Or give it a folder of your own: \
+             MUSTER_DATA_DIR=~/muster/data muster serve"
+        }
+        Some(ErrorKind::AddrInUse) => {
+            "if a server runs here already: muster status. Otherwise choose other ports under [server.ports] in its \
+             settings; muster serve --print-config shows them"
+        }
+        _ => return error,
+    };
+    Failure::new(Exit::Failed, format!("{error:#}")).with_next(next).into()
 }
 
 #[expect(clippy::disallowed_methods, reason = "a second signal means now, without the grace that the first one gives")]
@@ -53,12 +75,34 @@ fn stop_on_signal(shutdown: CancellationToken) -> anyhow::Result<impl Future<Out
 
 #[derive(Default)]
 struct Words {
+    /// The log is text. A log of JSON lines gets no sentences in between.
+    is_for_people: bool,
+    /// The seal key, if this start has made it.
+    new_key: OnceLock<PathBuf>,
     /// The last logged result of writing the operator's context.
     operator: Mutex<Option<Result<(), String>>>,
 }
 
+impl Words {
+    /// What somebody needs to know whose fleet has no cluster yet.
+    fn first_steps(&self, server: &Server) -> String {
+        let key = self.new_key.get().map(|path| {
+            format!("Copy its seal key to a safe place: {}. Without it the data can't be opened.\n", path.display())
+        });
+        format!(
+            "\nMuster is ready, and has no cluster yet. Machines reach it at {}.\n{}\
+             Next: leave it running. In another terminal, as the same user:\n  \
+             muster cluster create NAME --endpoint HOST:6443 --kubernetes VERSION\n  \
+             muster dashboard\n\n",
+            server.urls().enrolment.join(", "),
+            key.unwrap_or_default(),
+        )
+    }
+}
+
 impl Progress for Words {
     fn key_made(&self, path: &Path) {
+        self.new_key.get_or_init(|| path.to_owned());
         tracing::warn!(path = %path.display(), "made a new seal key; keep a copy elsewhere: without it the data can't be opened");
     }
 
@@ -68,6 +112,11 @@ impl Progress for Words {
 
     fn serving(&self, server: &Server) {
         tracing::info!(fleet = %server.fleet, enrolment = server.urls().enrolment.join(","), "serving");
+        let has_context = matches!(*self.operator.lock().unwrap_or_else(PoisonError::into_inner), Some(Ok(())));
+        if self.is_for_people && has_context && server.ledger.read(|state| state.clusters.is_empty()) {
+            // A server goes on when its terminal is gone.
+            let _ = io::stderr().write_all(self.first_steps(server).as_bytes());
+        }
     }
 
     fn operator(&self, context: &FirstContext<'_>) {

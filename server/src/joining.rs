@@ -57,7 +57,7 @@ pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
     }
     let urls = urls.iter().map(|url| parse_url(url)).collect::<Result<Vec<_>, _>>()?;
     let pin: Pin = ca.parse().map_err(|err| Failure::new(Exit::Invalid, format!("--ca: {err}")))?;
-    let config = Config::load(config.as_deref())?;
+    let config = Config::load(config.as_deref()).map_err(Failure::invalid)?;
     if if_new && room::has_server(&config)? {
         eprintln!("This machine is a server already.");
         return Ok(());

@@ -2,8 +2,8 @@
 
 use std::process::ExitCode;
 
-use clap::{CommandFactory as _, Parser as _};
-use muster_cli::{Runners, args::Cli};
+use clap::{CommandFactory as _, FromArgMatches as _};
+use muster_cli::{Runners, args};
 use muster_server::{app, foreground, host, joining, offline, rehearse};
 
 /// The C library's allocator took a tenth of a server's processor time.
@@ -22,5 +22,6 @@ fn main() -> ExitCode {
         restore: |args, contents| Box::pin(offline::restore(args, contents)),
         agent: muster_agent::cli::Cli::command,
     };
-    muster_cli::run(Cli::parse(), runners)
+    let cli = args::Cli::from_arg_matches(&args::definition().get_matches());
+    muster_cli::run(cli.unwrap_or_else(|error| error.exit()), runners)
 }

@@ -3,12 +3,14 @@
 //! existing fleet. Everything is real (sockets, TLS, Raft, disks, the agents' own loop, journal and
 //! enrolment) except the kubeadm call itself.
 
+mod audience;
 mod fault;
 mod machines;
 mod progress;
 mod report;
 mod servers;
 
+use std::cell::Cell;
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -16,8 +18,10 @@ use muster_cli::{
     args::{Fault, RehearseArgs},
     client::{Session, request_id},
     context::Context,
+    dashboard::RehearsalPages,
     exit::{Exit, Failure},
     muster_token::MusterToken,
+    time_limit::timed_out,
 };
 use muster_cluster::{Admission, ClusterSpec, KeyAlgorithm, Kubernetes, NamedNode, NodeName, Pool, Role};
 use muster_proto::admin::v1::{
@@ -92,17 +96,37 @@ fn allow_files_for(nodes: u32) -> anyhow::Result<()> {
     Ok(setrlimit(Resource::Nofile, rustix::process::Rlimit { current: limit.maximum, ..limit })?)
 }
 
-/// Waits for Ctrl-C or SIGTERM, so that the servers can be stopped with this process.
-async fn interrupted() {
-    match (signal(SignalKind::interrupt()), signal(SignalKind::terminate())) {
-        (Ok(mut interrupt), Ok(mut terminate)) => {
-            tokio::select! {
-                _ = interrupt.recv() => {}
-                _ = terminate.recv() => {}
-            }
+/// Waits for Ctrl-C, SIGTERM, the end of `--timeout`, or that the watcher's terminal is closed. The
+/// servers can then be stopped with this process.
+async fn stopped(limit: Option<Duration>, is_watched: bool) -> Failure {
+    let on = async |kind| match signal(kind) {
+        Ok(mut signal) => signal.recv().await,
+        // If the handler cannot be installed, wait forever.
+        Err(_) => std::future::pending().await,
+    };
+    tokio::select! {
+        _ = on(SignalKind::interrupt()) => {}
+        _ = on(SignalKind::terminate()) => {}
+        _ = on(SignalKind::hangup()), if is_watched => {}
+        () = tokio::time::sleep(limit.unwrap_or_default()), if limit.is_some() => {
+            return Failure { next: None, ..timed_out(limit.unwrap_or_default()) };
         }
-        // If the handlers cannot be installed, wait forever.
-        _ => std::future::pending().await,
+    }
+    Failure::new(Exit::Failed, "interrupted")
+}
+
+/// The failure for something that did not happen in time.
+fn too_slow(what: String) -> Failure {
+    Failure::new(Exit::Failed, what).with_next(
+        "this host may be too busy. Try again, with fewer --nodes, with --fault none, or with a release build",
+    )
+}
+
+/// The rehearsal's own servers fail to answer only if they get too little processor time.
+fn blame_the_host(error: anyhow::Error) -> anyhow::Error {
+    match error.downcast_ref::<Failure>() {
+        Some(failure) if failure.exit == Exit::Unreachable => too_slow(format!("{error:#}")).into(),
+        _ => error,
     }
 }
 
@@ -112,23 +136,42 @@ async fn on_own_servers(
     servers: &mut Servers,
     machines: &mut Machines,
 ) -> anyhow::Result<()> {
+    let (is_watched, is_over) = (audience::is_there(), Cell::new(false));
     let rehearsal = async {
         let context = servers.found_fleet(args.servers).await?;
         let number = if args.servers == 1 { "One server".to_owned() } else { format!("{} servers", args.servers) };
         eprintln!("{number}, {} machines, all on loopback. kubeadm is rehearsed; everything else is real.", args.nodes);
-        let pages = servers.show_pages().await?;
-        eprintln!("Watch it: {}", pages.link);
-        play(args, fault, "rehearsal", &context, servers, machines).await?;
-        if args.keep {
-            let path = servers.context_file();
-            eprintln!("\nStill running. Try: MUSTER_CONFIG={} muster get nodes   (Ctrl-C ends it)", path.display());
-            interrupted().await;
+        let (pages, serving) = RehearsalPages::open(context.clone()).await?;
+        pages.say(&format!("This is a rehearsal: {} simulated machines form a cluster.", args.nodes));
+        eprintln!("Watch it: {}", pages.link());
+        let show = async {
+            if is_watched {
+                audience::wait(&pages).await;
+                if let Some(phase) = audience::slow_phase(args.nodes) {
+                    eprintln!("kubeadm's steps are slowed down, so that you can follow them.");
+                    machines.phase = phase;
+                }
+            }
+            play(args, fault, ("rehearsal", &context), Some(&pages), servers, machines).await?;
+            is_over.set(true);
+            if args.keep || is_watched {
+                let path = servers.context_file();
+                eprintln!("\nThe fleet and its page stay until you press Ctrl-C. In another terminal:");
+                eprintln!("  MUSTER_CONFIG={} muster get nodes", path.display());
+                std::future::pending::<()>().await;
+            }
+            Ok(())
+        };
+        tokio::select! {
+            outcome = Box::pin(show) => outcome,
+            failure = Box::pin(serving) => Err(failure.into()),
         }
-        Ok(())
     };
     tokio::select! {
-        outcome = rehearsal => outcome,
-        () = interrupted() => Err(anyhow::anyhow!("interrupted")),
+        // First, because Ctrl-C reaches the servers too, and their end would look like a fault.
+        biased;
+        why = stopped(args.timeout, is_watched) => if is_over.get() { Ok(()) } else { Err(why.into()) },
+        outcome = Box::pin(rehearsal) => outcome.map_err(blame_the_host),
     }
 }
 
@@ -148,8 +191,8 @@ async fn on_fleet(
         args.nodes
     );
     let outcome = tokio::select! {
-        outcome = play(args, fault, &cluster, context, servers, machines) => outcome,
-        () = interrupted() => Err(anyhow::anyhow!("interrupted")),
+        outcome = play(args, fault, (&cluster, context), None, servers, machines) => outcome,
+        why = stopped(args.timeout, audience::is_there()) => Err(why.into()),
     };
     machines.stop().await;
     let delete = DeleteClusterRequest {
@@ -165,8 +208,8 @@ async fn on_fleet(
 async fn play(
     args: &RehearseArgs,
     fault: Fault,
-    cluster: &str,
-    context: &Context,
+    (cluster, context): (&str, &Context),
+    pages: Option<&RehearsalPages>,
     servers: &mut Servers,
     machines: &mut Machines,
 ) -> anyhow::Result<()> {
@@ -192,20 +235,23 @@ async fn play(
             machines.add(name, &endpoint, &token(session, cluster, pool, name).await?)?;
         }
     }
-    let mut progress = Progress::new(session, cluster, args.nodes);
+    let mut progress = Progress::new(session, cluster, args.nodes, pages);
     machines.start();
+    let mut over = format!("The rehearsal is over: {0} of {0} machines are Ready", args.nodes);
     if fault != Fault::None {
         machines.meanwhile(progress.until(progress::is_half_way)).await?;
         let before = nodes(patient, cluster).await?;
-        fault::strike(fault, session, servers, machines, &progress).await?;
+        let struck = fault::strike(fault, session, servers, machines, &progress).await?;
         machines.meanwhile(progress.until(progress::are_all_ready)).await?;
         report.nothing_was_lost(&before, &nodes(patient, cluster).await?)?;
+        over = format!("{over}, {struck}, and nothing was lost");
     } else {
         machines.meanwhile(progress.until(progress::are_all_ready)).await?;
     }
     progress.finish();
     servers.check()?;
     report.print(&nodes(patient, cluster).await?, servers.usage());
+    progress.tell_pages(&format!("{over}."));
     Ok(())
 }
 
@@ -254,4 +300,17 @@ async fn token(session: &Session, cluster: &str, pool: &Pool, node: &str) -> any
     };
     session.call(async |mut client| client.create_token(request.clone()).await).await?;
     Ok(token)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_busy_host_is_blamed_for_servers_that_do_not_answer_and_not_for_what_is_lost() {
+        let advice = |error| blame_the_host(error).downcast::<Failure>().ok().and_then(|failure| failure.next);
+        let silent = anyhow::Error::from(Failure::new(Exit::Unreachable, "no leader")).context("server 2");
+        assert!(advice(silent).unwrap().contains("fewer --nodes"));
+        assert_eq!(advice(anyhow::anyhow!("worker-1 is lost")), None);
+    }
 }

@@ -36,6 +36,8 @@ struct Screen {
     at: (usize, usize),
     /// Private modes that are on, such as `?1049`, the other screen.
     modes: BTreeSet<String>,
+    /// All text in the order in which it was written, for programs that print line after line.
+    written: String,
 }
 
 impl Terminal {
@@ -81,6 +83,17 @@ impl Terminal {
         eventually(&format!("{words:?} on the screen"), within, || {
             let text = self.screen.lock().unwrap_or_else(PoisonError::into_inner).text();
             if words.iter().all(|word| text.contains(word)) { Ok(text) } else { Err(text) }
+        })
+    }
+
+    /// Waits until the program has written `words`, and gives all that it has written.
+    ///
+    /// # Errors
+    /// If they don't come.
+    pub fn reads(&self, within: Duration, words: &str) -> Result<String> {
+        eventually(&format!("{words:?} in the terminal"), within, || {
+            let text = self.screen.lock().unwrap_or_else(PoisonError::into_inner).written.clone();
+            if text.contains(words) { Ok(text) } else { Err(text) }
         })
     }
 
@@ -134,7 +147,12 @@ fn follow(mut said: File, screen: &Mutex<Screen>) {
 impl Default for Screen {
     fn default() -> Self {
         let cursor_is_shown = "?25".to_owned();
-        Self { cells: vec![vec![' '; COLUMNS]; ROWS], at: (0, 0), modes: BTreeSet::from([cursor_is_shown]) }
+        Self {
+            cells: vec![vec![' '; COLUMNS]; ROWS],
+            at: (0, 0),
+            modes: BTreeSet::from([cursor_is_shown]),
+            written: String::new(),
+        }
     }
 }
 
@@ -174,6 +192,7 @@ impl Screen {
     }
 
     fn write(&mut self, letter: char) {
+        self.written.push(letter);
         let (row, column) = self.at;
         match letter {
             '\r' => self.at.1 = 0,

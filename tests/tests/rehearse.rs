@@ -89,3 +89,10 @@ fn what_makes_no_sense_is_refused_as_wrong_usage() -> Result<()> {
     assert!(output.stderr.contains("three servers"), "{output:?}");
     Ok(())
 }
+
+#[test]
+fn a_rehearsal_ends_when_its_timeout_has_passed() -> Result<()> {
+    let output = rehearse(&["--servers", "1", "--timeout", "1s"])?;
+    assert!(output.code == 7 && output.stderr.contains("timed out after 1s"), "{output:?}");
+    Ok(())
+}

@@ -5,6 +5,7 @@ mod backup;
 mod cluster;
 mod context;
 mod doctor;
+pub(crate) mod help;
 mod job;
 mod local;
 mod node;
@@ -29,6 +30,7 @@ pub use cluster::{
 };
 pub use context::ContextCommand;
 pub use doctor::{DoctorArgs, SupportArgs};
+pub use help::definition;
 pub use job::{FreePermitArgs, JobCommand, PermitCommand};
 pub use local::{
     CompletionArgs, DashboardArgs, Fault, HelpArgs, LeadAloneArgs, ManualArgs, PinArgs, RehearseArgs, ServeArgs,
@@ -46,13 +48,7 @@ pub use values::{Condition, LabelQuery, Subject};
 
 /// Muster brings fleets of bare machines into Kubernetes.
 #[derive(Debug, Parser)]
-#[command(
-    name = "muster",
-    version,
-    disable_help_subcommand = true,
-    arg_required_else_help = true,
-    after_help = "Exit codes: muster help exit-codes"
-)]
+#[command(name = "muster", version, disable_help_subcommand = true, arg_required_else_help = true)]
 pub struct Cli {
     /// Options of every command.
     #[command(flatten)]
@@ -107,7 +103,8 @@ pub struct Globals {
     /// Say which server is called
     #[arg(short, long, global = true, conflicts_with = "quiet", help_heading = "Global options")]
     pub verbose: bool,
-    /// How long to wait for an answer, e.g. 30s [default: 30s; of `wait`: 30m]
+    /// End the whole command after this time, e.g. 30s [default: no limit, but 30s for each answer;
+    /// 30m for `wait`]
     #[arg(long, global = true, value_parser = values::duration, value_name = "DURATION", help_heading = "Global options")]
     pub timeout: Option<Duration>,
 }
@@ -133,8 +130,7 @@ pub enum Format {
 pub enum Command {
     /// Run a server; the first start makes a one-server fleet
     Serve(ServeArgs),
-    /// Bring machines to Ready that are not there, on a fleet on loopback or on a real one, and see
-    /// what it takes
+    /// Watch simulated machines form a cluster; needs no machines and no root
     #[command(alias = "demo")]
     Rehearse(RehearseArgs),
     /// Work on the disk of a server that does not run
@@ -178,6 +174,9 @@ pub enum Command {
     Token(TokenCommand),
     /// List things
     Get(GetArgs),
+    /// List nodes, as `muster get nodes` does
+    #[command(hide = true, mut_arg("kind", help::of_nodes))]
+    Nodes(GetArgs),
     /// One thing in full, with its last events and the next action
     Describe(DescribeArgs),
     /// The fleet in this terminal, a browser or a telephone: who is how far, who needs you, and the
@@ -195,13 +194,13 @@ pub enum Command {
     Events(EventsArgs),
     /// What kubeadm said on a node
     Logs(LogsArgs),
-    /// Approve, deny, retry, remove, lock and unlock nodes
+    /// List, approve, deny, retry, remove, lock and unlock nodes
     #[command(subcommand)]
     Node(NodeCommand),
     /// Give a joined node a job; list jobs, and cancel one
     #[command(subcommand)]
     Job(JobCommand),
-    /// Free a permit whose holder is gone
+    /// List permits, and free one whose holder is gone
     #[command(subcommand)]
     Permit(PermitCommand),
     /// Lines to paste into what boots the machines
@@ -212,7 +211,7 @@ pub enum Command {
     Manual(ManualArgs),
     /// Version of this program and of the server
     Version(VersionArgs),
-    /// Help on a command, or on `exit-codes`
+    /// Help on a command, on `options` or on `exit-codes`
     Help(HelpArgs),
 }
 
@@ -223,6 +222,7 @@ impl Command {
         matches!(
             self,
             Self::Get(_)
+                | Self::Nodes(_)
                 | Self::Describe(_)
                 | Self::Status
                 | Self::Events(_)
@@ -231,6 +231,8 @@ impl Command {
                 | Self::Cluster(ClusterCommand::List | ClusterCommand::Describe { .. })
                 | Self::Etcd(EtcdCommand::List(_))
                 | Self::Job(JobCommand::List { .. })
+                | Self::Node(NodeCommand::List(_) | NodeCommand::Describe { .. })
+                | Self::Permit(PermitCommand::List)
                 | Self::Operator(OperatorCommand::List)
                 | Self::Server(ServerCommand::List(_) | ServerCommand::Snapshot)
                 | Self::Token(TokenCommand::List)

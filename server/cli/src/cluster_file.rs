@@ -14,6 +14,7 @@ use muster_kubeadm::{cluster_spec, kubeadm_file::is_kubeadm_file, spec_secrets};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use crate::console::plain;
 use crate::exit::{Exit, Failure};
 
 /// Largest cluster file that is read, in bytes: a thousand named nodes are a tenth of it.
@@ -48,7 +49,8 @@ pub fn read(text: &str, file: &str) -> Result<ClusterSpec, Failure> {
     let source = fault::Source { text, file };
     let options = serde_saphyr::options! { with_snippet: false };
     let document = serde_saphyr::from_str_with_options(text, options);
-    let ClusterFile { api_version, kind, metadata, mut spec } = document.map_err(|error| source.unreadable(&error))?;
+    let ClusterFile { api_version, kind, metadata, mut spec } =
+        document.map_err(|error| manifest(text, file).unwrap_or_else(|| source.unreadable(&error)))?;
     let mut faults = Faults::default();
     faults.check("apiVersion", wanted(&api_version, "apiVersion", "muster/v1"));
     faults.check("kind", wanted(&kind, "kind", "Cluster"));
@@ -68,6 +70,17 @@ pub fn read(text: &str, file: &str) -> Result<ClusterSpec, Failure> {
     let all: Vec<String> =
         faults.0.iter().map(|fault| source.words(places.find(&fault.field), &fault.problem)).collect();
     Err(Failure::new(Exit::Invalid, all.join("\n")))
+}
+
+/// The failure for a file that holds an object of Kubernetes, if it does.
+fn manifest(text: &str, file: &str) -> Option<Failure> {
+    let value = |key| {
+        Some(text.lines().find_map(|line| line.strip_prefix(key))?.split_whitespace().next()?.trim_matches(['"', '\'']))
+    };
+    let kind = value("kind:").filter(|_| value("apiVersion:").is_some_and(|api| !api.starts_with("muster")))?;
+    let message =
+        format!("{file} is a Kubernetes {}, not a cluster file (apiVersion: muster/v1, kind: Cluster)", plain(kind));
+    Some(Failure::new(Exit::Invalid, message).with_next(format!("kubectl apply -f {file}")))
 }
 
 /// A cluster as a file for people to keep.

@@ -5,6 +5,7 @@ mod authority;
 pub(super) mod backup;
 mod cluster;
 mod compare;
+mod completion;
 mod contexts;
 mod dashboard_link;
 mod describe;
@@ -38,7 +39,7 @@ mod tests;
 use muster_trust::Pin;
 
 use crate::args::{
-    AuditCommand, BackupArgs, BackupCommand, ClusterCommand, Command, Globals, ImportArgs, PermitCommand,
+    AuditCommand, BackupArgs, BackupCommand, ClusterCommand, Command, GetArgs, Globals, ImportArgs, Kind, PermitCommand,
 };
 use crate::client::{Accept, Session, renewal};
 use crate::console::Console;
@@ -68,7 +69,7 @@ pub(super) async fn run(
         }
         Command::Audit(AuditCommand::Verify(args)) => audit::verify(&args, globals, environment, console),
         Command::Context(command) => contexts::run(&command, &context::file(globals, environment)?, console),
-        Command::Completion(args) => help::completion(&args, console),
+        Command::Completion(args) => completion::run(&args, environment, console),
         Command::Help(args) => help::run(&args, console),
         // Without a context, only the client's version is shown.
         Command::Version(args) if args.client || !context::is_there(globals, environment) => {
@@ -82,6 +83,10 @@ pub(super) async fn run(
             let accept = if globals.stale { Accept::RelaysToo } else { Accept::Voters };
             let session = Session::accepting(accept, &context, globals.timeout)?;
             session.speak_by(console.words());
+            // `wait` has a timer of its own, and says what it saw last.
+            if !matches!(command, Command::Wait(_)) {
+                session.end_within(globals.timeout);
+            }
             console.detail(&format!("calling {}", session.server()));
             // Do not renew through a relay, or after an operator command, which may have revoked
             // the caller.
@@ -147,7 +152,7 @@ async fn call(command: Command, session: &Session, globals: &Globals, console: &
         Command::Cluster(command) => cluster::run(command, session, console).await,
         Command::JoinCommand(args) => join_command::run(&args, session, cluster, console).await,
         Command::Token(command) => token::run(command, session, cluster, console).await,
-        Command::Get(args) => get::run(&args, session, cluster, console).await,
+        Command::Get(args) | Command::Nodes(args) => get::run(&args, session, cluster, console).await,
         Command::Describe(args) => describe::run(&args, session, cluster, console).await,
         Command::Status => status::run(session, console).await,
         Command::Wait(args) => wait::run(&args, session, globals, console).await,
@@ -158,6 +163,7 @@ async fn call(command: Command, session: &Session, globals: &Globals, console: &
         Command::Server(command) => server::run(command, session, console).await,
         Command::Etcd(command) => etcd::run(command, session, cluster, console).await,
         Command::Job(command) => job::run(command, session, cluster, console).await,
+        Command::Permit(PermitCommand::List) => get::run(&GetArgs::all(Kind::Permits), session, cluster, console).await,
         Command::Permit(PermitCommand::Free(args)) => permit::free(&args, session, cluster, console).await,
         Command::Seal(command) => seal::run(command, session, console).await,
         Command::Snippet(args) => snippet::run(&args, session, console).await,

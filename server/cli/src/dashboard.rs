@@ -17,6 +17,7 @@ mod choices;
 mod gate;
 mod machines;
 mod pages;
+mod rehearsal;
 mod sign_in;
 mod terminal;
 mod timeline;
@@ -32,6 +33,7 @@ pub use actions::{ActionRequest, Actions, queue, run as perform};
 pub use board::{Board, follow};
 pub use gate::{Gate, NotIn, Operator, Role, Site, Viewer};
 pub use pages::{SIGN_IN_BYTES_MAX, router};
+pub use rehearsal::RehearsalPages;
 
 use crate::args::{DashboardArgs, Globals};
 use crate::client::{Session, renewal};
@@ -107,25 +109,33 @@ async fn listen(port: u16) -> io::Result<(TcpListener, Option<TcpListener>)> {
 }
 
 async fn serve(port: u16, fleet: Rc<Fleet>, console: &mut Console) -> Result<Exit, Failure> {
-    let failed =
-        |error: io::Error| Failure::new(Exit::Failed, format!("localhost:{port} can't be listened on: {error}"));
-    let (listener, second) = listen(port).await.map_err(failed)?;
-    let port = listener.local_addr().map_err(failed)?.port();
-    let board = Board::default();
-    let (actions, asked) = actions::queue();
-    let sign_in = SignIn::new(port, board.clone(), actions)?;
+    let (sign_in, serving) = open(port, fleet, Board::default()).await?;
     console.data(sign_in.link())?;
     console.say("Open this link in a browser on this machine: it works once. Ctrl-C ends the pages and changes nothing in the fleet.");
+    Err(serving.await)
+}
+
+/// Listens on loopback. The returned future serves the pages, and ends only if that fails.
+async fn open(port: u16, fleet: Rc<Fleet>, board: Board) -> Result<(SignIn, impl Future<Output = Failure>), Failure> {
+    let failed =
+        move |error: io::Error| Failure::new(Exit::Failed, format!("localhost:{port} can't be listened on: {error}"));
+    let (listener, second) = listen(port).await.map_err(failed)?;
+    let port = listener.local_addr().map_err(failed)?.port();
+    let (actions, asked) = actions::queue();
+    let sign_in = SignIn::new(port, board.clone(), actions)?;
     // Sessions are bound to one thread; the pages may run on any.
     let all = LocalSet::new();
     all.spawn_local(board::follow(Rc::clone(&fleet), board));
     all.spawn_local(actions::run(fleet, asked));
-    let pages = pages::router(sign_in);
+    let pages = pages::router(sign_in.clone());
     if let Some(second) = second {
         all.spawn_local(axum::serve(second, pages.clone()).into_future());
     }
-    all.run_until(async { axum::serve(listener, pages).await }).await.map_err(failed)?;
-    Ok(Exit::Done)
+    let serving = async move {
+        let ended = all.run_until(async { axum::serve(listener, pages).await }).await;
+        failed(ended.err().unwrap_or_else(|| io::ErrorKind::NotConnected.into()))
+    };
+    Ok((sign_in, serving))
 }
 
 #[cfg(test)]

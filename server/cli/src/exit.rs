@@ -84,6 +84,11 @@ impl Failure {
         Self { exit, message: message.into(), next: None }
     }
 
+    /// What was given is invalid, for the reason that `error` and its causes give.
+    pub fn invalid(error: impl StdError + 'static) -> Self {
+        Self::new(Exit::Invalid, in_one_line(&error))
+    }
+
     /// Adds what to do next.
     #[must_use]
     pub fn with_next(mut self, next: impl Into<String>) -> Self {
@@ -170,8 +175,8 @@ fn exit_of(status: &Status) -> Exit {
         Code::InvalidArgument | Code::OutOfRange => Exit::Invalid,
         Code::PermissionDenied | Code::Unauthenticated => Exit::NotAllowed,
         Code::Unavailable => Exit::Unreachable,
-        // A wait has its own timer and ends with `Exit::TimedOut`. Any other timeout is a plain
-        // failure.
+        // `--timeout` has its own timer and ends with `Exit::TimedOut`. A server's timeout is a
+        // plain failure.
         Code::DeadlineExceeded
         | Code::Cancelled
         | Code::Unknown

@@ -21,11 +21,13 @@ pub mod muster_token;
 mod new_file;
 mod show;
 mod support;
+pub mod time_limit;
 
 use std::future::Future;
 use std::io::Write as _;
 use std::pin::Pin;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use muster_secrets::backup::{Archive, Contents};
 use muster_trust::sealing::SealingPublicKey;
@@ -70,10 +72,17 @@ pub struct Runners {
 pub fn run(cli: Cli, runners: Runners) -> ExitCode {
     let environment = Environment::of_process();
     let mut console = Console::of_process(&cli.globals, &environment);
+    let limit = cli.globals.timeout;
+    if let Some(limit) = limit.filter(|_| !matches!(cli.command, Command::Rehearse(_))) {
+        time_limit::end_process_after(limit);
+    }
     let outcome = match cli.command {
         command if cli.globals.stale && !command.may_ask_a_relay() => {
             let why = "--stale goes with lists, describe, status, events and logs; this command asks no relay";
             Err(Failure::new(Exit::Usage, why))
+        }
+        Command::Serve(_) if limit.is_some() => {
+            Err(Failure::new(Exit::Usage, "a server runs until it is stopped").with_next("leave out --timeout"))
         }
         Command::Serve(args) => {
             // This thread serves the log and the peers. The server starts more threads for the
@@ -81,6 +90,7 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
             done(block_on(Builder::new_multi_thread().worker_threads(1), (runners.serve)(args)))
         }
         Command::Rehearse(args) => {
+            let args = RehearseArgs { timeout: limit, ..args };
             let fleet = args.on_fleet.then(|| context::choose(&cli.globals, &environment)).transpose();
             // An agent blocks its thread while it writes files, and here thousands of agents share
             // the threads.
@@ -96,14 +106,14 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
             .and_then(|contents| done(block_on_all_cores((runners.restore)(args, contents)))),
         Command::Doctor(args) => {
             let look = (runners.look)(&args, context::is_there(&cli.globals, &environment));
-            block_on_one_core(doctor::run(&look, &cli.globals, &environment, &mut console))
+            block_on_one_core(limit, doctor::run(&look, &cli.globals, &environment, &mut console))
         }
         Command::Support(args) => {
             let look = (runners.look)(&args.host, context::is_there(&cli.globals, &environment));
-            block_on_one_core(support::run(&args, &look, &cli.globals, &environment, &mut console))
+            block_on_one_core(limit, support::run(&args, &look, &cli.globals, &environment, &mut console))
         }
         Command::Manual(args) => command::manual(&args, (runners.agent)()),
-        command => block_on_one_core(command::run(command, &cli.globals, &environment, &mut console)),
+        command => block_on_one_core(limit, command::run(command, &cli.globals, &environment, &mut console)),
     };
     let exit = match outcome {
         Ok(exit) => exit,
@@ -135,10 +145,14 @@ fn block_on<T>(threads: &mut Builder, task: Task<T>) -> Result<T, Failure> {
     }
 }
 
-fn block_on_one_core(task: impl Future<Output = Result<Exit, Failure>>) -> Result<Exit, Failure> {
-    Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .map_err(|error| Failure::new(Exit::Failed, format!("cannot start: {error}")))?
-        .block_on(task)
+fn block_on_one_core(
+    limit: Option<Duration>,
+    task: impl Future<Output = Result<Exit, Failure>>,
+) -> Result<Exit, Failure> {
+    let runtime = Builder::new_current_thread().enable_all().build();
+    let runtime = runtime.map_err(|error| Failure::new(Exit::Failed, format!("cannot start: {error}")))?;
+    let outcome = runtime.block_on(time_limit::within(limit, Box::pin(task)));
+    // Do not wait for a name server that is still being asked.
+    runtime.shutdown_background();
+    outcome
 }

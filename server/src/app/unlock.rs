@@ -9,7 +9,7 @@ use muster_storage::directory::DataDirectory;
 
 use super::{Progress, observe::Stage, start_mode::Start};
 use crate::{
-    config::Config,
+    config::{Config, SealKind},
     identity::{Identity, IdentityError, MembershipStatus, Private, seal_key},
 };
 
@@ -61,6 +61,10 @@ fn unlock(
 ) -> anyhow::Result<Result<Unlocked, (Start, anyhow::Error)>> {
     let key = match seal_key::find(config, start.is_first(), |path| progress.key_made(path)) {
         Ok(key) => key,
+        // A first start makes its own key file. If it can't, there is no key to wait for.
+        Err(err) if start.is_first() && config.seal.kind == SealKind::File && !config.seal_path().exists() => {
+            return Err(err.context("no seal key can be made"));
+        }
         Err(err) => return Ok(Err((start, err))),
     };
     let data_dir = &config.server.data_dir;

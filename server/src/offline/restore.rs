@@ -29,7 +29,7 @@ const LOST_AND_FOUND: &str = "lost+found";
 /// A data directory that holds something, a seal key that is not there, a backup whose secrets do
 /// not open.
 pub async fn run(args: RestoreArgs, contents: Contents) -> anyhow::Result<()> {
-    let mut config = Config::load(args.config.as_deref())?;
+    let mut config = Config::load(args.config.as_deref()).map_err(muster_cli::exit::Failure::invalid)?;
     if let Some(directory) = args.data_dir {
         config = config.with_data_dir(std::path::absolute(directory)?)?;
     }

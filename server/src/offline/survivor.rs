@@ -32,7 +32,7 @@ impl Survivor {
     /// A server that runs, no log, the wrong seal key, or a server that never had the fleet's data
     /// keys: a relay.
     pub(super) async fn open(args: &StoppedArgs) -> anyhow::Result<Self> {
-        let mut config = Config::load(args.config.as_deref())?;
+        let mut config = Config::load(args.config.as_deref()).map_err(muster_cli::exit::Failure::invalid)?;
         if let Some(directory) = &args.data_dir {
             config = config.with_data_dir(std::path::absolute(directory)?)?;
         }

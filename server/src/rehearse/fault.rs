@@ -1,8 +1,7 @@
 //! Injects the fault, and measures how long it takes until there is a leader again.
 
-use anyhow::ensure;
 use muster_cli::{args::Fault, client::Session};
-use muster_proto::admin::v1::{GetStatusRequest, Kind, Status, put::Item};
+use muster_proto::admin::v1::{Kind, Status, put::Item};
 use tokio::time::Instant;
 
 use super::{
@@ -11,49 +10,59 @@ use super::{
     servers::Servers,
 };
 
-/// Injects the fault and waits until the servers have recovered.
+/// Injects the fault and waits until the servers have recovered. Returns what happened and when,
+/// as a part of a sentence.
 pub(super) async fn strike(
     fault: Fault,
     session: &Session,
     servers: &mut Servers,
     machines: &mut Machines,
     progress: &Progress<'_>,
-) -> anyhow::Result<()> {
-    match fault {
-        Fault::None => {}
-        Fault::MachinesRestart => {
-            progress.say("All machines restart.");
-            machines.stop().await;
-            machines.start();
-        }
-        Fault::LeaderKilled | Fault::LeaderFrozen => {
-            let old = status(session).await?;
-            ensure!(old.leader_id != 0, "no server leads");
-            let (how, frozen) = if fault == Fault::LeaderKilled {
-                servers.kill(old.leader_id)?;
-                ("Killed", None)
-            } else {
-                ("Froze", Some(servers.freeze(old.leader_id)?))
-            };
-            let began = Instant::now();
-            progress.say(&format!("{how} server {}, which led in term {}.", old.leader_id, old.raft_term));
-            let new = successor(session, &old).await?;
-            let gap = began.elapsed().as_secs_f64();
-            progress.say(&format!("Server {} leads in term {}, {gap:.2} s later.", new.leader_id, new.raft_term));
-            drop(frozen);
-        }
+) -> anyhow::Result<String> {
+    if fault == Fault::MachinesRestart {
+        progress.say("All machines restart.");
+        let at = progress.mark("all machines restart");
+        progress.tell_pages("The rehearsal has restarted all machines, on purpose.");
+        machines.stop().await;
+        machines.start();
+        return Ok(format!("all of them restarted after {at:.1} s"));
     }
-    Ok(())
-}
-
-async fn status(session: &Session) -> anyhow::Result<Status> {
-    Ok(session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?)
-}
-
-async fn successor(session: &Session, old: &Status) -> anyhow::Result<Status> {
-    let pick = |item| match item {
-        Item::Status(status) if status.leader_id != 0 && status.raft_term > old.raft_term => Some(status),
-        _ => None,
+    // On a busy host the servers may be in an election just now.
+    let old = first(session, Kind::Status, "a server leads", |item| led_after(0, item)).await?;
+    let (verb, done, frozen) = if fault == Fault::LeaderKilled {
+        servers.kill(old.leader_id)?;
+        ("Killed", "killed", None)
+    } else {
+        ("Froze", "frozen", Some(servers.freeze(old.leader_id)?))
     };
-    first(session, Kind::Status, "another server leads", pick).await
+    let (began, at) = (Instant::now(), progress.mark(&format!("leader {done}")));
+    progress.say(&format!("{verb} server {}, which led in term {}.", old.leader_id, old.raft_term));
+    let struck = format!("The rehearsal has {done} the leader, server {}, on purpose.", old.leader_id);
+    progress.tell_pages(&struck);
+    let new = first(session, Kind::Status, "another server leads", |item| led_after(old.raft_term, item)).await?;
+    let gap = began.elapsed().as_secs_f64();
+    progress.say(&format!("Server {} leads in term {}, {gap:.2} s later.", new.leader_id, new.raft_term));
+    progress.tell_pages(&format!("{struck} Server {} took over {gap:.1} s later.", new.leader_id));
+    drop(frozen);
+    Ok(format!("the leader was {done} after {at:.1} s"))
+}
+
+/// The status in `item`, if it names a leader of a later term than `term`.
+fn led_after(term: u64, item: Item) -> Option<Status> {
+    match item {
+        Item::Status(status) if status.leader_id != 0 && status.raft_term > term => Some(status),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_election_is_waited_out_before_the_fault_and_after_it() {
+        let status = |leader_id, raft_term| Item::Status(Status { leader_id, raft_term, ..Status::default() });
+        assert!(led_after(0, status(0, 3)).is_none() && led_after(3, status(1, 3)).is_none());
+        assert!(led_after(0, status(1, 3)).is_some() && led_after(3, status(2, 4)).is_some());
+    }
 }

@@ -25,6 +25,8 @@ pub(super) struct Machines {
     all: Vec<Machine>,
     running: JoinSet<anyhow::Result<()>>,
     power: CancellationToken,
+    /// Shortest and longest time of a kubeadm phase, for machines that are added from now on.
+    pub(super) phase: (Duration, Duration),
 }
 
 #[derive(Clone)]
@@ -53,7 +55,8 @@ impl Machines {
         let home = home.join("machines");
         let [first, second, ..] = Uuid::new_v4().into_bytes();
         let rehearsal = u16::from_be_bytes([first, second]);
-        Self { home, rehearsal, all: Vec::new(), running: JoinSet::new(), power: CancellationToken::new() }
+        let phase = RehearsalOptions::default().phase;
+        Self { home, rehearsal, all: Vec::new(), running: JoinSet::new(), power: CancellationToken::new(), phase }
     }
 
     /// One more, which knows where to ask and has a token.
@@ -65,7 +68,11 @@ impl Machines {
         settings.grace = Duration::from_secs(1);
         settings.exclusive = false;
         settings.facts = FactSource::Given(Box::new(self.facts(name)));
-        let rehearsal = Rehearsal::new(RehearsalOptions { seed: name.to_owned(), ..RehearsalOptions::default() });
+        let rehearsal = Rehearsal::new(RehearsalOptions {
+            seed: name.to_owned(),
+            phase: self.phase,
+            ..RehearsalOptions::default()
+        });
         self.all.push(Machine { settings, rehearsal, name: name.to_owned() });
         Ok(())
     }

@@ -7,13 +7,16 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Context as _, bail};
+use anyhow::bail;
 use indicatif::{ProgressBar, ProgressStyle};
 use muster_proto::admin::v1::{Kind, WatchRequest, put::Item};
 use muster_proto::enrolment::v1::Phase;
 use tokio::time::timeout;
 
 use muster_cli::client::{Patience, Session, Update, Watch};
+use muster_cli::dashboard::RehearsalPages;
+
+use super::too_slow;
 
 /// Between two lines.
 const SAY_AGAIN: Duration = Duration::from_secs(1);
@@ -32,6 +35,7 @@ pub(super) struct Progress<'a> {
     phases: Phases,
     said: Option<Instant>,
     bar: Option<ProgressBar>,
+    pages: Option<&'a RehearsalPages>,
 }
 
 /// Watches a kind until `pick` takes one of it.
@@ -51,7 +55,7 @@ pub(super) async fn first<T>(
             }
         }
     };
-    timeout(STANDSTILL, Box::pin(watching)).await.with_context(|| format!("{what}: not within {STANDSTILL:?}"))?
+    timeout(STANDSTILL, Box::pin(watching)).await.map_err(|_| too_slow(format!("{what}: not within {STANDSTILL:?}")))?
 }
 
 /// Half of the machines have begun to join.
@@ -69,15 +73,15 @@ fn ready(phases: &Phases) -> u32 {
 }
 
 impl<'a> Progress<'a> {
-    pub(super) fn new(session: &'a Session, cluster: &'a str, total: u32) -> Self {
+    pub(super) fn new(session: &'a Session, cluster: &'a str, total: u32, pages: Option<&'a RehearsalPages>) -> Self {
         let bar = std::io::stderr().is_terminal().then(|| {
             let bar = ProgressBar::new(total.into());
-            match ProgressStyle::with_template("{elapsed_precise} [{bar:40}] {pos}/{len} Ready  {msg}") {
+            match ProgressStyle::with_template("{elapsed_precise} [{bar:20}] {pos}/{len} Ready  {wide_msg}") {
                 Ok(style) => bar.with_style(style),
                 Err(_) => bar,
             }
         });
-        Self { session, cluster, total, began: Instant::now(), phases: Phases::new(), said: None, bar }
+        Self { session, cluster, total, began: Instant::now(), phases: Phases::new(), said: None, bar, pages }
     }
 
     /// Watches until `reached`. Servers may be away meanwhile: a fail-over takes about a second.
@@ -91,7 +95,9 @@ impl<'a> Progress<'a> {
         while !reached(&self.phases, self.total) {
             let next = Box::pin(watch.next(self.session, Patience::Endless));
             let update = timeout(STANDSTILL.saturating_sub(moved.elapsed()), next).await;
-            let Ok(update) = update else { bail!("nothing has moved for {STANDSTILL:?}: {}", self.histogram()) };
+            let Ok(update) = update else {
+                bail!(too_slow(format!("nothing has moved for {STANDSTILL:?}: {}", self.histogram())))
+            };
             if let Update::Put(_, item) = update?
                 && let Item::Status(status) = *item
             {
@@ -131,6 +137,21 @@ impl<'a> Progress<'a> {
             None => eprintln!("{line}"),
             Some(bar) => bar.println(line),
         }
+    }
+
+    /// Shows a sentence on the rehearsal's pages, if it has any.
+    pub(super) fn tell_pages(&self, sentence: &str) {
+        if let Some(pages) = self.pages {
+            pages.say(sentence);
+        }
+    }
+
+    /// Marks this moment in the time picture. Returns the seconds since the beginning.
+    pub(super) fn mark(&self, words: &str) -> f64 {
+        if let Some(pages) = self.pages {
+            pages.mark(words);
+        }
+        self.began.elapsed().as_secs_f64()
     }
 
     pub(super) fn finish(&self) {

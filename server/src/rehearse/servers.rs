@@ -21,8 +21,7 @@ use muster_proto::admin::v1::{
     put::Item, server::State as ServerState,
 };
 use rustix::process::{Pid, Signal, kill_process};
-use tokio::io::{AsyncBufReadExt as _, BufReader};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 /// A start or a join takes a second or two on a laptop; a busy machine needs more.
 const STEP_WITHIN: Duration = Duration::from_secs(60);
@@ -71,13 +70,6 @@ impl Drop for Frozen {
         // It may have been killed meanwhile.
         let _ = kill_process(self.0, Signal::CONT);
     }
-}
-
-/// A running dashboard, which ends when this is dropped.
-pub(super) struct Pages {
-    /// To be opened once.
-    pub(super) link: String,
-    _process: tokio::process::Child,
 }
 
 struct Process {
@@ -181,20 +173,6 @@ impl Servers {
     /// Where the operator's context is written.
     pub(super) fn context_file(&self) -> PathBuf {
         self.home.join("config.toml")
-    }
-
-    /// The fleet's pages for a browser on this machine.
-    pub(super) async fn show_pages(&self) -> anyhow::Result<Pages> {
-        let mut command = tokio::process::Command::new(&self.program);
-        command.args(["dashboard", "--web", "--quiet", "--config"]).arg(self.context_file());
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).kill_on_drop(true);
-        let mut process = command.spawn().context("`muster dashboard` can't be started")?;
-        let mut link = String::new();
-        let words = process.stdout.take().context("no standard output")?;
-        timeout(STEP_WITHIN, BufReader::new(words).read_line(&mut link))
-            .await
-            .context("`muster dashboard` prints no link")??;
-        Ok(Pages { link: link.trim().to_owned(), _process: process })
     }
 
     /// What they have used; `None` without servers on this host.
@@ -306,7 +284,7 @@ impl Servers {
                 return Ok(found);
             }
             self.check()?;
-            ensure!(Instant::now() < deadline, "{what}: not within {STEP_WITHIN:?}");
+            ensure!(Instant::now() < deadline, super::too_slow(format!("{what}: not within {STEP_WITHIN:?}")));
             sleep(LOOK_AGAIN).await;
         }
     }

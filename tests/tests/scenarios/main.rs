@@ -5,6 +5,7 @@
 mod admission;
 mod bad_year;
 mod clocks;
+mod command_line;
 mod contexts;
 mod discovery;
 mod diskless;
@@ -37,3 +38,4 @@ mod stolen;
 mod terminal;
 mod upgrade;
 mod watch;
+mod watched_rehearsal;

@@ -41,9 +41,11 @@ fn orderable() -> PossibleValuesParser {
     PossibleValuesParser::new(JobKind::ALL.iter().filter_map(value))
 }
 
-/// Commands on permits; `muster get permits` lists them.
+/// Commands on permits.
 #[derive(Debug, Subcommand)]
 pub enum PermitCommand {
+    /// List who holds a permit and who waits for it, as `muster get permits` does
+    List,
     /// Take a permit from a machine that is gone, after a look at the members of etcd
     Free(FreePermitArgs),
 }

@@ -39,9 +39,12 @@ pub struct RehearseArgs {
     /// deleted at the end
     #[arg(long, conflicts_with_all = ["servers", "keep"])]
     pub on_fleet: bool,
-    /// Keep its directory, and go on until interrupted
+    /// Keep its directory, and go on until interrupted, also without a terminal
     #[arg(long)]
     pub keep: bool,
+    /// The global `--timeout`. A rehearsal applies it itself, because it has servers to stop.
+    #[arg(skip)]
+    pub timeout: Option<std::time::Duration>,
 }
 
 /// What goes wrong in a rehearsal when half of the machines have begun to join.
@@ -180,6 +183,9 @@ pub struct CompletionArgs {
     /// bash, zsh or fish
     #[arg(value_parser = shell)]
     pub shell: Shell,
+    /// For the script: print the names that can end this command line
+    #[arg(long, hide = true, value_name = "LINE")]
+    pub names: Option<String>,
 }
 
 fn shell(text: &str) -> Result<Shell, String> {
@@ -210,7 +216,7 @@ pub struct VersionArgs {
 /// Help.
 #[derive(Debug, Args)]
 pub struct HelpArgs {
-    /// A command, or exit-codes
+    /// A command, options, or exit-codes
     #[arg(value_name = "COMMAND")]
     pub topic: Vec<String>,
 }

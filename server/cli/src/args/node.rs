@@ -9,6 +9,14 @@ use ipnet::IpNet;
 /// Commands on nodes.
 #[derive(Debug, Subcommand)]
 pub enum NodeCommand {
+    /// List nodes, as `muster get nodes` does
+    #[command(mut_arg("kind", super::help::of_nodes))]
+    List(super::GetArgs),
+    /// One node in full, as `muster describe node` shows it
+    Describe {
+        /// Name, host name, serial number, id, or a unique prefix of the id
+        node: String,
+    },
     /// Let a machine in, after comparing its key fingerprint with the one on its console; or all
     /// that the cluster file knows
     Approve(ApproveArgs),

@@ -38,8 +38,8 @@ pub struct GetArgs {
     /// What to list
     #[arg(value_enum)]
     pub kind: Kind,
-    /// Only this one: id, unique prefix of it, or name; of nodes also the host name that the
-    /// machine claims
+    /// Only this one: id, unique prefix of it, or name; of nodes also the host name or serial
+    /// number that the machine claims
     pub id: Option<String>,
     /// Only those with these labels, e.g. rack=r1,zone!=b,disk; of nodes those that the machine
     /// claims
@@ -59,12 +59,21 @@ pub struct GetArgs {
     pub watch: bool,
 }
 
+impl GetArgs {
+    /// All things of a kind, once.
+    pub(crate) fn all(kind: Kind) -> Self {
+        Self { kind, id: None, selector: None, pool: None, role: None, phase: None, watch: false }
+    }
+}
+
 /// One thing.
 #[derive(Debug, Args)]
 pub struct DescribeArgs {
-    /// node, cluster, server, or node/ID, cluster/NAME, server/ID
+    /// A machine's name, host name, serial number or id, or a cluster's name. Or a kind (node,
+    /// cluster, server), with its ID after a space or a slash
+    #[arg(value_name = "NAME")]
     pub kind: String,
-    /// Id, unique prefix of it, or name
+    /// After a kind: id, unique prefix of it, or name
     pub id: Option<String>,
 }
 

@@ -10,8 +10,8 @@ use crate::console::plain;
 use crate::exit::{Exit, Failure};
 
 impl Session {
-    /// Finds the node to change by its id, a unique prefix of it, or its name. A host name is not
-    /// accepted, because it is only the machine's own claim.
+    /// Finds the node to change by its id, a unique prefix of it, or its name. A host name or
+    /// serial number is not accepted, because it is only the machine's own claim.
     ///
     /// # Errors
     /// If there is none, or more than one.
@@ -22,13 +22,13 @@ impl Session {
             return Ok(node);
         }
         let id = plain(&node.id);
-        let message = format!("no node is named {text:?}; {id} only claims it as its host name");
+        let message = format!("no node is named {text:?}; {id} only claims it as its host name or serial number");
         Err(Failure::new(Exit::Conflict, message)
             .with_next(format!("muster describe node {id}, then repeat with its id")))
     }
 
-    /// The node with this id, unique prefix of an id, name, or host name; `node/` before it is
-    /// ignored.
+    /// The node with this id, unique prefix of an id, name, host name or serial number; `node/`
+    /// before it is ignored.
     ///
     /// # Errors
     /// If there is none, or more than one.

@@ -3,7 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::error::Error as _;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use http::Uri;
 use muster_proto::admin::v1::admin_service_client::AdminServiceClient;
@@ -21,14 +21,15 @@ use crate::context;
 #[cfg(test)]
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
+use crate::time_limit::timed_out;
 
 /// How long an answer may take if `--timeout` does not say.
 const ANSWER_MAX: Duration = Duration::from_secs(30);
 /// Largest answer in bytes: ten thousand nodes with their facts and steps are about 30 MiB.
 const MESSAGE_MAX: usize = 64 << 20;
 
-/// The minimum share of that time for one server. A fail-over takes about a second, a response on a
-/// bad line a few.
+/// The minimum share of that time for the answer of one server. A fail-over takes about a second, a
+/// response on a bad line a few.
 const SHARE_MIN: Duration = Duration::from_secs(5);
 
 /// The warning printed before any response from a relay, including errors.
@@ -47,6 +48,8 @@ pub struct Session {
     current: Cell<usize>,
     tls: Option<Arc<connect::Tls>>,
     timeout: Duration,
+    /// When all calls must have ended, if the command has a limit.
+    deadline: Cell<Option<Instant>>,
     told: RefCell<ResponseMetadata>,
     /// Where to warn that a response may be stale or comes from a relay. With `None`, nothing is
     /// printed.
@@ -114,6 +117,7 @@ impl Session {
             current: Cell::new(0),
             tls,
             timeout: timeout.unwrap_or(ANSWER_MAX),
+            deadline: Cell::new(None),
             told: RefCell::default(),
             words: RefCell::default(),
             has_said_past: Cell::new(false),
@@ -126,6 +130,16 @@ impl Session {
     pub fn inside(server: Uri, channel: Channel) -> Self {
         let channel = tokio::sync::OnceCell::new_with(Some(channel));
         Self { servers: vec![Server { uri: server, channel }], ..Self::new(Vec::new(), None, None) }
+    }
+
+    /// Limits all calls together, from now on.
+    pub(crate) fn end_within(&self, limit: Option<Duration>) {
+        self.deadline.set(limit.map(|limit| Instant::now() + limit));
+    }
+
+    /// `wanted`, or the time until the deadline if that is less.
+    fn left_of(&self, wanted: Duration) -> Duration {
+        self.deadline.get().map_or(wanted, |deadline| wanted.min(deadline.saturating_duration_since(Instant::now())))
     }
 
     /// Sets where warnings about stale responses are printed.
@@ -211,6 +225,11 @@ impl Session {
         let mut failures: Vec<Failure> = Vec::new();
         let mut silent = None;
         for _ in 0..self.servers.len() {
+            match (self.left_of(self.timeout).is_zero(), failures.is_empty()) {
+                (true, true) => return Err(silent.unwrap_or_else(|| timed_out(self.timeout))),
+                (true, false) => break,
+                (false, _) => {}
+            }
             match self.attempt(call).await {
                 Ok(()) => return Ok(()),
                 Err(NoAnswer::Silent(failure)) => silent = Some(failure),
@@ -246,8 +265,11 @@ impl Session {
     }
 
     async fn attempt<'a>(&self, call: &dyn Fn(Client) -> Calling<'a>) -> Result<(), NoAnswer> {
-        let within = self.share();
-        let channel = self.channel(within).await.map_err(NoAnswer::Failed)?;
+        let servers = u32::try_from(self.servers.len()).unwrap_or(u32::MAX).max(1);
+        // Each server has a share of the time, so that one that hangs leaves time for the others.
+        let share = self.timeout / servers;
+        let channel = self.channel(self.left_of(share)).await.map_err(NoAnswer::Failed)?;
+        let within = self.left_of(share.max(SHARE_MIN).min(self.timeout));
         let client = AdminServiceClient::new(channel).max_decoding_message_size(MESSAGE_MAX);
         let answer = tokio::time::timeout(within, call(client)).await;
         if self.has_met_relay() {
@@ -262,17 +284,11 @@ impl Session {
             Err(_) => Err(NoAnswer::Silent(
                 Failure::new(
                     Exit::Failed,
-                    format!("{} did not answer within {within:?}; whether it acted is not known", self.server()),
+                    format!("{} did not answer within {within:.1?}; whether it acted is not known", self.server()),
                 )
                 .with_next("look before you repeat a change: muster status"),
             )),
         }
-    }
-
-    /// The timeout for one server, so that a hung server leaves time for the others.
-    fn share(&self) -> Duration {
-        let servers = u32::try_from(self.servers.len()).unwrap_or(u32::MAX).max(1);
-        (self.timeout / servers).max(SHARE_MIN).min(self.timeout)
     }
 
     async fn channel(&self, within: Duration) -> Result<Channel, Failure> {

@@ -225,3 +225,10 @@ fn the_example_in_the_documents_is_a_cluster_file() {
     let spec = read(example, "clusters.md").unwrap();
     assert_eq!((spec.name.as_str(), spec.pools.len(), spec.pools[0].nodes.len()), ("prod", 2, 3));
 }
+
+#[test]
+fn a_manifest_of_kubernetes_is_called_by_its_kind() {
+    let pod = "apiVersion: v1\nkind: Pod\nmetadata: { name: web }\nspec: { containers: [] }\n";
+    check_refused(pod, "cluster.yaml is a Kubernetes Pod, not a cluster file");
+    check_refused(&format!("---\n{pod}---\n{pod}"), "cluster.yaml is a Kubernetes Pod");
+}

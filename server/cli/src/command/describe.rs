@@ -1,6 +1,6 @@
 //! `muster describe`: fields, conditions, the last events, the next action.
 
-use muster_proto::admin::v1::{Cluster, ListEventsRequest, Node, Server};
+use muster_proto::admin::v1::{Cluster, ListEventsRequest, ListNodesRequest, Node, Server};
 
 use crate::args::{DescribeArgs, Subject};
 use crate::client::Session;
@@ -8,12 +8,20 @@ use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::show::{self, Fields};
 
+/// Words that are a kind, and never a name, when they stand alone.
+const KINDS: [&str; 6] = ["node", "nodes", "cluster", "clusters", "server", "servers"];
+/// The most candidates that are listed. A thousand machines may claim one host name.
+const CANDIDATES_MAX: usize = 20;
+
 pub(super) async fn run(
     args: &DescribeArgs,
     session: &Session,
     cluster: Option<&str>,
     console: &mut Console,
 ) -> Result<Exit, Failure> {
+    if args.id.is_none() && !args.kind.contains('/') && !KINDS.contains(&args.kind.as_str()) {
+        return describe_any(&args.kind, session, cluster, console).await.map(|()| Exit::Done);
+    }
     if let Some(id) = server_named(args) {
         let server = session.server_named(id).await?;
         describe_server(&server, session, console).await?;
@@ -30,6 +38,41 @@ pub(super) async fn run(
         }
     }
     Ok(Exit::Done)
+}
+
+/// Describes the one cluster or machine that `text` fits.
+async fn describe_any(
+    text: &str,
+    session: &Session,
+    cluster: Option<&str>,
+    console: &mut Console,
+) -> Result<(), Failure> {
+    let mut clusters = super::get::clusters(session, String::new()).await?;
+    clusters.retain(|cluster| show::cluster_name(cluster) == text || cluster.id == text);
+    let (node, cluster) = (text.to_owned(), cluster.unwrap_or_default().to_owned());
+    let request = ListNodesRequest { node, cluster, ..ListNodesRequest::default() };
+    let nodes = session.call(async |mut client| client.list_nodes(request.clone()).await).await?.items;
+    match (clusters.as_slice(), nodes.as_slice()) {
+        ([], []) => {
+            Err(Failure::new(Exit::Conflict, format!("no machine or cluster {text:?}")).with_next("muster get nodes"))
+        }
+        ([cluster], []) => describe_cluster(cluster, session, console).await,
+        ([], [node]) => describe_node(node, session, console).await,
+        _ => Err(several(text, &clusters, &nodes)),
+    }
+}
+
+fn several(text: &str, clusters: &[Cluster], nodes: &[Node]) -> Failure {
+    let of_node = |node: &Node| match node.name.as_str() {
+        "" => format!("node/{}", node.id),
+        name => format!("node/{} ({name})", node.id),
+    };
+    let all = clusters.iter().map(|cluster| format!("cluster/{}", show::cluster_name(cluster)));
+    let shown = all.chain(nodes.iter().map(of_node)).take(CANDIDATES_MAX).map(|line| plain(&line));
+    let (count, shown) = (clusters.len() + nodes.len(), shown.collect::<Vec<_>>().join("\n  "));
+    let more = if count > CANDIDATES_MAX { "\n  …" } else { "" };
+    Failure::new(Exit::Conflict, format!("{text:?} fits {count}:\n  {shown}{more}"))
+        .with_next("muster describe, with one of these")
 }
 
 /// The server id, if the arguments name a server. Servers are not a [`Subject`], because `wait`
@@ -59,7 +102,8 @@ fn subject(args: &DescribeArgs) -> Result<Subject, Failure> {
     parsed.map_err(|message| Failure::new(Exit::Usage, message))
 }
 
-async fn describe_node(node: &Node, session: &Session, console: &mut Console) -> Result<(), Failure> {
+/// A node in full; also what `muster node describe` prints.
+pub(super) async fn describe_node(node: &Node, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let request = ListEventsRequest { node: node.id.clone(), ..ListEventsRequest::default() };
     let screen = screen(show::node_fields(node, console.now()), request, &node.next, session, console).await?;
     console.answer("Node", node, &show::node_name(node), &screen)

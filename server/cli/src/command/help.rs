@@ -1,18 +1,20 @@
-//! `muster help`, which also knows the topic `exit-codes`.
+//! `muster help`, which also knows the topics `options` and `exit-codes`.
 
-use clap::{Command, CommandFactory as _};
+use clap::Command;
 use strum::VariantArray as _;
 
-use crate::args::{Cli, CompletionArgs, HelpArgs, ManualArgs};
+use crate::args::{HelpArgs, ManualArgs, help};
 use crate::console::{Console, Table};
 use crate::exit::{Exit, Failure};
 
 pub(super) fn run(args: &HelpArgs, console: &mut Console) -> Result<Exit, Failure> {
-    if args.topic.len() == 1 && args.topic[0] == "exit-codes" {
-        console.data(&exit_codes())?;
-        return Ok(Exit::Done);
+    if args.topic == ["exit-codes"] {
+        return console.data(&exit_codes()).map(|()| Exit::Done);
     }
-    let mut command = Cli::command();
+    if args.topic == ["options"] {
+        return console.data(&help::options()).map(|()| Exit::Done);
+    }
+    let mut command = help::definition();
     command.build();
     for word in &args.topic {
         command = command.find_subcommand(word).cloned().ok_or_else(|| {
@@ -23,19 +25,11 @@ pub(super) fn run(args: &HelpArgs, console: &mut Console) -> Result<Exit, Failur
     Ok(Exit::Done)
 }
 
-/// `muster completion`.
-pub(super) fn completion(args: &CompletionArgs, console: &mut Console) -> Result<Exit, Failure> {
-    let mut script = Vec::new();
-    clap_complete::generate(args.shell, &mut Cli::command(), "muster", &mut script);
-    console.data(&String::from_utf8_lossy(&script))?;
-    Ok(Exit::Done)
-}
-
 /// `muster manual`: pages in the form of man(1).
 pub(crate) fn manual(args: &ManualArgs, agent: Command) -> Result<Exit, Failure> {
     let write = |command: Command| clap_mangen::generate_to(command, &args.folder);
     std::fs::create_dir_all(&args.folder)
-        .and_then(|()| write(Cli::command()))
+        .and_then(|()| write(help::with_examples()))
         .and_then(|()| write(agent))
         .map_err(|error| Failure::new(Exit::Failed, format!("{}: {error}", args.folder.display())))?;
     Ok(Exit::Done)
@@ -82,7 +76,7 @@ mod tests {
     fn each_command_of_both_programs_has_a_manual_page() {
         let folder = tempfile::tempdir().unwrap();
         let args = ManualArgs { folder: folder.path().join("man1") };
-        manual(&args, muster_agent::cli::Cli::command()).unwrap();
+        manual(&args, <muster_agent::cli::Cli as clap::CommandFactory>::command()).unwrap();
         let page = |name: &str| std::fs::read_to_string(args.folder.join(name)).unwrap();
         assert!(page("muster-node-approve.1").contains("fingerprint"));
         assert!(page("muster-agent-run.1").contains("token\\-file"));
@@ -95,6 +89,7 @@ mod tests {
     fn help_finds_nouns_and_their_verbs() {
         assert!(help(&[]).unwrap().contains("join-command"));
         assert!(help(&["node", "approve"]).unwrap().contains("--fingerprint"));
+        assert!(help(&["options"]).unwrap().contains("--context"));
         assert_eq!(help(&["nonsense"]).unwrap_err().exit, Exit::Usage);
     }
 }

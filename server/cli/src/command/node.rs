@@ -106,6 +106,11 @@ pub(super) async fn run(
     console: &mut Console,
 ) -> Result<Exit, Failure> {
     let (action, args) = match command {
+        NodeCommand::List(args) => return super::get::run(&args, session, cluster, console).await,
+        NodeCommand::Describe { node } => {
+            let node = session.node(&node, cluster).await?;
+            return super::describe::describe_node(&node, session, console).await.map(|()| Exit::Done);
+        }
         NodeCommand::Approve(args) if args.matching || args.returned => {
             return approve_many::run(&args, session, cluster, console).await;
         }

@@ -6,6 +6,7 @@ mod etcd;
 mod inventory;
 mod read;
 mod servers;
+mod typing;
 mod waiting;
 
 use clap::Parser as _;

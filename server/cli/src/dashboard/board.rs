@@ -48,6 +48,8 @@ pub(super) struct Records {
     /// The latest, oldest first.
     pub(super) events: VecDeque<Event>,
     pub(super) status: Status,
+    /// Only on the pages of `muster rehearse`.
+    pub(super) rehearsal: Option<super::rehearsal::Rehearsal>,
     /// While no server answers: the time of the last data, and the last error.
     pub(super) silent: Option<(Timestamp, String)>,
     /// The servers answer, and refuse this operator.

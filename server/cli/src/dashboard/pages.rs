@@ -9,6 +9,7 @@ mod approve;
 mod fleet;
 mod machine;
 mod parts;
+mod rehearsal;
 mod time;
 
 use std::convert::Infallible;

@@ -26,6 +26,8 @@ pub(super) struct SignIn {
     cookie: Arc<str>,
     board: Board,
     actions: Actions,
+    /// Cancelled when the link has been used.
+    opened: CancellationToken,
 }
 
 impl SignIn {
@@ -51,12 +53,25 @@ impl SignIn {
         };
         let code = secret()?;
         let link = format!("http://{host}/sign-in?code={code}");
-        Ok(Self { site, link, code: Arc::new(Mutex::new(Some(code))), cookie: secret()?.into(), board, actions })
+        Ok(Self {
+            site,
+            link,
+            code: Arc::new(Mutex::new(Some(code))),
+            cookie: secret()?.into(),
+            board,
+            actions,
+            opened: CancellationToken::new(),
+        })
     }
 
     /// The link to open.
     pub(super) fn link(&self) -> &str {
         &self.link
+    }
+
+    /// A token that is cancelled when the link has been used.
+    pub(super) fn opened(&self) -> CancellationToken {
+        self.opened.clone()
     }
 }
 
@@ -68,7 +83,9 @@ impl Gate for SignIn {
     fn redeem(&self, shown: &str, _: &Extensions) -> Result<String, NotIn> {
         let mut code = self.code.lock().unwrap_or_else(PoisonError::into_inner);
         // The comparison need not take constant time: nobody can guess a part of 256 random bits.
-        code.take_if(|code| code == shown).map(|_| self.cookie.to_string()).ok_or(NotIn::Unknown)
+        code.take_if(|code| code == shown).ok_or(NotIn::Unknown)?;
+        self.opened.cancel();
+        Ok(self.cookie.to_string())
     }
 
     fn viewer(&self, cookie: &str) -> Option<Viewer> {

@@ -21,6 +21,8 @@ pub(super) struct Picture {
     pub(super) span: u64,
     /// The time at which all rows begin. `None`: each row begins at its machine's start.
     first: Option<u64>,
+    /// The fault of a rehearsal: its position between 0 and `span`, and a few words.
+    pub(super) mark: Option<(u64, String)>,
 }
 
 /// The phases that a machine has gone through, as a row of bars.
@@ -57,7 +59,10 @@ impl Picture {
         let timelines = records.nodes.values().filter(has_begun).map(|node| (node, bars(&node.timeline)));
         let timelines: Vec<MachineBars<'_>> = timelines.filter(|(_, bars)| !bars.is_empty()).collect();
         let all = timelines.len();
-        Self::new(chosen(timelines, rows_max), all, begin)
+        let mut picture = Self::new(chosen(timelines, rows_max), all, begin)?;
+        let fault = records.rehearsal.as_ref().and_then(|rehearsal| rehearsal.fault.clone()).zip(picture.first);
+        picture.mark = fault.map(|((time, words), first)| (time.saturating_sub(first).min(picture.span), words));
+        Some(picture)
     }
 
     /// The timeline of one machine.
@@ -69,7 +74,7 @@ impl Picture {
         let starts = || rows.iter().filter_map(|row| row.bars.first()).map(|bar| bar.from);
         let (first, last) = (starts().min()?, starts().max()?);
         let by_clock = begin == Begin::Clock || (begin == Begin::AsItShowsMore && last - first < TOGETHER_MS);
-        let mut picture = Self { rows, all, span: 1, first: by_clock.then_some(first) };
+        let mut picture = Self { rows, all, span: 1, first: by_clock.then_some(first), mark: None };
         let ends = picture.rows.iter().filter_map(|row| row.bars.last().map(|bar| picture.at(row, bar.to)));
         picture.span = ends.max().unwrap_or(0).max(1);
         Some(picture)

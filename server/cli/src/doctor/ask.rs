@@ -23,7 +23,8 @@ use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 use crate::show;
 
-/// How long one server may take for its answer, unless `--timeout` gives less.
+/// How long one server may take for its answer, or a quarter of `--timeout` if that is less.
+/// The diagnosis needs time too when servers are silent.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
 /// The most cluster endpoints that are tried.
 const ENDPOINTS_MAX: usize = 32;
@@ -102,7 +103,7 @@ fn to_ask(listens: SocketAddr) -> std::net::IpAddr {
 }
 
 async fn ask_fleet(context: &Context, timeout: Option<Duration>, now: Timestamp) -> (Fleet, Option<Session>) {
-    let within = timeout.unwrap_or(ANSWER_MAX).min(ANSWER_MAX);
+    let within = timeout.map_or(ANSWER_MAX, |limit| ANSWER_MAX.min(limit / 4));
     let ask_all = async |urls: Vec<String>| join_all(urls.into_iter().map(|url| ask(context, url, within))).await;
     let mut asked = ask_all(context.all_servers()).await;
     let mut fleet = Fleet { now, operator: operator(context), ..Fleet::default() };

@@ -104,11 +104,12 @@ pub(super) enum Called {
 
 impl Called {
     /// Parses a node filter; `None` for an empty one. Text that is not a name or id is matched
-    /// against claimed host names. That is good enough for reading, but never for a change.
+    /// against claimed host names and serial numbers. That is good enough for reading, but never
+    /// for a change.
     pub(super) fn parse(state: &State, field: &str, text: &str) -> Result<Option<Self>, OperationError> {
         let mut found = find_nodes(state, field, text)?;
         if found.is_empty() {
-            found.extend(state.nodes.values().filter(|node| node.facts.hostname == text));
+            found.extend(state.nodes.values().filter(|node| claims(node, text)));
         }
         let ids: Vec<_> = found.into_iter().map(|node| node.id.clone()).collect();
         let called = if ids.is_empty() { Self::Unknown(text.to_owned()) } else { Self::Known(ids) };
@@ -123,12 +124,17 @@ impl Called {
         }
     }
 
-    /// That node is meant, perhaps by the host name that it claims.
+    /// That node is meant, perhaps by what it claims.
     pub(super) fn means_node(&self, node: &Node) -> bool {
-        let claims = |text: &String| node.facts.hostname == *text;
-        let is_claimed = matches!(self, Self::Unknown(text) if claims(text));
+        let is_claimed = matches!(self, Self::Unknown(text) if claims(node, text));
         is_claimed || self.means(&node.id, node.placement().map(|place| &place.name))
     }
+}
+
+/// Whether the machine gives `text` as its host name or serial number. Labels on machines print
+/// serial numbers in either case.
+fn claims(node: &Node, text: &str) -> bool {
+    node.facts.hostname == text || node.facts.serial.eq_ignore_ascii_case(text)
 }
 
 fn describe(node: &&Node) -> String {

@@ -58,11 +58,13 @@ pub(super) fn page(title: &str, view: &View<'_>, content: &Markup) -> Markup {
                 main {
                     p.lost #connection role="status" hidden {
                         @if view.operator.is_some() { "This page does not hear from its server any more. What you see is how it was then." }
+                        @else if view.rehearsal.is_some() { "The rehearsal was ended, and its servers are gone. This is how it was last." }
                         @else { "This page has lost its dashboard: is " code { "muster dashboard" } " still running?" }
                     }
                     @let doubt = view.doubt();
                     div #doubt data-live role="status" { @if let Some((words, _)) = &doubt { p.lost { (words) } } }
                     div #why data-live { @if let Some((_, why)) = doubt.as_ref().filter(|(_, why)| !why.is_empty()) { p.quiet { (plain(why)) } } }
+                    (super::rehearsal::sentence(view))
                     (content)
                 }
             }

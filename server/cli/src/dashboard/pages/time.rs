@@ -103,6 +103,7 @@ fn draw(picture: Option<&Picture>) -> Markup {
                     }
                 }
             }
+            @if let Some((at, words)) = &picture.mark { (super::rehearsal::mark(x(*at), bottom, words)) }
             @for (number, phase) in phases.iter().enumerate() {
                 @let (left, top) = (LABEL + 160 * (number % LEGEND) as u64, bottom + 10 + 18 * (number / LEGEND) as u64);
                 rect x=(left) y=(top) width="11" height="11" fill=(colour(*phase)) {}

@@ -1,0 +1,152 @@
+//! How help looks: the commands in groups, examples below each command, and the options of all
+//! commands in one place.
+//!
+//! A new command needs a place in [`GROUPS`] and a line in `examples.txt`. Tests say so if one is
+//! missing, and parse every example.
+
+use clap::{Arg, Command, CommandFactory as _};
+
+use super::Cli;
+
+/// Every command that is not hidden, in the order in which help shows it.
+const GROUPS: &[(&str, &[&str])] = &[
+    ("Start", &["rehearse", "serve"]),
+    ("Clusters", &["cluster", "etcd", "permit"]),
+    ("Machines", &["node", "token", "snippet", "join-command", "job"]),
+    ("Look", &["status", "get", "describe", "dashboard", "wait", "events", "logs"]),
+    ("Find faults", &["doctor", "support"]),
+    ("Servers", &["server", "backup", "restore", "storage"]),
+    ("Access", &["operator", "context", "audit", "seal", "authority"]),
+    ("Other", &["pin", "completion", "manual", "version", "help"]),
+];
+
+/// One command line on each line, of at most 78 columns. A command shows those that begin with its
+/// name.
+const EXAMPLES: &str = include_str!("examples.txt");
+/// The most examples of one help. It limits those of commands that have subcommands.
+const EXAMPLES_MAX: usize = 4;
+
+const MORE: &str = "Help on a command:        muster help COMMAND
+Options of all commands:  muster help options
+Exit codes:               muster help exit-codes";
+
+/// The command line as people get it. `muster -h` fits a screen of 24 lines; `muster --help` also
+/// says what each command does.
+pub fn definition() -> Command {
+    let command = with_examples().mut_args(|option| if option.is_global_set() { option.hide(true) } else { option });
+    let names = GROUPS.iter().map(|(title, names)| format!("{:<14}{}\n", format!("{title}:"), names.join(", ")));
+    let described = GROUPS.iter().map(|(title, names)| format!("{title}:\n{}\n\n", described(&command, names)));
+    let (short, long) = (format!("{}\n{MORE}", names.collect::<String>()), described.collect::<String>() + MORE);
+    let command = command.help_template("{about}\n\n{usage-heading} {usage}{after-help}");
+    command.after_help(short).after_long_help(long).mut_subcommands(point_to_options)
+}
+
+/// The command line with examples and with all options, for manual pages.
+pub(crate) fn with_examples() -> Command {
+    Cli::command().mut_subcommands(|command| add_examples(command, "muster"))
+}
+
+/// The text of `muster help options`.
+pub(crate) fn options() -> String {
+    let all = Cli::command();
+    let globals = all.get_arguments().filter(|option| option.is_global_set()).cloned();
+    let page = Command::new("muster").disable_help_flag(true).args(globals).help_template("{all-args}");
+    page.next_line_help(false).render_help().to_string()
+}
+
+/// Makes the arguments of `muster get` those of `muster node list`.
+pub(super) fn of_nodes(kind: Arg) -> Arg {
+    kind.long("kind").hide(true).required(false).default_value("nodes")
+}
+
+fn add_examples(command: Command, parent: &str) -> Command {
+    let path = format!("{parent} {}", command.get_name());
+    let is_own = |line: &&str| line.strip_prefix(&path).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '));
+    let own: Vec<&str> = EXAMPLES.lines().filter(is_own).take(EXAMPLES_MAX).collect();
+    let command =
+        if own.is_empty() { command } else { command.after_help(format!("Examples:\n  {}", own.join("\n  "))) };
+    command.mut_subcommands(|below| add_examples(below, &path))
+}
+
+fn point_to_options(command: Command) -> Command {
+    let examples = command.get_after_help().map(|examples| format!("{examples}\n\n")).unwrap_or_default();
+    command.after_help(examples + "Options of all commands: muster help options").mut_subcommands(point_to_options)
+}
+
+/// Commands with what each does, in clap's own columns.
+fn described(all: &Command, names: &[&'static str]) -> String {
+    let about = |name| all.find_subcommand(name).and_then(Command::get_about).cloned().unwrap_or_default();
+    let commands = names.iter().map(|name| Command::new(*name).about(about(*name)));
+    let mut page = Command::new("muster").disable_help_subcommand(true).subcommands(commands);
+    page = page.help_template("{subcommands}");
+    format!("  {}", page.render_help().to_string().trim())
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::FromArgMatches as _;
+
+    use super::*;
+
+    /// Every command below `command` that is not hidden, with the words that lead to it.
+    fn below(command: &Command, path: &str) -> Vec<(String, Command)> {
+        let with_its_own = |command: &Command| {
+            let path = format!("{path} {}", command.get_name());
+            [below(command, &path), vec![(path, command.clone())]].concat()
+        };
+        command.get_subcommands().filter(|command| !command.is_hide_set()).flat_map(with_its_own).collect()
+    }
+
+    /// What a line prints that asks for help, on a screen of 80 columns.
+    fn help(line: &str) -> String {
+        definition().term_width(80).try_get_matches_from(line.split(' ')).unwrap_err().to_string()
+    }
+
+    #[test]
+    fn every_command_has_a_group() {
+        let grouped: Vec<&str> = GROUPS.iter().flat_map(|(_, names)| names.iter().copied()).collect();
+        let all = definition();
+        let shown: Vec<&Command> = all.get_subcommands().filter(|command| !command.is_hide_set()).collect();
+        for name in shown.iter().map(|command| command.get_name()) {
+            assert!(grouped.contains(&name), "add {name:?} to GROUPS in server/cli/src/args/help.rs");
+        }
+        assert_eq!(grouped.len(), shown.len(), "GROUPS names a command twice, or one that does not exist");
+    }
+
+    #[test]
+    fn every_help_has_an_example_and_every_example_parses() {
+        for (path, _) in below(&definition(), "muster") {
+            let help = help(&format!("{path} --help"));
+            let examples: Vec<&str> = help.lines().skip_while(|line| *line != "Examples:").skip(1).collect();
+            assert!(!examples.is_empty(), "add a line that begins with `{path}` to server/cli/src/args/examples.txt");
+            for example in examples.iter().take_while(|line| !line.is_empty()) {
+                assert!(example.starts_with(&format!("  {path}")), "an example of {path} is too long:\n{help}");
+            }
+        }
+        for example in EXAMPLES.lines() {
+            let words = example.split_whitespace().take_while(|word| !["|", ">", "#"].contains(word));
+            let parsed = definition().try_get_matches_from(words).and_then(|found| Cli::from_arg_matches(&found));
+            parsed.unwrap_or_else(|error| panic!("{example}: {error}"));
+        }
+    }
+
+    #[test]
+    fn the_first_help_fits_a_screen_and_the_long_one_says_what_each_command_does() {
+        for line in ["muster", "muster -h"] {
+            let short = help(line);
+            assert!(short.lines().count() < 24 && short.contains("\nMachines:     node, token"), "{short}");
+        }
+        let long = help("muster --help");
+        assert!(long.contains("\nFind faults:\n  doctor   What is wrong"), "{long}");
+    }
+
+    #[test]
+    fn global_options_are_explained_in_one_place_to_which_every_help_points() {
+        for line in ["muster --help", "muster status --help", "muster server token create -h"] {
+            let help = help(line);
+            assert!(!help.contains("--no-color") && help.contains("muster help options"), "{help}");
+        }
+        assert!(options().contains("--no-color") && options().contains("--timeout"), "{}", options());
+        assert!(help("muster serve -h").contains("--config"), "its own option of that name stays");
+    }
+}

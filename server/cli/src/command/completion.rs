@@ -1,0 +1,166 @@
+//! `muster completion`: a script for a shell, and the names of machines and clusters for it.
+//!
+//! The script knows commands and options. For names it runs `muster completion SHELL --names LINE`
+//! with the line up to the cursor. That prints what it finds within [`NAMES_WITHIN`], and never an
+//! error.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use clap::{ArgMatches, Command, CommandFactory as _, FromArgMatches as _};
+use clap_complete::Shell;
+use muster_proto::admin::v1::ListNodesRequest;
+
+use super::get;
+use crate::args::{Cli, CompletionArgs, Globals};
+use crate::client::Session;
+use crate::console::Console;
+use crate::context;
+use crate::environment::Environment;
+use crate::exit::{Exit, Failure};
+use crate::show;
+
+/// How long a shell waits for names.
+const NAMES_WITHIN: Duration = Duration::from_secs(1);
+/// Stands for the word at the cursor. Every argument that takes a name accepts it.
+const CURSOR: &str = "node/\u{1}";
+
+/// Where the generated scripts of bash and zsh begin their function.
+const FUNCTION: &str = "_muster() {\n";
+const BASH: &str = r#"    COMPREPLY=($(muster completion bash --names "${COMP_LINE:0:COMP_POINT}" 2>/dev/null </dev/null))
+    [ "${#COMPREPLY[@]}" = 0 ] || return 0
+"#;
+const ZSH: &str = r#"    local -a names=($(muster completion zsh --names "${words[1,CURRENT-1]} $PREFIX" 2>/dev/null </dev/null))
+    (( $#names )) && compadd -a names && return 0
+"#;
+const FISH: &str = "complete -c muster -a '(muster completion fish --names (commandline -cp | string collect) 2>/dev/null </dev/null)'\n";
+
+pub(super) fn run(args: &CompletionArgs, environment: &Environment, console: &mut Console) -> Result<Exit, Failure> {
+    let Some(line) = &args.names else { return console.data(&script(args.shell)).map(|()| Exit::Done) };
+    let Some(wanted) = Wanted::at_end_of(line) else { return Ok(Exit::Done) };
+    // In a thread, because reading a file or resolving a host name can block.
+    let (environment, (found, names)) = (environment.clone(), std::sync::mpsc::channel());
+    std::thread::spawn(move || {
+        crate::block_on_one_core(None, async {
+            let context = context::choose(&wanted.globals, &environment)?;
+            // Nobody listens any more if this took too long.
+            let _ = found.send(wanted.names(&Session::of_context(&context, Some(NAMES_WITHIN))?).await?);
+            Ok(Exit::Done)
+        })
+    });
+    for name in names.recv_timeout(NAMES_WITHIN).unwrap_or_default() {
+        console.data(&name)?;
+    }
+    Ok(Exit::Done)
+}
+
+fn script(shell: Shell) -> String {
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut Cli::command(), "muster", &mut script);
+    let script = String::from_utf8_lossy(&script);
+    match shell {
+        Shell::Bash => script.replacen(FUNCTION, &format!("{FUNCTION}{BASH}"), 1),
+        Shell::Zsh => script.replacen(FUNCTION, &format!("{FUNCTION}{ZSH}"), 1),
+        _ => format!("{script}{FISH}"),
+    }
+}
+
+/// The names that may stand at the cursor.
+#[derive(Debug)]
+pub(super) struct Wanted {
+    /// What stands before each node's name; `None` if no nodes are wanted.
+    nodes: Option<&'static str>,
+    /// The same for clusters.
+    clusters: Option<&'static str>,
+    /// What was typed of the word.
+    typed: String,
+    /// The options of the line, which choose the fleet and the cluster.
+    globals: Globals,
+}
+
+impl Wanted {
+    /// Asks the parser which argument the last word of `line` would be.
+    pub(super) fn at_end_of(line: &str) -> Option<Self> {
+        let (before, typed) = line.rsplit_once(' ').filter(|(_, typed)| !typed.starts_with('-'))?;
+        let words = before.split_whitespace().chain([CURSOR]);
+        let all = Cli::command().ignore_errors(true).try_get_matches_from(words).ok()?;
+        let (mut path, mut own) = (Vec::new(), &all);
+        while let Some((name, below)) = own.subcommand() {
+            path.push(name);
+            own = below;
+        }
+        let has = |id: &str, is: &dyn Fn(&str) -> bool| last_value(own, id).is_some_and(is);
+        let argument = own.ids().map(clap::Id::as_str).find(|id| has(id, &|value| value == CURSOR))?;
+        let (nodes, clusters) = match (path.as_slice(), argument) {
+            (["cluster", "create" | "import"], _) => return None,
+            (_, "node" | "nodes") => (Some(""), None),
+            (_, "cluster") | (["cluster" | "etcd" | "kubeconfig", ..], "name") => (None, Some("")),
+            (["wait"], "subject") => (Some("node/"), Some("cluster/")),
+            (["describe"], "kind") if typed.contains('/') => (Some("node/"), Some("cluster/")),
+            (["describe"], "kind") => (Some(""), Some("")),
+            (_, "id") if has("kind", &|kind| kind.starts_with("no")) => (Some(""), None),
+            (_, "id") if has("kind", &|kind| kind.starts_with("cluster")) => (None, Some("")),
+            _ => return None,
+        };
+        Some(Self { nodes, clusters, typed: typed.to_owned(), globals: globals_of(before)? })
+    }
+
+    /// The names that begin with what was typed. A machine that has no name yet is given by its id.
+    pub(super) async fn names(&self, session: &Session) -> Result<BTreeSet<String>, Failure> {
+        let mut names = BTreeSet::new();
+        if let Some(kind) = self.clusters {
+            let clusters = get::clusters(session, String::new()).await?;
+            names.extend(clusters.iter().map(|cluster| format!("{kind}{}", show::cluster_name(cluster))));
+        }
+        if let Some(kind) = self.nodes {
+            let cluster = self.globals.cluster.clone().unwrap_or_default();
+            let request = ListNodesRequest { cluster, ..ListNodesRequest::default() };
+            let nodes = session.call(async |mut client| client.list_nodes(request.clone()).await).await?.items;
+            let name = |node: muster_proto::admin::v1::Node| if node.name.is_empty() { node.id } else { node.name };
+            names.extend(nodes.into_iter().map(|node| format!("{kind}{}", name(node))));
+        }
+        // A shell puts these into its command line, so none may hold a character that it acts on.
+        let is_harmless =
+            |name: &str| name.chars().all(|letter| letter.is_ascii_alphanumeric() || "-./".contains(letter));
+        names.retain(|name| name.starts_with(&self.typed) && is_harmless(name));
+        Ok(names)
+    }
+}
+
+fn last_value<'a>(matches: &'a ArgMatches, id: &str) -> Option<&'a str> {
+    matches.try_get_raw(id).ok()??.next_back()?.to_str()
+}
+
+/// The options of an unfinished line that choose the fleet and the cluster.
+fn globals_of(line: &str) -> Option<Globals> {
+    let mut chosen = vec!["muster"];
+    let mut words = line.split_whitespace();
+    while let Some(word) = words.next() {
+        let (name, has_value) = word.split_once('=').map_or((word, false), |(name, _)| (name, true));
+        match (["--context", "--config", "--server", "--cluster"].contains(&name), has_value) {
+            (true, true) => chosen.push(word),
+            (true, false) => chosen.extend(words.next().into_iter().flat_map(|value| [word, value])),
+            (false, _) => {}
+        }
+    }
+    let parser = <Globals as clap::Args>::augment_args(Command::new("muster"));
+    Globals::from_arg_matches(&parser.try_get_matches_from(chosen).ok()?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_script_of_each_shell_asks_for_names() {
+        for shell in [Shell::Bash, Shell::Zsh, Shell::Fish] {
+            assert!(script(shell).contains(&format!("muster completion {shell} --names ")), "{shell}");
+        }
+    }
+
+    #[test]
+    fn names_come_from_the_fleet_that_the_line_chooses() {
+        let wanted = Wanted::at_end_of("muster --context=lab node lock --cluster prod n").unwrap();
+        assert_eq!((wanted.globals.context.as_deref(), wanted.globals.cluster.as_deref()), (Some("lab"), Some("prod")));
+    }
+}

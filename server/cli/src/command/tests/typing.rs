@@ -1,0 +1,66 @@
+//! What people type by habit or by half: other words for lists, a name alone, and completion.
+
+use super::*;
+use crate::command::completion::Wanted;
+
+#[tokio::test]
+async fn nodes_and_permits_are_listed_like_tokens_and_clusters() {
+    let habits = [
+        ("node list", "get nodes"),
+        ("nodes", "get nodes"),
+        ("node list n2 -o name", "get nodes n2 -o name"),
+        ("node describe n1", "describe node n1"),
+        ("permit list", "get permits"),
+    ];
+    for (habit, same) in habits {
+        let (habit, same) = (run(habit, mk_world()).await, run(same, mk_world()).await);
+        assert_eq!((habit.outcome, habit.out, habit.err), (Ok(Exit::Done), same.out, same.err));
+    }
+}
+
+#[tokio::test]
+async fn a_name_alone_is_described_and_candidates_are_listed_if_several_fit() {
+    for (name, found) in [("n1", "node/"), ("aa0", "node/"), ("prod", "cluster/prod")] {
+        let ran = run(&format!("describe {name} -o name"), mk_world()).await;
+        assert!(ran.out.starts_with(found), "{name}: {:?} {}", ran.outcome, ran.out);
+    }
+    let ran = run("describe 7f", mk_world()).await;
+    assert_eq!(ran.failure().message, "\"7f\" fits 2:\n  node/7f3c (n1)\n  node/7f99 (n2)");
+    // A machine that claims the name of a cluster does not take its place.
+    let mut world = mk_world();
+    world.nodes[2].facts = Some(Facts { hostname: "prod".into(), ..Facts::default() }.into());
+    let ran = run("describe prod", world).await;
+    assert_eq!(ran.failure().message, "\"prod\" fits 2:\n  cluster/prod\n  node/aa01");
+    assert_eq!(run("describe nobody", mk_world()).await.failure().exit, Exit::Conflict);
+}
+
+#[tokio::test]
+async fn names_are_completed_where_the_parser_takes_one() {
+    let mut world = mk_world();
+    world.nodes.push(mk_node("bb02", "n$(reboot)", "Ready"));
+    let (session, _fake) = mk_session(world).await;
+    let lines = [
+        ("node lock ", "aa01 n1 n2"),
+        ("node approve --role worker a", "aa01"),
+        ("job order inspect n", "n1 n2"),
+        ("events --node n", "n1 n2"),
+        ("logs n", "n1 n2"),
+        ("get nodes n", "n1 n2"),
+        ("node list n", "n1 n2"),
+        ("get clusters ", "prod"),
+        ("get nodes --cluster ", "prod"),
+        ("cluster delete p", "prod"),
+        ("etcd list ", "prod"),
+        ("describe ", "aa01 n1 n2 prod"),
+        ("describe node/n", "node/n1 node/n2"),
+        ("describe cluster ", "prod"),
+        ("wait c", "cluster/prod"),
+    ];
+    for (line, names) in lines {
+        let wanted = Wanted::at_end_of(&format!("muster {line}")).unwrap_or_else(|| panic!("{line:?}"));
+        assert_eq!(Vec::from_iter(wanted.names(&session).await.unwrap()).join(" "), names, "{line:?}");
+    }
+    for line in ["", "node ", "get ", "get tokens ", "cluster create ", "node lock --re", "node lock n1 --reason "] {
+        assert!(Wanted::at_end_of(&format!("muster {line}")).is_none(), "{line:?} asks a server");
+    }
+}

@@ -1,0 +1,25 @@
+//! What the pages show of a rehearsal.
+
+use maud::{Markup, html};
+
+use crate::dashboard::board::Records;
+
+/// The sentence at the top of each page. Nothing outside a rehearsal.
+pub(super) fn sentence(records: &Records) -> Markup {
+    html! {
+        @if let Some(rehearsal) = &records.rehearsal {
+            p.card #rehearsal data-live role="status" {
+                strong { (rehearsal.sentence) }
+                @if rehearsal.fault.is_some() { " " a href="/time" { "See it in the time picture" } }
+            }
+        }
+    }
+}
+
+/// A red line through all rows of the time picture at `x`, with its words below `bottom`.
+pub(super) fn mark(x: u64, bottom: u64, words: &str) -> Markup {
+    html! {
+        line x1=(x) x2=(x) y1="18" y2=(bottom + 8) stroke="#d24a3f" stroke-width="2" {}
+        text x=(x.saturating_sub(4)) y=(bottom + 7) text-anchor="end" font-weight="600" { (words) }
+    }
+}

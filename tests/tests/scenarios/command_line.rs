@@ -1,0 +1,117 @@
+//! The command line as a newcomer meets it: a server's first words, finding a machine, completion
+//! in a real shell, and `--timeout`.
+
+use std::fs;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use muster_tests::{Fleet, SOON, Server, Terminal, binaries, eventually};
+
+/// What a busy machine may add to the start and end of a process.
+const SLACK: Duration = Duration::from_secs(4);
+
+/// What bash offers when Tab is pressed at the end of `line`.
+fn completed(server: &Server, line: &str) -> Result<String> {
+    let script = r#"muster() { "$MUSTER" "$@"; }
+        eval "$(muster completion bash)"
+        COMP_LINE=$1 COMP_POINT=${#1} COMP_WORDS=($1) COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
+        _muster muster "${COMP_WORDS[-1]}" "${COMP_WORDS[-2]}"
+        echo -n "${COMPREPLY[*]}""#;
+    let mut bash = Command::new("bash");
+    bash.args(["-c", script, "bash", line]).env("MUSTER", &binaries()?.muster);
+    let output = bash.env("MUSTER_CONFIG", server.operator_config()).output()?;
+    ensure!(output.stderr.is_empty(), "{output:?}");
+    Ok(String::from_utf8(output.stdout)?)
+}
+
+#[test]
+fn a_new_server_says_what_to_type_and_its_machines_are_found_by_what_is_printed_on_them() -> Result<()> {
+    let mut server = Server::founded()?;
+    let (log, key) = (server.log(), server.seal_key());
+    ensure!(log.contains("Next: leave it running") && log.contains("\n  muster cluster create NAME"), "{log}");
+    ensure!(log.contains(&format!("Copy its seal key to a safe place: {}", key.display())), "{log}");
+    server.done(&[
+        "cluster",
+        "create",
+        "prod",
+        "--endpoint",
+        "k8s.prod:6443",
+        "--kubernetes",
+        "v1.36.2",
+        "--key-algorithm",
+        "ECDSA-P256",
+    ])?;
+    let mut machine = server.machine("rack7-3")?;
+    machine.run(&server.endpoint()?, None, &[])?;
+    let node = eventually("the machine", SOON, || server.json(&["describe", "rack7-3"]).map_err(|it| it.to_string()))?;
+    let (id, serial) = (node["id"].as_str().unwrap_or_default(), node["facts"]["serial"].as_str().unwrap_or_default());
+    for name in [&id[..8], serial, &serial.to_lowercase()] {
+        ensure!(server.json(&["describe", name])?["id"] == id, "{name}");
+    }
+    let refused = server.muster(&["node", "deny", serial, "--yes"])?;
+    ensure!(refused.code == 4 && refused.stderr.contains("only claims it"), "{refused:?}");
+
+    assert_eq!(completed(&server, "muster cluster describe pr")?, "prod");
+    assert_eq!(completed(&server, &format!("muster node approve {}", &id[..2]))?, id);
+    assert_eq!(completed(&server, "muster node appr")?, "approve");
+    server.pause()?;
+    let began = Instant::now();
+    assert_eq!(completed(&server, "muster cluster describe pr")?, "");
+    ensure!(began.elapsed() < Duration::from_secs(1) + SLACK, "a silent server holds the shell: {:?}", began.elapsed());
+    server.go_on()?;
+
+    server.kill_and_restart()?;
+    server.wait_ready()?;
+    ensure!(server.log().matches("Next: leave it running").count() == 1, "a fleet with a cluster knows its way");
+    Ok(())
+}
+
+#[test]
+fn a_server_that_cannot_run_ends_with_the_reason_and_what_helps() -> Result<()> {
+    let host = Server::prepared("info")?;
+    // Not even root may make a folder there.
+    let settings = host.home().join("elsewhere.toml");
+    let ports = "enrolment = 0\nnodes = 0\noperators = 0\npeers = 0\nhttp = 0";
+    fs::write(
+        &settings,
+        format!("[server]\nlisten = \"127.0.0.1\"\ndata_dir = \"/sys/muster\"\n[server.ports]\n{ports}\n"),
+    )?;
+    let ended = host.muster(&["serve", "--config", &settings.to_string_lossy()])?;
+    ensure!(ended.code == 1 && ended.stderr.contains("/sys/muster-seal can't be made"), "{ended:?}");
+    ensure!(ended.stderr.contains("Next: run it as root"), "{ended:?}");
+    for command in [&["serve"][..], &["storage", "lead-alone"], &["status"]] {
+        let ended = host.muster(&[command, &["--config", "/no/such.toml"]].concat())?;
+        ensure!(ended.code == 3 && ended.stderr.contains("/no/such.toml"), "{command:?}: {ended:?}");
+    }
+    ensure!(host.muster(&["serve", "--timeout", "1s"])?.code == 2);
+    Ok(())
+}
+
+#[test]
+fn timeout_ends_the_whole_command_whatever_it_waits_for() -> Result<()> {
+    let mut fleet = Fleet::of(3)?;
+    fleet.know_all()?;
+    let ends = |fleet: &Fleet, line: &str, seconds: u64| {
+        let (limit, began) = (format!("--timeout={seconds}s"), Instant::now());
+        let ended = fleet.muster(&line.split(' ').chain([limit.as_str()]).collect::<Vec<_>>())?;
+        ensure!(began.elapsed() < Duration::from_secs(seconds) + SLACK, "{line} took {:?}", began.elapsed());
+        Ok(ended)
+    };
+    for stream in ["get nodes --watch", "events --watch", "dashboard --web"] {
+        let ended = ends(&fleet, stream, 2)?;
+        ensure!(ended.code == 7 && ended.stderr.contains("timed out after 2s"), "{stream}: {ended:?}");
+    }
+    // Nobody types the file.
+    let terminal = Terminal::of(&fleet.servers[0], &["pin", "-", "--timeout", "1s"])?;
+    terminal.reads(SOON, "timed out after 1s")?;
+
+    fleet.servers[0].kill()?;
+    fleet.servers[1].pause()?;
+    fleet.servers[2].pause()?;
+    let ended = ends(&fleet, "status", 4)?;
+    ensure!(ended.code == 5 && ended.stderr.contains("no server can be used"), "{ended:?}");
+    let ended = ends(&fleet, "doctor", 4)?;
+    ensure!(ended.code == 3 && ended.stdout.contains("PROBLEM"), "there is time left for a diagnosis: {ended:?}");
+    Ok(())
+}

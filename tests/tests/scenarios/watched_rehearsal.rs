@@ -1,0 +1,101 @@
+//! `muster rehearse` with somebody at its terminal. `tests/tests/rehearse.rs` has it without one.
+
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
+use muster_tests::{SOON, Server, Terminal, eventually};
+
+/// Enough for a slow rehearsal on a busy machine.
+const WHILE: Duration = Duration::from_secs(180);
+const CTRL_C: &str = "\u{3}";
+const WAITS: &str = "It begins when you have opened the page";
+const BEGINS: &str = "Cluster rehearsal has its CA";
+
+/// A rehearsal in a terminal. Dropping it ends the rehearsal in order, so that its servers end too.
+struct Watched {
+    terminal: Terminal,
+    /// Never started: it has a folder, and an operator's command line.
+    host: Server,
+}
+
+impl Watched {
+    fn start(options: &str) -> Result<Self> {
+        let host = Server::prepared("info")?;
+        let args: Vec<&str> = ["rehearse"].into_iter().chain(options.split(' ')).collect();
+        Ok(Self { terminal: Terminal::of(&host, &args)?, host })
+    }
+
+    /// The word that follows `words` in the terminal, once `then` stands there too.
+    fn word_after(&self, words: &str, then: &str) -> Result<String> {
+        let text = self.terminal.reads(WHILE, then)?;
+        let word = text.split_once(words).and_then(|(_, rest)| rest.split_whitespace().next());
+        Ok(word.with_context(|| text.clone())?.to_owned())
+    }
+}
+
+impl Drop for Watched {
+    fn drop(&mut self) {
+        let _ = self.terminal.press(CTRL_C).and_then(|()| self.terminal.is_left_as_it_was(SOON));
+    }
+}
+
+/// One request to the pages on `host`, which is `NAME.localhost:PORT`.
+fn ask(host: &str, request: &str, cookie: &str, body: &str) -> Result<String> {
+    let mut stream = TcpStream::connect(("127.0.0.1", host.rsplit(':').next().context("a port")?.parse()?))?;
+    stream.set_read_timeout(Some(SOON))?;
+    let head = format!(
+        "{request} HTTP/1.1\r\nhost: {host}\r\norigin: http://{host}\r\ncookie: {cookie}\r\nconnection: close\r\n\
+         content-type: application/x-www-form-urlencoded\r\ncontent-length: {}\r\n\r\n",
+        body.len()
+    );
+    stream.write_all((head + body).as_bytes())?;
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer)?;
+    Ok(answer)
+}
+
+#[test]
+fn a_rehearsal_begins_when_its_page_is_opened_shows_the_leaders_death_and_stays_until_ctrl_c() -> Result<()> {
+    let mut watched = Watched::start("--nodes 2 --control-planes 1")?;
+    let link = watched.word_after("Watch it: http://", WAITS)?;
+    let (host, query) = link.split_once("/sign-in?").context("a link to sign in")?;
+    let signed_in = ask(host, "POST /sign-in", "", query)?;
+    let cookie = signed_in.split("set-cookie: ").nth(1).and_then(|rest| rest.split(';').next());
+    let cookie = cookie.with_context(|| signed_in.clone())?;
+    // Well before it would begin by itself.
+    watched.terminal.reads(Duration::from_secs(15), "slowed down")?;
+    let began = Instant::now();
+    let shows = |path: &str, words: &str| {
+        eventually(words, WHILE, || match ask(host, &format!("GET {path}"), cookie, "") {
+            Ok(page) if page.contains(words) => Ok(page),
+            other => Err(format!("{other:?}")),
+        })
+    };
+    let config = watched.word_after("MUSTER_CONFIG=", "muster get nodes")?;
+    ensure!(began.elapsed() > Duration::from_secs(10), "too quick to follow: {:?}", began.elapsed());
+    let page = shows("/", "The rehearsal is over: 2 of 2 machines are Ready, the leader was killed after ")?;
+    ensure!(page.contains("nothing was lost") && !page.contains("has lost its dashboard"), "{page}");
+    shows("/time.svg", "leader killed")?;
+
+    watched.host.operate(Path::new(&config));
+    ensure!(watched.host.nodes()?.len() == 2, "the fleet stays");
+    watched.terminal.press(CTRL_C)?;
+    watched.terminal.is_left_as_it_was(WHILE)?;
+    ensure!(!Path::new(&config).exists(), "{config} is left");
+    Ok(())
+}
+
+#[test]
+fn a_rehearsal_whose_page_nobody_opens_begins_at_enter_or_after_twenty_seconds() -> Result<()> {
+    let started = Instant::now();
+    let (alone, mut asked) = (Watched::start("--nodes 1 --servers 1")?, Watched::start("--nodes 1 --servers 1")?);
+    asked.terminal.reads(WHILE, WAITS)?;
+    asked.terminal.press("\r")?;
+    asked.terminal.reads(Duration::from_secs(15), "slowed down")?;
+    alone.terminal.reads(WHILE, BEGINS)?;
+    ensure!(started.elapsed() >= Duration::from_secs(20), "it did not wait: {:?}", started.elapsed());
+    Ok(())
+}
