@@ -653,6 +653,10 @@ pub struct Node {
     /// No other control plane of its cluster has joined: the cluster's data is on this machine alone.
     #[prost(bool, tag = "40")]
     pub only_control_plane: bool,
+    /// Of a machine that waits for approval: it has the key or the hardware marks of a node that was
+    /// removed or denied.
+    #[prost(bool, tag = "41")]
+    pub like_removed: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct JudgedRequest {
@@ -1024,6 +1028,9 @@ pub struct JoinCommand {
     /// Tokens of earlier lines for the same node, which work no more.
     #[prost(string, repeated, tag = "6")]
     pub replaced_token_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The line holds the fleet's root certificate, because the server shows no web certificate.
+    #[prost(bool, tag = "7")]
+    pub brings_root: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListPermitsRequest {

@@ -6500,6 +6500,9 @@ impl serde::Serialize for JoinCommand {
         if !self.replaced_token_ids.is_empty() {
             len += 1;
         }
+        if self.brings_root {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.JoinCommand", len)?;
         if !self.line.is_empty() {
             struct_ser.serialize_field("line", &self.line)?;
@@ -6521,6 +6524,9 @@ impl serde::Serialize for JoinCommand {
         if !self.replaced_token_ids.is_empty() {
             struct_ser.serialize_field("replacedTokenIds", &self.replaced_token_ids)?;
         }
+        if self.brings_root {
+            struct_ser.serialize_field("bringsRoot", &self.brings_root)?;
+        }
         struct_ser.end()
     }
 }
@@ -6540,6 +6546,8 @@ impl<'de> serde::Deserialize<'de> for JoinCommand {
             "ttlSeconds",
             "replaced_token_ids",
             "replacedTokenIds",
+            "brings_root",
+            "bringsRoot",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -6550,6 +6558,7 @@ impl<'de> serde::Deserialize<'de> for JoinCommand {
             Approval,
             TtlSeconds,
             ReplacedTokenIds,
+            BringsRoot,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -6577,6 +6586,7 @@ impl<'de> serde::Deserialize<'de> for JoinCommand {
                             "approval" => Ok(GeneratedField::Approval),
                             "ttlSeconds" | "ttl_seconds" => Ok(GeneratedField::TtlSeconds),
                             "replacedTokenIds" | "replaced_token_ids" => Ok(GeneratedField::ReplacedTokenIds),
+                            "bringsRoot" | "brings_root" => Ok(GeneratedField::BringsRoot),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -6602,6 +6612,7 @@ impl<'de> serde::Deserialize<'de> for JoinCommand {
                 let mut approval__ = None;
                 let mut ttl_seconds__ = None;
                 let mut replaced_token_ids__ = None;
+                let mut brings_root__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Line => {
@@ -6642,6 +6653,12 @@ impl<'de> serde::Deserialize<'de> for JoinCommand {
                             }
                             replaced_token_ids__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::BringsRoot => {
+                            if brings_root__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("bringsRoot"));
+                            }
+                            brings_root__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(JoinCommand {
@@ -6651,6 +6668,7 @@ impl<'de> serde::Deserialize<'de> for JoinCommand {
                     approval: approval__.unwrap_or_default(),
                     ttl_seconds: ttl_seconds__.unwrap_or_default(),
                     replaced_token_ids: replaced_token_ids__.unwrap_or_default(),
+                    brings_root: brings_root__.unwrap_or_default(),
                 })
             }
         }
@@ -8337,6 +8355,9 @@ impl serde::Serialize for Node {
         if self.only_control_plane {
             len += 1;
         }
+        if self.like_removed {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Node", len)?;
         if !self.id.is_empty() {
             struct_ser.serialize_field("id", &self.id)?;
@@ -8464,6 +8485,9 @@ impl serde::Serialize for Node {
         if self.only_control_plane {
             struct_ser.serialize_field("onlyControlPlane", &self.only_control_plane)?;
         }
+        if self.like_removed {
+            struct_ser.serialize_field("likeRemoved", &self.like_removed)?;
+        }
         struct_ser.end()
     }
 }
@@ -8531,6 +8555,8 @@ impl<'de> serde::Deserialize<'de> for Node {
             "undoAs",
             "only_control_plane",
             "onlyControlPlane",
+            "like_removed",
+            "likeRemoved",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -8575,6 +8601,7 @@ impl<'de> serde::Deserialize<'de> for Node {
             ReturnsFrom,
             UndoAs,
             OnlyControlPlane,
+            LikeRemoved,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -8636,6 +8663,7 @@ impl<'de> serde::Deserialize<'de> for Node {
                             "returnsFrom" | "returns_from" => Ok(GeneratedField::ReturnsFrom),
                             "undoAs" | "undo_as" => Ok(GeneratedField::UndoAs),
                             "onlyControlPlane" | "only_control_plane" => Ok(GeneratedField::OnlyControlPlane),
+                            "likeRemoved" | "like_removed" => Ok(GeneratedField::LikeRemoved),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -8695,6 +8723,7 @@ impl<'de> serde::Deserialize<'de> for Node {
                 let mut returns_from__ = None;
                 let mut undo_as__ = None;
                 let mut only_control_plane__ = None;
+                let mut like_removed__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Id => {
@@ -8943,6 +8972,12 @@ impl<'de> serde::Deserialize<'de> for Node {
                             }
                             only_control_plane__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::LikeRemoved => {
+                            if like_removed__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("likeRemoved"));
+                            }
+                            like_removed__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Node {
@@ -8986,6 +9021,7 @@ impl<'de> serde::Deserialize<'de> for Node {
                     returns_from: returns_from__.unwrap_or_default(),
                     undo_as: undo_as__.unwrap_or_default(),
                     only_control_plane: only_control_plane__.unwrap_or_default(),
+                    like_removed: like_removed__.unwrap_or_default(),
                 })
             }
         }

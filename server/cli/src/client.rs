@@ -20,6 +20,7 @@ mod tests;
 pub(super) use connect::Accept;
 pub(super) use find::{one_node, readable};
 pub use follow::Patience;
+pub(crate) use follow::without_end;
 pub use session::{Client, Session, request_id};
 pub(super) use told::ResponseMetadata;
 pub use watch::{Update, Watch};

@@ -76,12 +76,14 @@ pub struct Failure {
     pub message: String,
     /// What to do, as the rest of a line that starts with "Next: ".
     pub next: Option<String>,
+    /// The code of the server's answer, if a server refused.
+    pub code: Option<Code>,
 }
 
 impl Failure {
     /// A failure that says `message`.
     pub fn new(exit: Exit, message: impl Into<String>) -> Self {
-        Self { exit, message: message.into(), next: None }
+        Self { exit, message: message.into(), next: None, code: None }
     }
 
     /// What was given is invalid, for the reason that `error` and its causes give.
@@ -101,7 +103,7 @@ impl Failure {
         if let Some(failure) = Self::of_broken_connection(status) {
             return failure;
         }
-        let failure = Self::new(exit_of(status), plain(status.message()));
+        let failure = Self { code: Some(status.code()), ..Self::new(exit_of(status), plain(status.message())) };
         match failure.exit {
             Exit::Unreachable => failure.with_next("muster status, or try again in a few seconds"),
             // A refusal with a reason does not depend on the caller, and its message says what to

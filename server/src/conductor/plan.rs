@@ -10,9 +10,11 @@ mod tasks;
 
 use std::collections::BTreeSet;
 
+use muster_cluster::Cause;
 use muster_state::{
     ClusterId, Command, NodeId, State,
-    command::{RetryNode, Sweep},
+    command::{JobOutcome, Report, RetryNode, Sweep},
+    record::Job,
 };
 
 /// One thing to do.
@@ -33,6 +35,13 @@ pub enum Planned {
 impl Planned {
     fn propose(command: impl Into<Command>) -> Self {
         Self::Propose(Box::new(command.into()))
+    }
+
+    /// Fails a job in place of its agent, so that it is tried again. `attempt` counts for steps
+    /// only.
+    fn give_up(job: &Job, attempt: u32, cause: Cause, why: &str) -> Self {
+        let outcome = JobOutcome::Failed { cause: cause.to_string(), message: why.to_owned(), clean: true };
+        Self::propose(Report { attempt, ..Report::new(job.node.clone(), job.id.clone(), outcome) })
     }
 }
 
@@ -57,12 +66,14 @@ pub fn plan(view: View<'_>) -> Vec<Planned> {
         planned.push(Planned::propose(Sweep {}));
     }
     planned.extend(retries(view));
+    planned.extend(permits::taken_away(view));
     planned.extend(preflight::plan(view));
     for cluster in view.state.clusters.values() {
         planned.extend(init::plan(view, cluster));
         planned.extend(join::plan(view, cluster));
         planned.extend(permits::plan(view, cluster));
         planned.extend(tasks::plan(view, cluster));
+        planned.extend(tasks::out_of_date(view, cluster));
     }
     planned
 }

@@ -4,6 +4,7 @@
 use std::{convert::Infallible, time::Duration};
 
 use kube::Client;
+use muster_cluster::Relabel;
 use muster_kubeadm::{config::api_port, endpoint::Endpoint};
 use muster_state::{
     ClusterId, State,
@@ -32,9 +33,9 @@ const OTHERS_MAX: usize = 8;
 
 /// Keeps the link of one cluster for as long as it is polled.
 pub(super) async fn keep(server: Server, id: ClusterId) {
-    let mut pace = Pace::new();
+    let (mut pace, mut relabel) = (Pace::new(), None);
     loop {
-        let Err(trouble) = Box::pin(session(&server, &id)).await;
+        let Err(trouble) = Box::pin(session(&server, &id, &mut relabel)).await;
         let wait = match trouble.clone() {
             Trouble::Renewal => continue,
             Trouble::Down { condition, message, wait } => {
@@ -65,7 +66,7 @@ async fn record(server: &Server, id: &ClusterId, condition: LinkCondition, messa
     }
 }
 
-async fn session(server: &Server, id: &ClusterId) -> Result<Infallible, Trouble> {
+async fn session(server: &Server, id: &ClusterId, relabel: &mut Option<Relabel>) -> Result<Infallible, Trouble> {
     let cluster = server.ledger.read(|state| state.clusters.get(id).cloned()).ok_or(Trouble::Absent)?;
     if !cluster.spec.is_linked() {
         return Err(Trouble::Absent);
@@ -80,7 +81,7 @@ async fn session(server: &Server, id: &ClusterId) -> Result<Infallible, Trouble>
     let work = async {
         tokio::try_join!(
             nodes::watch(client.clone(), &server.ledger, id, &listed),
-            nodes::relabel(client.clone(), &server.ledger, id),
+            nodes::relabel(client.clone(), &server.ledger, id, relabel),
             only_if(approves, requests::watch(client.clone(), &server.ledger, id, &listed)),
             only_if(makes_secrets, tokens::keep(client.clone(), server, id)),
             only_if(makes_secrets, certificates::keep(client.clone(), server, id)),

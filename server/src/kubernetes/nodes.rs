@@ -88,12 +88,21 @@ impl Nodes<'_> {
 }
 
 /// Brings changes of pools' labels and taints to Nodes that exist, until something goes wrong.
-pub(super) async fn relabel(client: Client, ledger: &Ledger, cluster: &ClusterId) -> Result<Infallible, Trouble> {
+///
+/// `unfinished` is the change that may have reached only some Nodes. It outlives a broken link.
+pub(super) async fn relabel(
+    client: Client,
+    ledger: &Ledger,
+    cluster: &ClusterId,
+    unfinished: &mut Option<Relabel>,
+) -> Result<Infallible, Trouble> {
     let api = Api::all(client);
     loop {
-        match ledger.read(|state| state.relabel_due(state.clusters.get(cluster)?)) {
+        *unfinished = ledger.read(|state| state.relabel_next(state.clusters.get(cluster)?, unfinished.as_ref()));
+        match unfinished.clone() {
             Some(relabel) if relabel_all(&api, &relabel).await? => {
                 ledger.propose(RecordLabels { cluster: cluster.clone(), relabel }).await?;
+                *unfinished = None;
             }
             Some(_) | None => tokio::time::sleep(RELABEL_TICK).await,
         }

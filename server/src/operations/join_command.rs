@@ -79,6 +79,8 @@ pub struct PrintedJoinCommand {
     pub replaced: Vec<TokenId>,
     /// Who approves the certificate request of the machine.
     pub approval: Approval,
+    /// The line holds the fleet's root certificate.
+    pub brings_root: bool,
 }
 
 /// Who approves the certificate request of a machine that joins with a line.
@@ -126,7 +128,7 @@ pub async fn run(
     let role = role(&cluster, &order)?;
     server.ledger.read(|state| refuse_taken(state, id, order.node_name.as_ref())).map_err(ProposeError::Refused)?;
     check(&cluster, role, &order)?;
-    place(server, order.discovery)?;
+    let brings_root = place(server, order.discovery)?.is_some_and(|place| place.of_fleet);
     let purpose = order.discovery.purpose(role, order.node_name);
     let before = token::lines_for(server, id, &purpose);
     let token = if cluster.initialised {
@@ -142,13 +144,20 @@ pub async fn run(
     let record = server.ledger.read(|state| state.bootstrap_tokens.get(&token).cloned());
     let record = record.ok_or_else(|| OperationError::NotNow(format!("token {token} was revoked meanwhile")))?;
     let by_token = order.discovery == Discovery::Token;
-    let printed = if !cluster.initialised || (by_token && configured::is_needed(&cluster, &record)) {
+    let text = if !cluster.initialised || (by_token && configured::is_needed(&cluster, &record)) {
         configured::render(server, &cluster, &record)?
     } else {
         render(server, &cluster, &record, order.discovery)?
     };
-    let replaced = before.into_iter().filter(|before| *before != token).collect();
-    Ok(PrintedJoinCommand { replaced, ..printed })
+    Ok(PrintedJoinCommand {
+        text,
+        expires_ms: cluster.initialised.then_some(record.expires_ms),
+        ttl_ms: record.ttl_ms,
+        replaced: before.into_iter().filter(|before| *before != token).collect(),
+        token,
+        approval: Approval::of(&cluster, &record.purpose),
+        brings_root,
+    })
 }
 
 /// Refuses a name that belongs to a machine with an agent, which joins with its own token.
@@ -221,7 +230,7 @@ fn render(
     cluster: &Cluster,
     record: &Record,
     discovery: Discovery,
-) -> Result<PrintedJoinCommand, OperationError> {
+) -> Result<SecretText, OperationError> {
     let token = open_token(server, record)?;
     let ca = cluster.certificates.iter().find(|ca| ca.name == "ca.crt").ok_or_else(|| anyhow!("no ca.crt"))?;
     let pins = pins_of_pem(ca.pem.as_bytes()).map_err(|err| anyhow!(err))?;
@@ -246,17 +255,7 @@ fn render(
         api_port: Some(config::api_port(&cluster.spec.kubeadm)).filter(|port| *port != DEFAULT_PORT),
         node_name: record.purpose.line_name().map(NodeName::as_str),
     };
-    let text = line.render().map_err(|err| anyhow!(err))?;
-    let approval = Approval::of(cluster, &record.purpose);
-    let expires_ms = Some(record.expires_ms);
-    Ok(PrintedJoinCommand {
-        text,
-        expires_ms,
-        ttl_ms: record.ttl_ms,
-        token: record.id.clone(),
-        replaced: Vec::new(),
-        approval,
-    })
+    Ok(line.render().map_err(|err| anyhow!(err))?)
 }
 
 #[cfg(test)]

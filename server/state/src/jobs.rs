@@ -94,6 +94,22 @@ impl State {
         Some(Relabel { nodes, from: from.clone(), to: Labelling::of(pool) })
     }
 
+    /// The next change of labels and taints, if `unfinished` may have reached only some of its
+    /// Nodes. It is repeated if their pool is the same. Otherwise the Nodes go from what it gave
+    /// them to what the pool names now. That changes no record, so [`State::relabel_due`] does the
+    /// rest afterwards.
+    pub fn relabel_next(&self, cluster: &Cluster, unfinished: Option<&Relabel>) -> Option<Relabel> {
+        let again = unfinished.and_then(|unfinished| {
+            let mut nodes = unfinished.nodes.iter().filter_map(|name| self.node_named(&cluster.id, name)?.placement());
+            let first = nodes.next()?;
+            let to = Labelling::of(cluster.spec.pool(&first.pool)?);
+            let from = if to == unfinished.to { &unfinished.from } else { &unfinished.to };
+            let nodes = [first].into_iter().chain(nodes.filter(|place| place.pool == first.pool));
+            Some(Relabel { nodes: nodes.map(|place| place.name.clone()).collect(), from: from.clone(), to })
+        });
+        again.or_else(|| self.relabel_due(cluster))
+    }
+
     /// Notes that these Nodes have got their labels and taints.
     pub(crate) fn note_relabelled(&mut self, cluster: &ClusterId, relabel: &Relabel) {
         for name in &relabel.nodes {

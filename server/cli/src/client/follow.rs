@@ -7,18 +7,19 @@ use std::time::Duration;
 use tonic::{Code, Status, Streaming};
 
 use super::Session;
+use crate::console::Console;
 use crate::exit::{Exit, Failure};
 
 /// How long a broken stream is opened again and again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Patience {
-    /// Twenty attempts in a row: enough for an election or a restart.
+    /// Eight attempts in a row: enough for an election or a restart.
     Short,
     /// Without limit. The caller applies its own timeout.
     Endless,
 }
 
-const REOPENS_MAX: u32 = 20;
+const REOPENS_MAX: u32 = 8;
 /// Pause before a stream is opened again.
 const REOPEN_PAUSE: Duration = Duration::from_secs(1);
 
@@ -49,21 +50,22 @@ impl Session {
     /// reopened, so the caller may see messages again.
     ///
     /// # Errors
-    /// If the first opening fails, later ones fail too often, the server refuses, or `each` fails.
+    /// If the first opening fails, the server refuses, or `each` fails.
     pub(crate) async fn follow<T>(
         &self,
         open: impl AsyncFn() -> Result<Streaming<T>, Failure>,
-        mut each: impl FnMut(T) -> Result<ControlFlow<()>, Failure>,
+        console: &mut Console,
+        mut each: impl FnMut(T, &mut Console) -> Result<ControlFlow<()>, Failure>,
     ) -> Result<(), Failure> {
         let mut stream = open().await?;
         loop {
-            match self.read(stream, &mut each).await {
+            match self.read(stream, &mut |message| each(message, console)).await {
                 Ok(ControlFlow::Break(())) => return Ok(()),
                 Ok(ControlFlow::Continue(())) => {}
                 Err(failure) if failure.exit == Exit::Unreachable => {}
                 Err(failure) => return Err(failure),
             }
-            stream = reopen(Patience::Short, &open).await?;
+            stream = without_end(console, async |patience| reopen(patience, &open).await).await?;
         }
     }
 }
@@ -90,5 +92,22 @@ pub(super) async fn reopen<T>(
             }
             opened => return opened,
         }
+    }
+}
+
+/// Waits for `next` for as long as no server answers. When that is longer than a restart takes, it
+/// says so, and again when it is over.
+pub(crate) async fn without_end<T>(
+    console: &mut Console,
+    mut next: impl AsyncFnMut(Patience) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    match next(Patience::Short).await {
+        Err(failure) if failure.exit == Exit::Unreachable => {
+            console.say(&format!("{}; what is shown may be out of date. Trying on", failure.message));
+            let answer = next(Patience::Endless).await?;
+            console.say("a server answers again");
+            Ok(answer)
+        }
+        other => other,
     }
 }

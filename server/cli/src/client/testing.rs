@@ -213,7 +213,8 @@ impl AdminService for Fake {
             by => format!("SSL_CERT_FILE=x kubeadm join {by} …"),
         };
         let (token_id, approval) = ("abcdef".into(), approval.into());
-        Ok(Response::new(JoinCommand { line, token_id, approval, ttl_seconds, ..JoinCommand::default() }))
+        let brings_root = discovery != "token";
+        Ok(Response::new(JoinCommand { line, brings_root, token_id, approval, ttl_seconds, ..JoinCommand::default() }))
     }
 
     async fn list_permits(&self, _: Request<ListPermitsRequest>) -> RpcResult<PermitList> {

@@ -53,7 +53,7 @@ async fn list(session: &Session, console: &mut Console) -> Result<(), Failure> {
 
 /// Adds advice on freeing the name if another cluster has it.
 fn name_is_taken(failure: Failure, name: &str) -> Failure {
-    if failure.exit != Exit::Conflict || !failure.message.ends_with("exists already") {
+    if failure.code != Some(tonic::Code::AlreadyExists) {
         return failure;
     }
     failure.with_next(format!(

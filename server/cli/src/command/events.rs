@@ -54,7 +54,7 @@ pub(super) async fn watch(
         session.call(async |mut client| client.watch_events(request.clone()).await).await
     };
     session
-        .follow(open, |event| {
+        .follow(open, console, |event, console| {
             last.set(last.get().max(event.sequence));
             feed.print(&[readable(event)], console)?;
             Ok(ControlFlow::Continue(()))

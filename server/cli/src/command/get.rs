@@ -13,7 +13,7 @@ pub(super) use listing::{Feed, show};
 
 use super::{events, phase, server};
 use crate::args::{GetArgs, Kind, ListServersArgs};
-use crate::client::{Patience, Session, Update, Watch};
+use crate::client::{Patience, Session, Update, Watch, without_end};
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::show::{PoolItem, label};
@@ -113,30 +113,33 @@ async fn watch<T: listing::Item>(
     let nodes = ListNodesRequest { node, ..nodes_of(args, cluster)? };
     let request = WatchRequest { cluster: nodes.cluster.clone(), nodes: Some(nodes), ..WatchRequest::default() };
     let (mut watch, mut feed, mut changed) = (Watch::new(&[T::WATCHED], request), Feed::default(), Vec::new());
-    // The names of the rows that stand for each thing: a cluster has one for each pool.
-    let mut rows: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    let mut gone: Vec<String> = Vec::new();
+    // The rows that stand for each thing, as labels by name: a cluster has one for each pool.
+    let mut rows: BTreeMap<String, BTreeMap<String, String>> = BTreeMap::new();
+    let mut gone = BTreeMap::new();
+    let mut update = watch.next(session, Patience::Short).await?;
     loop {
-        match watch.next(session, Patience::Short).await? {
+        match update {
             Update::Put(id, item) => {
                 let mut items = T::of(*item);
                 items.retain(|item| {
                     has_labels(args, item) && names.as_ref().is_none_or(|names| names.contains(&item.name()))
                 });
-                let now: Vec<String> = items.iter().map(T::name).collect();
-                gone.retain(|name| !now.contains(name));
-                gone.extend(rows.insert(id, now.clone()).into_iter().flatten().filter(|name| !now.contains(name)));
+                gone.extend(
+                    rows.insert(id, items.iter().map(|item| (item.name(), item.label())).collect()).unwrap_or_default(),
+                );
+                items.iter().for_each(|item| drop(gone.remove(&item.name())));
                 changed.extend(items);
             }
-            Update::Removed(_, id) => gone.extend(rows.remove(&id).into_iter().flatten()),
+            Update::Removed(_, id) => gone.extend(rows.remove(&id).unwrap_or_default()),
             Update::Synced => {
-                for name in gone.drain(..) {
+                for (name, label) in std::mem::take(&mut gone) {
                     feed.forget(&name);
-                    console.say(&format!("{} is no longer in this list", plain(&name)));
+                    console.say(&format!("{} is no longer in this list", plain(&label)));
                 }
                 feed.changes(&std::mem::take(&mut changed), console)?;
             }
         }
+        update = without_end(console, async |patience| watch.next(session, patience).await).await?;
     }
 }
 

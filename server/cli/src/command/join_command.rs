@@ -48,7 +48,7 @@ pub(super) async fn run(
     if let Some(said) = approval(&join.approval, args.node_name.as_deref()) {
         console.say(&said);
     }
-    if join.line.contains("SSL_CERT_FILE") {
+    if join.brings_root {
         console.say(
             "The server shows the fleet's own certificate, so the line brings its root, for this one call. `muster server ca` prints it.",
         );

@@ -294,7 +294,7 @@ fn answer(it: &Viewer, done: Result<ActionOutcome, Failure>) -> Response {
     let (status, ActionOutcome { words, refused, secret }, next) = match done {
         Ok(done) if done.refused.is_empty() => (StatusCode::OK, done, None),
         Ok(done) => (StatusCode::CONFLICT, done, None),
-        Err(Failure { message, next, exit }) => {
+        Err(Failure { message, next, exit, .. }) => {
             // An operator who signed in by a link has no contexts to choose from.
             let next = next.filter(|_| it.operator.is_none() || exit != Exit::NotAllowed);
             (StatusCode::CONFLICT, ActionOutcome { refused: vec![message], ..ActionOutcome::default() }, next)

@@ -95,6 +95,7 @@ pub(super) async fn join_command(
         token_id: line.token.to_string(),
         approval: line.approval.word().to_owned(),
         ttl_seconds: line.ttl_ms / 1000,
+        brings_root: line.brings_root,
         replaced_token_ids: line.replaced.iter().map(ToString::to_string).collect(),
     }))
 }

@@ -1,6 +1,7 @@
 //! Passes the `etcd-join` permit on. If a holder failed, evidence is needed first: from the
 //! leader's own view of etcd, or else from a custodian.
 
+use muster_cluster::Cause;
 use muster_state::{
     NodeId,
     command::{DropEtcdLearner, GrantPermit, OpenTask},
@@ -84,4 +85,14 @@ fn next<'a>(view: View<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
 fn wants(node: &Node) -> bool {
     let step = node.current_step().filter(|step| step.state == JobState::Waiting);
     step.is_some_and(|step| step.kind.permit() == Some(PermitKind::EtcdJoin))
+}
+
+/// Fails each attempt whose permit an operator has freed in the middle of its step. That step would
+/// never be open again. The next attempt begins with a reset of the machine.
+pub(super) fn taken_away(view: View<'_>) -> impl Iterator<Item = Planned> {
+    view.state.nodes.values().filter(|node| node.locked.is_none() && node.is_proven()).filter_map(move |node| {
+        let step = node.current_step().filter(|step| step.state == JobState::Running)?;
+        let why = "nothing, since it was away when its permit was freed; it is reset when it comes back";
+        (!view.state.may_run(node, step.kind)).then(|| Planned::give_up(step, node.attempt, Cause::Interrupted, why))
+    })
 }

@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use muster_cluster::Cause;
 use muster_state::{
     NodeId, TokenId,
-    command::{JobOutcome, OpenTask, Report},
+    command::OpenTask,
     limits,
-    record::{Cluster, Job, JobKind, Node, Task},
+    record::{Cluster, Job, JobKind, JobState, Node, Relabel, Task},
 };
 
 use super::{Planned, View, requests};
@@ -41,14 +41,12 @@ pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Vec<Planned> {
         upload_is_due(view, cluster).then_some(Task::UploadCertificates),
         requests::plan(view, cluster),
         // Through a link the leader does it itself.
-        (view.sweeps && !cluster.spec.is_linked())
-            .then(|| view.state.relabel_due(cluster))
-            .flatten()
-            .map(Task::LabelNodes),
+        (view.sweeps && !cluster.spec.is_linked()).then(|| relabel(view, cluster)).flatten().map(Task::LabelNodes),
     ];
     let is_free = |task: &Task| view.state.may_open(&cluster.id, task, &custodian.id, view.now_ms);
     let open = |task| Planned::propose(OpenTask { cluster: cluster.id.clone(), task, custodian: custodian.id.clone() });
     let opened = tasks.into_iter().flatten().filter(is_free).map(open);
+    let give_up = |job| Planned::give_up(job, 0, Cause::TimedOut, "its custodian's agent is away");
     opened.chain(left_alone(view, cluster, &custodian.id).map(give_up)).collect()
 }
 
@@ -62,10 +60,34 @@ fn left_alone<'a>(view: View<'a>, cluster: &'a Cluster, custodian: &'a NodeId) -
     jobs.filter(move |job| job.is_open() && job.node != *custodian && is_away(&job.node))
 }
 
-/// Fails the task, so that it is planned again.
-fn give_up(job: &Job) -> Planned {
-    let (cause, message) = (Cause::TimedOut.to_string(), "its custodian's agent is away".into());
-    Planned::propose(Report::new(job.node.clone(), job.id.clone(), JobOutcome::Failed { cause, message, clean: true }))
+/// The change of labels and taints that is next. One that has not ended well comes first.
+fn relabel(view: View<'_>, cluster: &Cluster) -> Option<Relabel> {
+    let unfinished = relabel_jobs(view, cluster).find(|(job, _)| job.state != JobState::Done);
+    view.state.relabel_next(cluster, unfinished.map(|(_, relabel)| relabel))
+}
+
+fn relabel_jobs<'a>(view: View<'a>, cluster: &'a Cluster) -> impl Iterator<Item = (&'a Job, &'a Relabel)> {
+    let tasks = view.state.tasks(&cluster.id);
+    tasks.filter_map(|(job, task)| if let Task::LabelNodes(relabel) = task { Some((job, relabel)) } else { None })
+}
+
+/// Fails the changes of labels that wait for an agent which is away, if the pool has changed again.
+/// They could set a taint that was taken back, and evict Pods.
+pub(super) fn out_of_date<'a>(view: View<'a>, cluster: &'a Cluster) -> impl Iterator<Item = Planned> {
+    let waiting =
+        relabel_jobs(view, cluster).filter(move |(job, _)| job.is_open() && !view.attached.contains(&job.node));
+    waiting
+        .filter(move |(_, relabel)| {
+            view.state.relabel_next(cluster, Some(relabel)).is_none_or(|next| next.to != relabel.to)
+        })
+        .map(|(job, _)| {
+            Planned::give_up(
+                job,
+                0,
+                Cause::Interrupted,
+                "its custodian's agent is away, and the pool has changed again",
+            )
+        })
 }
 
 /// The joined control plane that acts: of those attached, the one that left the fewest tasks

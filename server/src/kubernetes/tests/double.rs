@@ -27,10 +27,8 @@ use rcgen::{DnType, ExtendedKeyUsagePurpose, Issuer, KeyPair, SanType};
 use rustls::{RootCertStore, ServerConfig, server::WebPkiClientVerifier};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, pem::PemObject as _};
 use serde_json::{Value, json};
-use tokio::{
-    net::TcpListener,
-    sync::{mpsc, watch},
-};
+use tokio::net::TcpListener;
+use tokio::sync::{mpsc, watch};
 use tokio_rustls::TlsAcceptor;
 use tokio_stream::wrappers::ReceiverStream;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
@@ -55,6 +53,8 @@ pub(super) enum Fault {
     WatchesExpire,
     /// The next approval finds the object changed.
     ConflictOnce,
+    /// A Node is patched, but the answer is an error.
+    PatchAnswerLost,
 }
 
 #[derive(Default)]
@@ -252,7 +252,7 @@ async fn answer(
     match fault {
         Fault::Silent => std::future::pending().await,
         Fault::Status(code) => return status(code, "a fault was asked for"),
-        Fault::None | Fault::WatchesEnd | Fault::WatchesExpire | Fault::ConflictOnce => {}
+        Fault::None | Fault::WatchesEnd | Fault::WatchesExpire | Fault::ConflictOnce | Fault::PatchAnswerLost => {}
     }
     if groups.is_none() && (&method, path.as_str()) == (&Method::GET, CLUSTER_INFO) {
         // An API server hears of a binding's end by a watch.
@@ -389,12 +389,11 @@ fn approve(double: &Double, body: &[u8], fault: Fault) -> Response {
 /// A merge patch of labels and taints.
 fn label(double: &Double, path: &str, body: &[u8]) -> Response {
     let sent: Value = serde_json::from_slice(body).unwrap_or_default();
-    let name = path.rsplit('/').next().unwrap_or_default();
-    let Some(mut node) = double.get(NODES, name) else { return status(404, "not found") };
+    let Some(mut node) = double.get(NODES, path.rsplit('/').next().unwrap()) else { return status(404, "not found") };
     let labels = sent["metadata"]["labels"].as_object().into_iter().flatten();
     labels.for_each(|(key, value)| node["metadata"]["labels"][key] = value.clone());
     node["metadata"]["labels"].as_object_mut().into_iter().for_each(|all| all.retain(|_, value| !value.is_null()));
     sent.get("spec").into_iter().for_each(|spec| node["spec"] = spec.clone());
     double.put(NODES, node.clone());
-    shown(&node)
+    if *double.fault.borrow() == Fault::PatchAnswerLost { status(500, "a fault was asked for") } else { shown(&node) }
 }

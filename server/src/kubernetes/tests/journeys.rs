@@ -164,6 +164,19 @@ async fn a_node_that_exists_follows_the_labels_and_taints_of_its_pool() {
         })
         .await;
     }
+    // A change that breaks off and is then overtaken leaves nothing behind.
+    for (fault, key) in [(Fault::PatchAnswerLost, "between"), (Fault::None, "last")] {
+        let cluster = world.cluster();
+        let mut spec = cluster.spec.clone();
+        spec.pools.iter_mut().find(|pool| pool.name == "cp").unwrap().labels = [(key.into(), "1".into())].into();
+        double.fault(fault);
+        world.server.ledger.propose(UpdateCluster::new(cluster.id, cluster.revision, spec)).await.unwrap();
+        until("only that label", async || {
+            let labels = double.get(NODES, "cp1").unwrap()["metadata"]["labels"].clone();
+            if labels == serde_json::json!({ key: "1" }) { Ok(()) } else { Err(labels) }
+        })
+        .await;
+    }
     assert!(double.get(NODES, "stranger").unwrap()["metadata"]["labels"].is_null());
     world.stop().await;
 }

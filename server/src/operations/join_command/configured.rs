@@ -13,6 +13,7 @@ use muster_kubeadm::{
     pin::pins_of_pem,
     version::KubernetesVersion,
 };
+use muster_secrets::seal::SecretText;
 use muster_state::record::{BootstrapToken, Cluster, Role};
 
 use super::{Approval, Discovery, JoinCommandOrder, PrintedJoinCommand};
@@ -64,7 +65,7 @@ pub(super) fn render(
     server: &Server,
     cluster: &Cluster,
     record: &BootstrapToken,
-) -> Result<PrintedJoinCommand, OperationError> {
+) -> Result<SecretText, OperationError> {
     let spec = &cluster.spec;
     let (place, role) = place(cluster, record).ok_or_else(|| anyhow!("token {} is for no named line", record.id))?;
     let ca = cluster.certificates.iter().find(|ca| ca.name == "ca.crt").ok_or_else(|| anyhow!("no ca.crt"))?;
@@ -91,12 +92,5 @@ pub(super) fn render(
         timeouts: Timeouts { discovery: (!cluster.initialised).then_some(WAITS_FOR), ..Timeouts::default() },
         extra: spec.kubeadm.clone(),
     };
-    Ok(PrintedJoinCommand {
-        text: render_join_line(&inputs).map_err(|err| anyhow!(err))?,
-        expires_ms: cluster.initialised.then_some(record.expires_ms),
-        ttl_ms: record.ttl_ms,
-        token: record.id.clone(),
-        replaced: Vec::new(),
-        approval: Approval::of(cluster, &record.purpose),
-    })
+    Ok(render_join_line(&inputs).map_err(|err| anyhow!(err))?)
 }

@@ -35,6 +35,11 @@ pub(in crate::command) trait Item: Serialize + Clone {
     /// `kind/id`.
     fn name(&self) -> String;
 
+    /// What people call it: `kind/name` where it has a name beside its id.
+    fn label(&self) -> String {
+        self.name()
+    }
+
     fn table(items: &[Self], wide: bool, now: Timestamp) -> Table;
 
     /// The command that an operator should run next, if any.
@@ -67,6 +72,10 @@ impl Item for Node {
         show::node_name(self)
     }
 
+    fn label(&self) -> String {
+        format!("node/{}", show::label(self))
+    }
+
     fn table(items: &[Self], wide: bool, now: Timestamp) -> Table {
         show::node_table(items, wide, now)
     }
@@ -78,7 +87,7 @@ impl Item for Node {
     fn note(&self) -> Option<String> {
         let is_special = |facts: &Facts| !facts.refused_token.is_empty() || !facts.was_node.is_empty();
         let is_due = self.has_twin || self.next.is_empty() || self.facts.as_deref().is_some_and(is_special);
-        let is_due = is_due || self.message.contains(" was removed as ");
+        let is_due = is_due || self.like_removed;
         (is_due && !self.from.is_empty()).then(|| format!("{}: {}", self.id, self.message))
     }
 

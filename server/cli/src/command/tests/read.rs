@@ -185,6 +185,44 @@ async fn a_watch_prints_what_comes_and_says_what_went_even_while_it_was_broken()
 }
 
 #[tokio::test]
+async fn a_watch_says_that_no_server_answers_and_goes_on_and_calls_a_removed_node_by_its_name() {
+    let (session, fake) = mk_session(mk_world()).await;
+    let cli = parse("get nodes -w");
+    let (mut console, written) = mk_console(cli.globals.output);
+    let running = Box::pin(call(cli.command, &session, &cli.globals, &mut console));
+    let until = async |is_so: &dyn Fn() -> bool| {
+        let mut look = tokio::time::interval(std::time::Duration::from_millis(20));
+        while !is_so() {
+            look.tick().await;
+        }
+    };
+    let changing = async {
+        until(&|| !written.out().is_empty()).await;
+        fake.world().refuse = Some(tonic::Status::unavailable("it stops"));
+        until(&|| written.err().contains("what is shown may be out of date")).await;
+        fake.world().nodes.remove(0);
+        fake.world().refuse = None;
+        until(&|| written.err().contains("no longer")).await;
+        assert!(written.err().ends_with("a server answers again\nnode/n1 is no longer in this list\n"));
+    };
+    tokio::select! {
+        outcome = running => panic!("it ended: {:?}", outcome.err()),
+        () = changing => {}
+    }
+}
+
+#[tokio::test]
+async fn the_note_on_a_machine_like_a_removed_one_depends_on_a_field_and_not_on_its_words() {
+    for like_removed in [false, true] {
+        let mut world = mk_world();
+        let node = &mut world.nodes[2];
+        (node.next, node.from, node.message) = ("approve it".into(), "192.0.2.9".into(), "any words".into());
+        node.like_removed = like_removed;
+        assert_eq!(run("get nodes", world).await.err.contains("any words"), like_removed);
+    }
+}
+
+#[tokio::test]
 async fn describing_a_node_ends_with_events_and_the_next_action() {
     let mut world = mk_world();
     world.nodes[2].next = "muster node approve aa01".into();

@@ -47,6 +47,7 @@ pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
         returns_as: former.map(Node::label).unwrap_or_default(),
         returns_from: former.map(|former| cluster_name(state, former)).unwrap_or_default(),
         undo_as: undoable.map(Node::label).unwrap_or_default(),
+        like_removed: undoable.is_some() || state.removed_like(&machine.identity.key, &machine.facts).is_some(),
         ..shown
     }
 }

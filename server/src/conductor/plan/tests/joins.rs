@@ -34,3 +34,39 @@ fn init_that_was_freed_does_not_return_to_the_machine_that_is_gone() {
     world.conduct();
     assert!(world.node("cp1").job(&"init".into()).is_some());
 }
+
+#[test]
+fn a_machine_whose_permit_was_freed_in_the_middle_of_its_step_joins_anew_when_it_returns() {
+    for (kind, step, name) in
+        [(PermitKind::Init, JobKind::Init, "cp0"), (PermitKind::EtcdJoin, JobKind::JoinEtcd, "cp1")]
+    {
+        let mut world = World::new("v1.36.2", 2, 0);
+        world.conduct();
+        let is_at_step = |world: &World| {
+            let node = world.node(name);
+            node.current_step().is_some_and(|job| job.kind == step && world.state.is_due(node, job))
+        };
+        for _ in 0..20 {
+            if !is_at_step(&world) {
+                world.machines_act();
+                world.conduct();
+            }
+        }
+        assert!(is_at_step(&world));
+        let (holder, attempt) = (world.node(name).id.clone(), world.node(name).attempt);
+        let running = JobOutcome::Running { phase: String::new(), observation: None };
+        let report = Report { attempt, ..Report::new(holder.clone(), step.step_id().into(), running) };
+        world.state.apply_command(world.now_ms, report).expect("begun");
+        world.attached.remove(&holder);
+        world.conduct();
+        assert!(world.node(name).failure.is_none(), "silence alone fails nothing");
+        let free = FreePermit { cluster: world.cluster.clone(), kind, holder: holder.clone(), reason: String::new() };
+        world.state.apply_command(world.now_ms, free).expect("freed");
+        world.conduct();
+        assert_eq!(world.node(name).failure.as_ref().map(|failure| failure.cause.as_str()), Some("Interrupted"));
+        world.attached.insert(holder);
+        world.run(40);
+        assert!(world.all_ready());
+        assert_eq!(world.node(name).attempt, attempt + 1);
+    }
+}

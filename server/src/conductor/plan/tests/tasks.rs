@@ -75,3 +75,41 @@ fn changed_labels_and_taints_of_a_pool_go_to_a_custodian_for_the_nodes_that_exis
     }
     assert_eq!(batches, [16, 4]);
 }
+
+#[test]
+fn a_change_of_labels_that_was_overtaken_while_its_custodian_was_away_leaves_nothing_behind() {
+    let mut world = World::new("v1.36.2", 1, 1);
+    world.run(20);
+    let custodian = world.node("cp0").id.clone();
+    let set = |world: &mut World, key: &str| {
+        let mut cluster = world.state.clusters[&world.cluster].clone();
+        cluster.spec.pools[1].labels = [(key.to_owned(), "1".to_owned())].into();
+        let update = muster_state::command::UpdateCluster::new(cluster.id, cluster.revision, cluster.spec);
+        world.state.apply_command(world.now_ms, update).expect("a change");
+        world.conduct();
+    };
+    // The keys before and after, of each open change.
+    let open = |world: &World| -> Vec<[String; 2]> {
+        let keys = |(_, task): (_, &Task)| {
+            let Task::LabelNodes(relabel) = task else { return None };
+            Some([&relabel.from, &relabel.to].map(|labelling| labelling.labels.keys().cloned().collect()))
+        };
+        world.tasks_of(&custodian).filter_map(keys).collect()
+    };
+    set(&mut world, "b");
+    assert_eq!(open(&world), [["", "b"]]);
+    world.attached.remove(&custodian);
+    set(&mut world, "c");
+    assert!(open(&world).is_empty(), "what was taken back is not carried out later");
+    world.attached.insert(custodian.clone());
+    world.now_ms += 60_000;
+    // The state's time follows commands.
+    world.state.apply_command(world.now_ms, muster_state::command::Sweep {}).expect("a sweep");
+    let mut changes = Vec::new();
+    for _ in 0..4 {
+        world.conduct();
+        changes.extend(open(&world));
+        world.machines_act();
+    }
+    assert_eq!(changes, [["b", "c"], ["", "c"]], "the agent may have set b before it went away");
+}
