@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
+use muster_trust::sealing::SealedToNode;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
@@ -25,15 +26,6 @@ impl fmt::Display for Key {
     }
 }
 
-/// A payload as it was received. Only this machine's sealing key decrypts it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SealedPayload {
-    /// HPKE's encapsulated key.
-    pub enc: Vec<u8>,
-    /// Ciphertext and tag.
-    pub ciphertext: Vec<u8>,
-}
-
 /// One job of an instruction: a step of the join, a task or an order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Step {
@@ -46,7 +38,7 @@ pub struct Step {
     /// The server has recorded its success.
     pub done: bool,
     /// What the call needs, sealed.
-    pub payload: Option<SealedPayload>,
+    pub payload: Option<SealedToNode>,
     /// The call is ended after this; `None`: the default of the kind.
     pub limit: Option<Duration>,
     /// For calls about certificate requests.

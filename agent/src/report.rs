@@ -1,5 +1,6 @@
 //! What this machine tells a server about a piece of work.
 
+pub use muster_cluster::claim::clip_to as clip;
 use serde::{Deserialize, Serialize};
 
 use crate::instruction::Key;
@@ -29,15 +30,6 @@ impl Failure {
     pub fn unclean(cause: Cause, message: impl Into<String>) -> Self {
         Self { clean: false, ..Self::untouched(cause, message) }
     }
-}
-
-/// `text` cut to `max` bytes at a character boundary.
-pub fn clip(text: &str, max: usize) -> String {
-    let mut end = text.len().min(max);
-    while !text.is_char_boundary(end) {
-        end -= 1;
-    }
-    text[..end].to_owned()
 }
 
 /// A member as etcd lists it.

@@ -159,8 +159,7 @@ impl Session {
                 dialling = Some(dialler.dial(&self));
             }
             if self.agent.settings.once && self.phase.is_complete() {
-                let node_name =
-                    self.phase.instruction().map(|instruction| instruction.node_name.clone()).unwrap_or_default();
+                let node_name = self.node_name();
                 self.end_tasks().await;
                 return Ok(End::Of(Outcome::Ready { node_name }));
             }

@@ -8,9 +8,7 @@ use prost::Message;
 use std::time::Duration;
 use zeroize::Zeroizing;
 
-use crate::instruction::{
-    FileToLay, Instruction, Key, ObjectName, Payload, RequestsTask, SealedPayload, Step, Verdict,
-};
+use crate::instruction::{FileToLay, Instruction, Key, ObjectName, Payload, RequestsTask, Step, Verdict};
 use crate::report::{EtcdMembers, Failure, NodeObservation, Outcome, Progress, Report, RequestsSeen};
 
 /// Why a message of a server cannot be used. All of these mean that the server is newer than the
@@ -64,7 +62,7 @@ fn step(message: join::Step) -> Result<Step, WireError> {
         kind,
         open: message.open,
         done: message.done,
-        payload: message.payload.map(|sealed| SealedPayload { enc: sealed.enc, ciphertext: sealed.ciphertext }),
+        payload: message.payload.map(|sealed| SealedToNode { enc: sealed.enc, ciphertext: sealed.ciphertext }),
         limit: (message.limit_ms > 0).then(|| Duration::from_millis(message.limit_ms)),
         requests: message.requests.map(requests_task).transpose()?.unwrap_or_default(),
         argument: message.argument,
@@ -91,7 +89,7 @@ fn requests_task(message: join::RequestsTask) -> Result<RequestsTask, WireError>
 /// # Errors
 /// [`WireError::Sealed`] or [`WireError::Payload`].
 pub fn payload(
-    sealed: &SealedPayload,
+    sealed: &SealedToNode,
     key: &SealingPrivateKey,
     fleet: &str,
     node_id: &str,
@@ -103,8 +101,7 @@ pub fn payload(
         attempt: of.attempt,
         step: of.step.clone(),
     };
-    let sealed = SealedToNode { enc: sealed.enc.clone(), ciphertext: sealed.ciphertext.clone() };
-    let plain = open(key, &context.encode_to_vec(), &sealed).map_err(|_| WireError::Sealed)?;
+    let plain = open(key, &context.encode_to_vec(), sealed).map_err(|_| WireError::Sealed)?;
     let message = join::StepPayload::decode(plain.as_slice())
         .map_err(|_| WireError::Payload("it is no StepPayload".to_owned()))?;
     opened(message)

@@ -189,9 +189,8 @@ async fn found(group: &Group, config: &Config, keyring: &Keyring, id: u64) -> an
 fn places(config: &Config) -> UrlSettings {
     let written = |authorities: &[String]| authorities.iter().map(|authority| format!("https://{authority}")).collect();
     let server = &config.server;
-    let (enrolment, nodes, operators) = (server.enrolment_urls(), server.node_urls(), server.operator_urls());
     UrlSettings {
-        own: Urls { enrolment, nodes, operators },
+        own: server.urls(),
         written: Urls {
             enrolment: written(&server.enrolment_urls),
             nodes: written(&server.node_urls),
@@ -319,11 +318,7 @@ impl Running {
                 Err(err) => return Err(err.into()),
             }
         }
-        let mut watch = self.group.ledger.watch(|change| *change == Change::Fleet);
-        while self.group.ledger.read(|state| state.fleet.is_none()) {
-            watch.changed().await?;
-        }
-        Ok(())
+        Ok(self.group.ledger.until(|change| *change == Change::Fleet, |state| state.fleet.as_ref().map(drop)).await?)
     }
 
     /// What runs while the server serves.

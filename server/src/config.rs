@@ -21,6 +21,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::num::NonZeroU64;
 use std::path::{Path, PathBuf};
 
+use muster_state::record::ServerUrls;
 use serde::{Deserialize, Serialize};
 
 use address::{authority, check_authority, check_host, loopback, outward_address};
@@ -158,7 +159,8 @@ pub struct Log {
 }
 
 /// The form of a log line.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
+#[strum(serialize_all = "lowercase")]
 #[serde(rename_all = "lowercase")]
 pub enum LogFormat {
     /// One readable line.
@@ -361,19 +363,14 @@ impl Server {
         authority(&self.advertised_host(), self.ports.peers)
     }
 
-    /// Where machines enrol, as https URLs: the list written out, or this server.
-    pub fn enrolment_urls(&self) -> Vec<String> {
-        self.or_this_one(&self.enrolment_urls, self.ports.enrolment)
-    }
-
-    /// Where agents connect, as https URLs: the list written out, or this server.
-    pub fn node_urls(&self) -> Vec<String> {
-        self.or_this_one(&self.node_urls, self.ports.nodes)
-    }
-
-    /// Where operators connect, as https URLs: the list written out, or this server.
-    pub fn operator_urls(&self) -> Vec<String> {
-        self.or_this_one(&self.operator_urls, self.ports.operators)
+    /// The URLs that machines, agents and operators are told.
+    #[must_use]
+    pub fn urls(&self) -> ServerUrls {
+        ServerUrls {
+            enrolment: self.or_this_one(&self.enrolment_urls, self.ports.enrolment),
+            nodes: self.or_this_one(&self.node_urls, self.ports.nodes),
+            operators: self.or_this_one(&self.operator_urls, self.ports.operators),
+        }
     }
 
     fn or_this_one(&self, authorities: &[String], port: u16) -> Vec<String> {

@@ -9,7 +9,7 @@
 use std::{
     net::{IpAddr, Ipv4Addr},
     rc::Rc,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Weak},
     time::Duration,
 };
 
@@ -25,6 +25,7 @@ use muster_cli::{
 };
 use muster_state::{Digest, record::OperatorRole};
 use muster_trust::Peer;
+use parking_lot::Mutex;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     task::JoinHandle,
@@ -142,10 +143,6 @@ impl Desk {
         }))
     }
 
-    fn signed_in(&self) -> MutexGuard<'_, SignedIn> {
-        self.0.signed_in.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Signs somebody in who has proved to be that operator, and gives the cookie.
     fn enter(&self, operator: Peer) -> Result<String, NoRandomness> {
         let Inner { server, inside, thread, .. } = &*self.0;
@@ -154,7 +151,7 @@ impl Desk {
         let (channel, (actions, asked)) = (inside.channel(&operator), queue());
         let (desk, own) = (self.clone(), channel.clone());
         thread.spawn_pinned(move || perform(Rc::new(desk.called_by(&own)), asked));
-        let mut signed_in = self.signed_in();
+        let mut signed_in = self.0.signed_in.lock();
         let board = signed_in.board.upgrade().unwrap_or_else(|| Arc::new(self.open_board()));
         signed_in.board = Arc::downgrade(&board);
         let (watched, _over) = (operator.clone(), over.clone().drop_guard());
@@ -172,7 +169,7 @@ impl Desk {
         let reason = timeout(lives, until_revoked(&self.0.server, operator.spiffe.id(), &key));
         let _ = over.run_until_cancelled(reason).await;
         // Cancel and remove under one lock, so that nobody sees an ended session.
-        let mut signed_in = self.signed_in();
+        let mut signed_in = self.0.signed_in.lock();
         over.cancel();
         signed_in.browsers.retain(|browser| !browser.over.is_cancelled());
     }
@@ -193,7 +190,7 @@ impl Desk {
     /// A client with the rights of some signed-in operator, and the token that is cancelled when
     /// that session ends.
     fn of_somebody(&self) -> Option<(Fleet, CancellationToken)> {
-        let signed_in = self.signed_in();
+        let signed_in = self.0.signed_in.lock();
         let Browser { channel, over, .. } = signed_in.browsers.all().next()?;
         Some((self.called_by(channel), over.clone()))
     }
@@ -227,7 +224,7 @@ impl Gate for Desk {
     }
 
     fn viewer(&self, cookie: &str) -> Option<Viewer> {
-        let signed_in = self.signed_in();
+        let signed_in = self.0.signed_in.lock();
         let browser = signed_in.browsers.find(cookie, Instant::now())?;
         let (name, key) = (browser.operator.spiffe.id(), Digest(*browser.operator.spki_fingerprint.as_bytes()));
         let role = match self.0.server.ledger.read(|state| state.role_of_operator(name, &key))? {
@@ -244,6 +241,6 @@ impl Gate for Desk {
     }
 
     fn sign_out(&self, cookie: &str) {
-        drop(self.signed_in().browsers.take(cookie, Instant::now()));
+        drop(self.0.signed_in.lock().browsers.take(cookie, Instant::now()));
     }
 }

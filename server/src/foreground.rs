@@ -2,13 +2,14 @@
 
 use std::io::{self, ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::OnceLock;
 
 use muster_cli::{
     args::ServeArgs,
     context::default_path,
     exit::{Exit, Failure},
 };
+use parking_lot::Mutex;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
@@ -112,7 +113,7 @@ impl Progress for Words {
 
     fn serving(&self, server: &Server) {
         tracing::info!(fleet = %server.fleet, enrolment = server.urls().enrolment.join(","), "serving");
-        let has_context = matches!(*self.operator.lock().unwrap_or_else(PoisonError::into_inner), Some(Ok(())));
+        let has_context = matches!(*self.operator.lock(), Some(Ok(())));
         if self.is_for_people && has_context && server.ledger.read(|state| state.clusters.is_empty()) {
             // A server goes on when its terminal is gone.
             let _ = io::stderr().write_all(self.first_steps(server).as_bytes());
@@ -122,7 +123,7 @@ impl Progress for Words {
     fn operator(&self, context: &FirstContext<'_>) {
         let Some(path) = default_path(None) else { return };
         let written = context.write(&path, CONTEXT).map_err(|err| format!("{err:#}"));
-        let mut said = self.operator.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut said = self.operator.lock();
         if said.as_ref() == Some(&written) {
             return;
         }

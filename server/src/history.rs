@@ -10,12 +10,13 @@ mod audit;
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use muster_state::State;
 use muster_state::record::Event;
 use muster_storage::process::blocking;
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use tokio_util::sync::CancellationToken;
 
@@ -99,9 +100,8 @@ impl History {
     /// disk has recovered, so the next call reopens them.
     fn with<T: Default>(&self, work: impl FnOnce(&Files) -> Result<T, ::sled::Error>) -> Result<T, ::sled::Error> {
         let Some(HistoryStore { directory, files }) = self.0.as_deref() else { return Ok(T::default()) };
-        let lock = || files.lock().unwrap_or_else(PoisonError::into_inner);
         let opened = {
-            let mut files = lock();
+            let mut files = files.lock();
             match &*files {
                 Some(files) => files.clone(),
                 None => files.insert(Files::open(directory)?).clone(),
@@ -109,7 +109,7 @@ impl History {
         };
         let done = work(&opened);
         if let Err(::sled::Error::Io(_)) = done {
-            *lock() = None;
+            *files.lock() = None;
         }
         done
     }
@@ -264,7 +264,7 @@ mod tests {
         let home = tempfile::tempdir().unwrap();
         let history = History::open(&home.path().join("events"));
         // Somebody still reads with what was open before an error, and sled lets nobody else in.
-        let reading = history.0.as_ref().unwrap().files.lock().unwrap().take();
+        let reading = history.0.as_ref().unwrap().files.lock().take();
         assert!(history.audit_records(0, 1).is_err());
         drop(reading);
         let began = std::time::Instant::now();

@@ -33,7 +33,7 @@ use crate::{
         seal_key,
     },
 };
-use conversation::{Applicant, JoinError, Pending, ServerAddresses};
+use conversation::{Applicant, JoinError, Pending};
 
 /// Port of the enrolment listener, taken when a URL names none.
 const ENROLMENT_PORT: u16 = 9443;
@@ -62,7 +62,7 @@ pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
         eprintln!("This machine is a server already.");
         return Ok(());
     }
-    let places = places(&config)?;
+    check_ports(&config)?;
     crate::logging::start(&config.log, None)?;
     let token = token_file.as_deref().map(read_token).transpose()?;
     room::make(&config, pin, give_up_fleet).await?;
@@ -70,7 +70,14 @@ pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
     let _owned = DataDirectory::open(&config.server.data_dir)?;
     let (mut identity, private) = prepare(&config)?;
     eprintln!("This server's key: {}", identity.fingerprint());
-    let applicant = Applicant { pin, key: &private.identity, sealing: private.own.sealing.public(), token, places };
+    let applicant = Applicant {
+        pin,
+        key: &private.identity,
+        sealing: private.own.sealing.public(),
+        token,
+        address: config.server.peer_address(),
+        urls: config.server.urls(),
+    };
     let membership = until_admitted(&applicant, &urls).await?;
     let (marker, before) = (Marker::of(&membership), Marker::read(&marker::path(&config)));
     identity.remember(MembershipStatus::Member(membership))?;
@@ -159,18 +166,13 @@ fn failure(error: JoinError) -> Failure {
     }
 }
 
-/// The addresses that this server announces. Its ports must be fixed, since others store them.
-fn places(config: &Config) -> anyhow::Result<ServerAddresses> {
+/// This server's ports must be fixed, since others store them.
+fn check_ports(config: &Config) -> anyhow::Result<()> {
     let ports = config.server.ports;
     if [ports.enrolment, ports.nodes, ports.operators, ports.peers].contains(&0) {
         bail!("a server that joins needs fixed ports in [server.ports]");
     }
-    Ok(ServerAddresses {
-        address: config.server.peer_address(),
-        enrolment: config.server.enrolment_urls(),
-        nodes: config.server.node_urls(),
-        operators: config.server.operator_urls(),
-    })
+    Ok(())
 }
 
 /// `https://host:port` from a URL or from `host[:port]`.

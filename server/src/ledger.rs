@@ -179,6 +179,25 @@ impl Ledger {
         Watch { changes: self.consensus.watch(concerns) }
     }
 
+    /// Waits until `look` finds something. It looks at once, and after each change that `concerns`
+    /// picks.
+    ///
+    /// # Errors
+    /// [`Stopped`].
+    pub async fn until<T>(
+        &self,
+        concerns: impl Fn(&Change) -> bool + Send + 'static,
+        look: impl Fn(&State) -> Option<T>,
+    ) -> Result<T, Stopped> {
+        let mut watch = self.watch(concerns);
+        loop {
+            if let Some(found) = self.read(&look) {
+                return Ok(found);
+            }
+            watch.changed().await?;
+        }
+    }
+
     /// Watches one node from now on. Only changes of that node and of the servers wake the watcher.
     /// To miss nothing, watch first and read after.
     pub fn watch_node(&self, id: &NodeId) -> NodeWatch {

@@ -95,7 +95,7 @@ where
             let line = OneLine(tracing_subscriber::fmt::format().with_timer(Milliseconds).with_ansi(false));
             Box::new(tracing_subscriber::fmt::layer().event_format(line).with_ansi(false).with_writer(writer))
         }
-        LogFormat::Json => Box::new(json::JsonLines::new(writer)),
+        LogFormat::Json => Box::new(json::JsonLines { writer }),
     };
     Ok(tracing_subscriber::registry().with(layer.with_filter(filter)))
 }
@@ -135,14 +135,8 @@ impl FormatTime for Milliseconds {
 
 /// The time of a log line. It decides nothing, so it is read where it is written.
 #[expect(clippy::disallowed_methods, reason = "a named clock: it only ends up in a line of text")]
-fn now() -> impl fmt::Display {
-    struct Line(jiff::Timestamp);
-    impl fmt::Display for Line {
-        fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-            write!(f, "{:.3}", self.0)
-        }
-    }
-    Line(jiff::Timestamp::now())
+fn now() -> String {
+    format!("{:.3}", jiff::Timestamp::now())
 }
 
 #[cfg(test)]

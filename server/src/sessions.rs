@@ -4,11 +4,12 @@
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
 use muster_state::NodeId;
+use parking_lot::Mutex;
 use tokio::{sync::watch, time::timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -35,7 +36,7 @@ impl Session {
     /// Attaches this session and ends an older one of the same node, since a node has one agent.
     /// Call it only after the fleet has accepted the agent as the node's.
     pub fn take_place(&self) {
-        let mut streams = self.sessions.inner.streams.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut streams = self.sessions.inner.streams.lock();
         let newer = streams.by_node.get(&self.node).filter(|(number, _)| *number > self.number);
         if newer.is_some() {
             return self.replaced.cancel();
@@ -79,19 +80,19 @@ pub struct Session {
 impl Sessions {
     /// Creates a numbered session. It is not attached until `take_place` is called.
     pub fn open(&self, node: &NodeId) -> Session {
-        let mut streams = self.inner.streams.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut streams = self.inner.streams.lock();
         streams.last += 1;
         Session { sessions: self.clone(), node: node.clone(), number: streams.last, replaced: CancellationToken::new() }
     }
 
     /// The nodes attached now.
     pub fn attached(&self) -> BTreeSet<NodeId> {
-        self.inner.streams.lock().unwrap_or_else(PoisonError::into_inner).by_node.keys().cloned().collect()
+        self.inner.streams.lock().by_node.keys().cloned().collect()
     }
 
     /// Keeps lines of a node; the oldest fall off.
     pub fn log(&self, node: &NodeId, step: &str, lines: Vec<String>, at_ms: u64) {
-        let mut all = self.inner.lines.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.inner.lines.lock();
         let kept = all.entry(node.clone()).or_default();
         for text in lines {
             let sequence = kept.back().map_or(1, |line| line.sequence + 1);
@@ -111,7 +112,7 @@ impl Sessions {
 
     /// Lines of a node after a sequence number.
     pub fn lines_after(&self, node: &NodeId, sequence: u64) -> Vec<OutputLine> {
-        let all = self.inner.lines.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = self.inner.lines.lock();
         let kept = all.get(node).into_iter().flatten();
         kept.filter(|line| line.sequence > sequence).cloned().collect()
     }
@@ -141,7 +142,7 @@ fn oldest(all: &BTreeMap<NodeId, VecDeque<OutputLine>>, speaks: &NodeId) -> Opti
 
 impl Drop for Session {
     fn drop(&mut self) {
-        let mut streams = self.sessions.inner.streams.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut streams = self.sessions.inner.streams.lock();
         if streams.by_node.get(&self.node).is_some_and(|(number, _)| *number == self.number) {
             streams.by_node.remove(&self.node);
         }

@@ -7,15 +7,11 @@
 
 mod kept;
 
-use std::{
-    collections::BTreeMap,
-    net::IpAddr,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
 use muster_state::limits::network;
 use muster_trust::Peer;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 pub use kept::{ExpiringMap, NoRandomness};
@@ -92,7 +88,7 @@ impl SignIn {
         if let Some(why) = self.certificate.has_run_out() {
             return Err(NoLink::RunOut(why));
         }
-        let code = locked(&self.codes).keep(Instant::now() + CODE_LIVES, operator.clone())?;
+        let code = self.codes.lock().keep(Instant::now() + CODE_LIVES, operator.clone())?;
         Ok(format!("{}/sign-in?code={code}", self.url))
     }
 
@@ -102,22 +98,18 @@ impl SignIn {
     /// [`Refused`].
     pub fn redeem(&self, code: &str, from: IpAddr) -> Result<Peer, Refused> {
         let (now, from) = (Instant::now(), network(from));
-        let mut wrong = locked(&self.wrong);
+        let mut wrong = self.wrong.lock();
         wrong.retain(|_, (since, _)| now.duration_since(*since) < WRONG_WITHIN);
         let count = wrong.get(&from).map_or(0, |(_, count)| *count);
         if count >= WRONG_MAX {
             return Err(Refused::TooMany);
         }
-        let operator = locked(&self.codes).take(code, now);
+        let operator = self.codes.lock().take(code, now);
         if operator.is_none() && (count > 0 || wrong.len() < GUESSING_MAX) {
             wrong.entry(from).or_insert((now, 0)).1 += 1;
         }
         operator.ok_or(Refused::Unknown)
     }
-}
-
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

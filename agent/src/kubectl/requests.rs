@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 
-use serde::Deserialize;
 use serde_json::json;
 use zeroize::Zeroizing;
 
@@ -52,18 +51,6 @@ const REFUSALS: [&str; 5] = [
     "Error from server (Invalid)",
     "Error from server (BadRequest)",
 ];
-
-#[derive(Deserialize)]
-struct Pending {
-    uid: String,
-    name: String,
-    version: String,
-    signer: String,
-    user: String,
-    groups: Vec<String>,
-    usages: Vec<String>,
-    request: String,
-}
 
 impl Kubectl<'_> {
     /// Lists pending requests of kubelets, and looks at the Nodes that matter for them.
@@ -144,7 +131,7 @@ struct Sieve<'a> {
     places: BTreeMap<String, usize>,
     /// Pending requests and the length of their lines, by requester, in the order in which they
     /// came.
-    groups: Vec<Vec<(Pending, usize)>>,
+    groups: Vec<Vec<(CertificateRequest, usize)>>,
 }
 
 impl<'a> Sieve<'a> {
@@ -153,7 +140,7 @@ impl<'a> Sieve<'a> {
     }
 
     fn line(&mut self, line: &str) {
-        let Ok(pending) = serde_json::from_str::<Pending>(line) else { return };
+        let Ok(pending) = serde_json::from_str::<CertificateRequest>(line) else { return };
         if !REQUESTERS.iter().any(|requester| pending.user.starts_with(requester)) {
             return;
         }
@@ -169,7 +156,8 @@ impl<'a> Sieve<'a> {
     }
 
     fn seen(mut self) -> RequestsSeen {
-        let is_kubelets = |group: &[(Pending, usize)]| group.iter().any(|(it, _)| it.user.starts_with(KUBELET));
+        let is_kubelets =
+            |group: &[(CertificateRequest, usize)]| group.iter().any(|(it, _)| it.user.starts_with(KUBELET));
         self.groups.sort_by_key(|group| is_kubelets(group));
         let mut bytes = 0;
         for group in self.groups {
@@ -179,16 +167,9 @@ impl<'a> Sieve<'a> {
                 continue;
             }
             bytes += size;
-            self.seen.requests.extend(group.into_iter().map(|(pending, _)| pending.told()));
+            self.seen.requests.extend(group.into_iter().map(|(pending, _)| pending));
         }
         self.seen
-    }
-}
-
-impl Pending {
-    fn told(self) -> CertificateRequest {
-        let Self { uid, name, version, signer, user, groups, usages, request } = self;
-        CertificateRequest { uid, name, version, signer, user, groups, usages, request }
     }
 }
 

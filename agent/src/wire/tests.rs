@@ -8,7 +8,7 @@ fn mk_key(step: &str) -> Key {
     Key { attempt: 3, step: step.to_owned() }
 }
 
-fn seal(key: &SealingPrivateKey, payload: &join::StepPayload, of: &Key) -> SealedPayload {
+fn seal(key: &SealingPrivateKey, payload: &join::StepPayload, of: &Key) -> SealedToNode {
     let context = join::SealContext {
         fleet: "f".to_owned(),
         node_id: "n".to_owned(),
@@ -16,7 +16,7 @@ fn seal(key: &SealingPrivateKey, payload: &join::StepPayload, of: &Key) -> Seale
         step: of.step.clone(),
     };
     let sealed = seal_to(&key.public(), &context.encode_to_vec(), &payload.encode_to_vec()).unwrap();
-    SealedPayload { enc: sealed.enc, ciphertext: sealed.ciphertext }
+    SealedToNode { enc: sealed.enc, ciphertext: sealed.ciphertext }
 }
 
 fn mk_file(path: &str, mode: u32) -> join::File {

@@ -24,11 +24,6 @@ impl Fingerprint {
         Self(Sha256::digest(certificate.as_ref()).into())
     }
 
-    /// The fingerprint with these digest bytes, for instance as read back from storage.
-    pub const fn from_bytes(bytes: [u8; 32]) -> Self {
-        Self(bytes)
-    }
-
     /// The digest.
     pub const fn as_bytes(&self) -> &[u8; 32] {
         &self.0

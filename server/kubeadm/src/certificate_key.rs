@@ -3,7 +3,7 @@
 use std::fmt;
 
 use muster_secrets::seal::SecretText;
-use zeroize::{Zeroize, ZeroizeOnDrop, Zeroizing};
+use zeroize::{Zeroize, ZeroizeOnDrop};
 
 use super::token::EntropyError;
 
@@ -51,11 +51,6 @@ impl CertificateKey {
         let mut key = Self([0; LENGTH]);
         aws_lc_rs::rand::fill(&mut key.0).map_err(|_| EntropyError)?;
         Ok(key)
-    }
-
-    /// Takes a key's bytes over, as stored.
-    pub fn from_bytes(bytes: &Zeroizing<[u8; LENGTH]>) -> Self {
-        Self(**bytes)
     }
 
     /// The key's bytes, for sealing or encrypting.
@@ -108,7 +103,7 @@ mod tests {
     proptest! {
         #[test]
         fn every_key_survives_text_and_back(bytes: [u8; LENGTH]) {
-            let key = CertificateKey::from_bytes(&Zeroizing::new(bytes));
+            let key = CertificateKey(bytes);
             prop_assert_eq!(&CertificateKey::parse(key.expose().expose()).unwrap(), &key);
             prop_assert_eq!(&CertificateKey::parse(&key.expose().expose().to_uppercase()).unwrap(), &key);
         }

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+pub use muster_cluster::Role;
+
 /// What every such group begins with.
 const PREFIX: &str = "system:bootstrappers:";
 /// Characters allowed after the prefix.
@@ -14,15 +16,6 @@ pub const KUBEADM_DEFAULT: &str = "system:bootstrappers:kubeadm:default-node-tok
 /// A group name that the API server accepts: `\Asystem:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]\z`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct BootstrapGroup(String);
-
-/// What a node joins as; it decides what its bootstrap group may read.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Role {
-    /// A node that runs an API server and, unless etcd is external, an etcd member.
-    ControlPlane,
-    /// Any other node.
-    Worker,
-}
 
 /// Why a text is no bootstrap group.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -54,7 +47,7 @@ impl BootstrapGroup {
     /// The group of Muster's own tokens, `system:bootstrappers:muster:<cluster>:<role>`. It may do
     /// exactly what `rbac` binds it to.
     pub fn of_muster(cluster: &str, role: Role) -> Result<Self, GroupError> {
-        Self::parse(&format!("{PREFIX}muster:{cluster}:{}", role.name()))
+        Self::parse(&format!("{PREFIX}muster:{cluster}:{role}"))
     }
 
     /// The group of kubeadm's own tokens.
@@ -71,16 +64,6 @@ impl BootstrapGroup {
 impl fmt::Display for BootstrapGroup {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
-    }
-}
-
-impl Role {
-    /// The role as it appears in names: `control-plane` or `worker`.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::ControlPlane => "control-plane",
-            Self::Worker => "worker",
-        }
     }
 }
 

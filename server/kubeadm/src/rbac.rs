@@ -8,6 +8,7 @@
 //!
 //! The Roles bound here are made by `kubeadm init`.
 
+pub use muster_cluster::CsrApproval;
 use serde_json::{Value, json};
 
 use super::certs_secret;
@@ -18,16 +19,6 @@ const API_GROUP: &str = "rbac.authorization.k8s.io";
 
 /// The ClusterRole by which the cluster itself approves client certificates of joining nodes.
 const AUTO_APPROVAL: &str = "system:certificates.k8s.io:certificatesigningrequests:nodeclient";
-
-/// Who approves the certificate requests of joining nodes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CsrApproval {
-    /// The cluster, at once, for any node name that a token's holder asks for. Needed where Muster
-    /// has no connection to the cluster and no custodian approves.
-    Automatic,
-    /// Muster or a person, one by one.
-    Explicit,
-}
 
 /// The bindings of one role's group in one cluster, to be applied after `kubeadm init`.
 pub fn bindings(cluster: &str, role: Role, approval: CsrApproval) -> Result<Vec<Value>, GroupError> {
@@ -41,7 +32,7 @@ pub fn bindings(cluster: &str, role: Role, approval: CsrApproval) -> Result<Vec<
     if role == Role::ControlPlane {
         bindings.push(system_binding(role, &group, "kubeadm-certs", CERTIFICATES_ROLE));
     }
-    if approval == CsrApproval::Automatic {
+    if approval == CsrApproval::Auto {
         bindings.push(cluster_binding(role, &group, AUTO_APPROVAL_NAME, AUTO_APPROVAL));
     }
     Ok(bindings)
@@ -105,7 +96,7 @@ fn certificates_role() -> Value {
 const CERTIFICATES_ROLE: &str = "kubeadm:kubeadm-certs";
 
 fn object_name(role: Role, purpose: &str) -> String {
-    format!("muster:{}:{purpose}", role.name())
+    format!("muster:{role}:{purpose}")
 }
 
 fn cluster_binding(role: Role, group: &BootstrapGroup, purpose: &str, cluster_role: &str) -> Value {
@@ -157,7 +148,7 @@ mod tests {
     #[test]
     fn every_role_that_is_bound_exists_in_a_cluster_that_kubeadm_made() {
         let objects = kubeadms_objects();
-        for binding in all(Role::ControlPlane, CsrApproval::Automatic) {
+        for binding in all(Role::ControlPlane, CsrApproval::Auto) {
             let role = &binding["roleRef"];
             let found = objects.iter().any(|object| {
                 object["kind"] == role["kind"]
@@ -178,14 +169,14 @@ mod tests {
             })
             .map(essence)
             .collect();
-        let ours: BTreeSet<String> = all(Role::ControlPlane, CsrApproval::Automatic).iter().map(essence).collect();
+        let ours: BTreeSet<String> = all(Role::ControlPlane, CsrApproval::Auto).iter().map(essence).collect();
         assert_eq!(ours, theirs);
     }
 
     #[test]
     fn a_worker_is_bound_to_four_roles_and_can_neither_read_kubeadm_certs_nor_be_auto_approved() {
         let roles: Vec<Value> =
-            all(Role::Worker, CsrApproval::Explicit).iter().map(|binding| binding["roleRef"]["name"].clone()).collect();
+            all(Role::Worker, CsrApproval::Muster).iter().map(|binding| binding["roleRef"]["name"].clone()).collect();
         assert_eq!(
             roles,
             ["system:node-bootstrapper", "kubeadm:get-nodes", "kubeadm:nodes-kubeadm-config", "kubeadm:kubelet-config"]
@@ -210,7 +201,7 @@ mod tests {
     fn names_are_musters_own_and_differ_between_roles() {
         let mut names = BTreeSet::new();
         for role in [Role::ControlPlane, Role::Worker] {
-            for binding in all(role, CsrApproval::Automatic) {
+            for binding in all(role, CsrApproval::Auto) {
                 let name = binding["metadata"]["name"].as_str().unwrap().to_owned();
                 assert!(name.starts_with("muster:"), "{name}");
                 assert!(names.insert(name));
@@ -221,6 +212,6 @@ mod tests {
 
     #[test]
     fn a_cluster_name_that_makes_no_group_is_refused() {
-        assert!(bindings("Prod", Role::Worker, CsrApproval::Explicit).is_err());
+        assert!(bindings("Prod", Role::Worker, CsrApproval::Muster).is_err());
     }
 }

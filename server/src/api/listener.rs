@@ -15,13 +15,14 @@ use std::{
     net::SocketAddr,
     pin::pin,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::{Duration, Instant},
 };
 
 use muster_trust::{Peer, Role};
+use parking_lot::Mutex;
 use rustls::{AlertDescription, ServerConfig, server::Acceptor as FirstMessage};
 use tokio::{
     io::{AsyncReadExt as _, join},
@@ -224,7 +225,7 @@ struct Seldom(Mutex<Option<Instant>>);
 impl Seldom {
     /// Returns whether to log now, and if so records that.
     fn is_due(&self, now: Instant) -> bool {
-        let mut said = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut said = self.0.lock();
         let is_due = said.is_none_or(|said| now.duration_since(said) >= SAY_EVERY);
         if is_due {
             *said = Some(now);

@@ -5,12 +5,13 @@
 //! unlimited.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::Request;
 use http::{HeaderMap, Uri};
 use muster_trust::Pin;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 use tonic::{Code, Status};
 
@@ -45,7 +46,7 @@ impl RefusedCalls {
         let Some(status) = Status::from_header_map(answer).filter(is_denial) else { return };
         let Some(Connection { remote, peer: Some(peer), .. }) = connection else { return };
         let (key, call) = (peer.spki_fingerprint, call_at(uri.path()).unwrap_or("unknown"));
-        let line = self.0.lock().unwrap_or_else(PoisonError::into_inner).count(key, call, Instant::now());
+        let line = self.0.lock().count(key, call, Instant::now());
         match line {
             Some(Line::Named(times)) => {
                 let reason: String = status.message().chars().take(REASON_MAX).collect();

@@ -1,15 +1,12 @@
 //! This server's certificate. It is stored with the server's identity, and a voter renews its own.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, anyhow};
 use muster_secrets::pki::{FleetAnchors, FleetPki, LeafTerms, SERVER_LIFETIME_MS};
 use muster_state::{Bytes, Change, Digest, record::Fleet};
 use muster_trust::{IdentityCell, Role};
+use parking_lot::Mutex;
 use rustls_pki_types::CertificateDer;
 use tokio::time::timeout;
 use tonic::transport::Uri;
@@ -22,7 +19,7 @@ use crate::{
         keys::IdentityKey,
         marker::{self, Marker},
     },
-    joining::conversation::{Applicant, ServerAddresses},
+    joining::conversation::Applicant,
     operations::Server,
 };
 
@@ -188,12 +185,8 @@ impl Own {
             key: &self.0.key,
             sealing: server.keyring.own().sealing.public(),
             token: None,
-            places: ServerAddresses {
-                address: self.0.config.server.peer_address(),
-                enrolment: self.0.config.server.enrolment_urls(),
-                nodes: self.0.config.server.node_urls(),
-                operators: self.0.config.server.operator_urls(),
-            },
+            address: self.0.config.server.peer_address(),
+            urls: self.0.config.server.urls(),
         };
         let known = self.membership()?.servers;
         let mut last = anyhow!("no other server is known");
@@ -224,13 +217,13 @@ impl Own {
     /// # Errors
     /// If it is none, which [`Own::of_member`] rules out.
     pub(super) fn membership(&self) -> anyhow::Result<Membership> {
-        let identity = self.0.identity.lock().unwrap_or_else(PoisonError::into_inner);
+        let identity = self.0.identity.lock();
         identity.membership().cloned().context("this server is no member of a fleet")
     }
 
     /// Applies `change` to the stored membership, and writes it if it differs.
     fn change(&self, change: impl FnOnce(&mut Membership)) -> anyhow::Result<()> {
-        let mut identity = self.0.identity.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut identity = self.0.identity.lock();
         let before = identity.membership().context("this server is no member of a fleet")?;
         let mut after = before.clone();
         change(&mut after);

@@ -1,11 +1,6 @@
 //! The first operator's credentials, for the host the server runs on.
 
-use std::{
-    collections::BTreeSet,
-    fs,
-    path::Path,
-    sync::{Mutex, PoisonError},
-};
+use std::{collections::BTreeSet, fs, path::Path};
 
 use anyhow::Context as _;
 use muster_cli::context::{Context, FirstContext as Outcome, write_first_context};
@@ -17,6 +12,7 @@ use muster_state::{
     record::{OF_HOSTS, OperatorRole, operator_of_host},
 };
 use muster_trust::{Peer, Pin};
+use parking_lot::Mutex;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 
 use crate::{identity::keys::IdentityKey, operations::Server};
@@ -79,7 +75,7 @@ impl<'a> FirstContext<'a> {
     /// Registers the written operator with the fleet, unless its key is already known. A revoked
     /// operator stays revoked.
     pub(super) async fn add_operator(&self) {
-        let written = self.written.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let written = self.written.lock().clone();
         // Another operator's credentials are renewed, but not registered.
         let Some((name, key)) = written.filter(|(name, _)| *name == name_of(self.server)) else { return };
         let (ledger, id) = (&self.server.ledger, self.server.id);
@@ -106,7 +102,7 @@ impl<'a> FirstContext<'a> {
     }
 
     fn wrote(&self, name: String, key: Digest) {
-        *self.written.lock().unwrap_or_else(PoisonError::into_inner) = Some((name, key));
+        *self.written.lock() = Some((name, key));
     }
 
     /// Renews the certificate unless at least a third of its lifetime is left.

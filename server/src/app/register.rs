@@ -5,13 +5,12 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use muster_common::program;
-use muster_state::{Bytes, Refusal, command::RecordServer, record::ServerUrls, version};
+use muster_state::{Bytes, Refusal, command::RecordServer, version};
 
 use super::{certificate::Own, threads::StopReason};
 use crate::{
     config::Config,
     ledger::{Ledger, ProposeError},
-    operations::urls::Urls,
 };
 
 /// Pause between attempts. Retrying faster is useless while there is no leader.
@@ -19,17 +18,12 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 /// What this start says of itself.
 pub(super) fn start(config: &Config, own: &Own, server: u64, sealing_key: Bytes, generation: u64) -> RecordServer {
-    let Urls { enrolment, nodes, operators } = Urls {
-        enrolment: config.server.enrolment_urls(),
-        nodes: config.server.node_urls(),
-        operators: config.server.operator_urls(),
-    };
     RecordServer {
         server,
         key: own.fingerprint(),
         sealing_key,
         address: config.server.peer_address(),
-        urls: ServerUrls { enrolment, nodes, operators },
+        urls: config.server.urls(),
         version: program::version(),
         knows: version::newest(),
         generation,

@@ -16,18 +16,8 @@ pub(super) fn check_host(host: &str) -> Result<(), &'static str> {
         let nowhere = "must be an address by which others reach this host, which this one is not";
         return if address.is_unspecified() { Err(nowhere) } else { Ok(()) };
     }
-    let labels_are_fine = host.len() <= 253
-        && host.split('.').all(|label| {
-            (1..=63).contains(&label.len())
-                && label.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-')
-                && !label.starts_with('-')
-                && !label.ends_with('-')
-        });
-    if labels_are_fine {
-        Ok(())
-    } else {
-        Err("must be an IP address or a lower-case DNS name, without scheme and port")
-    }
+    muster_cluster::names::check_subdomain(host)
+        .map_err(|_| "must be an IP address or a lower-case DNS name, without scheme and port")
 }
 
 /// `HOST:PORT`, IPv6 in brackets.

@@ -3,14 +3,10 @@
 use std::num::NonZeroU64;
 use std::path::PathBuf;
 
-use super::{Boot, Config, Https, LogFormat, Ports, SealKind, Server};
+use super::{Boot, Config, Https, Ports, SealKind, Server};
 
 pub(super) fn print(config: &Config) -> String {
     let Config { server: _, discovery: _, dashboard: _, boot: _, seal: _, log, file: _ } = config;
-    let format = match log.format {
-        LogFormat::Text => "text",
-        LogFormat::Json => "json",
-    };
     format!(
         r#"# Settings of a Muster server. Every key may be left out; what is printed here is in force.
 
@@ -32,7 +28,7 @@ traces = {traces}
         dashboard = dashboard(config),
         boot = boot(&config.boot),
         seal = seal(config),
-        format = quoted(format),
+        format = quoted(&log.format.to_string()),
         level = quoted(&log.level),
         traces = quoted(&log.traces),
     )

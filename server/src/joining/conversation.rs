@@ -9,7 +9,7 @@ use muster_proto::enrolment::v1::{
     enrol_request::Message as Said, enrolment_service_client::EnrolmentServiceClient,
     join_server_response::Message as Heard,
 };
-use muster_state::{Bytes, Digest, version};
+use muster_state::{Bytes, Digest, record::ServerUrls, version};
 use muster_trust::{
     Anchor, IdentityCell, Pin, Role, ServerVerifier, VerifyError, client_config_with, sealing::SealingPublicKey,
     statement::Purpose,
@@ -50,21 +50,10 @@ pub struct Applicant<'a> {
     pub sealing: SealingPublicKey,
     /// A token for servers; nothing if the server asked before.
     pub token: Option<Zeroizing<String>>,
-    /// Where this server will be reached.
-    pub places: ServerAddresses,
-}
-
-/// Where a server is reached.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ServerAddresses {
-    /// `host:port` of its peer listener.
+    /// `HOST:PORT` of its peer listener.
     pub address: String,
-    /// https URLs of its enrolment listener.
-    pub enrolment: Vec<String>,
-    /// Of its node listener.
-    pub nodes: Vec<String>,
-    /// Of its operator listener.
-    pub operators: Vec<String>,
+    /// Where machines and operators reach it.
+    pub urls: ServerUrls,
 }
 
 /// What a fleet says while an operator decides.
@@ -170,13 +159,13 @@ impl Applicant<'_> {
 
     fn proof(&self, challenge: Challenge) -> Result<Proof, JoinError> {
         let own = |err: &dyn std::fmt::Display| JoinError::Own(anyhow::anyhow!("{err}"));
-        let ServerAddresses { address, enrolment, nodes, operators } = self.places.clone();
+        let ServerUrls { enrolment, nodes, operators } = self.urls.clone();
         let statement = ServerStatement {
             nonce: challenge.nonce,
             fleet: challenge.fleet,
             csr_der: self.key.request_der().map_err(|err| own(&err))?,
             sealing_public_key: self.sealing.as_bytes().to_vec(),
-            peer_address: address,
+            peer_address: self.address.clone(),
             enrolment_urls: enrolment,
             node_urls: nodes,
             operator_urls: operators,

@@ -26,9 +26,10 @@ fn whoever_approves_is_told_the_number_and_the_key_and_a_wrong_key_is_an_alarm()
 #[test]
 fn a_server_whose_ports_change_with_each_start_can_not_join() {
     let mut config = Config::default();
-    assert_eq!(places(&config).unwrap().address.rsplit_once(':').unwrap().1, "9446");
+    check_ports(&config).unwrap();
+    assert_eq!(config.server.peer_address().rsplit_once(':').unwrap().1, "9446");
     config.server.ports.peers = 0;
-    assert!(places(&config).is_err());
+    assert!(check_ports(&config).is_err());
 }
 
 #[tokio::test]

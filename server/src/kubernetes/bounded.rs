@@ -8,7 +8,7 @@ use std::{
 
 use http::{Request, Response};
 use http_body::{Body, Frame, SizeHint};
-use tower::{BoxError, Service};
+use tower::BoxError;
 
 const MIB: usize = 1024 * 1024;
 /// Bytes of one answer. The longest that a healthy cluster gives is a page of a list: 250 Nodes
@@ -26,33 +26,19 @@ pub(super) struct TooLong {
     bytes_max: usize,
 }
 
-/// A service wrapper that limits the size of responses.
-#[derive(Clone)]
-pub(super) struct BoundedAnswers<S>(pub(super) S);
-
-impl<S, Q, A> Service<Request<Q>> for BoundedAnswers<S>
+/// Sends a request, and bounds the body of its answer.
+pub(super) async fn bounded<Q, A, E, F>(
+    request: Request<Q>,
+    send: impl FnOnce(Request<Q>) -> F,
+) -> Result<Response<Bounded<A>>, E>
 where
-    S: Service<Request<Q>, Response = Response<A>>,
-    S::Future: Send + 'static,
+    F: Future<Output = Result<Response<A>, E>>,
 {
-    type Response = Response<Bounded<A>>;
-    type Error = S::Error;
-    type Future = Pin<Box<dyn Future<Output = Result<Self::Response, S::Error>> + Send>>;
-
-    fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
-        self.0.poll_ready(cx)
-    }
-
-    fn call(&mut self, request: Request<Q>) -> Self::Future {
-        let watches = request.uri().query().is_some_and(|query| query.split('&').any(|pair| pair == "watch=true"));
-        let answer = self.0.call(request);
-        Box::pin(async move {
-            let answer = answer.await?;
-            // A refused watch is an ordinary response, so the ordinary limit applies.
-            let is_watch = watches && answer.status().is_success();
-            Ok(answer.map(|body| Bounded::new(body, is_watch)))
-        })
-    }
+    let watches = request.uri().query().is_some_and(|query| query.split('&').any(|pair| pair == "watch=true"));
+    let answer = send(request).await?;
+    // A refused watch is an ordinary response, so the ordinary limit applies.
+    let is_watch = watches && answer.status().is_success();
+    Ok(answer.map(|body| Bounded::new(body, is_watch)))
 }
 
 /// A body that fails once it exceeds the limit. For a watch, the limit applies to each line.

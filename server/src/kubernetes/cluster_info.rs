@@ -64,11 +64,8 @@ fn is_to_be_closed(state: &State, id: &ClusterId) -> bool {
 }
 
 async fn until_asked(server: &Server, id: &ClusterId) -> Result<(), Trouble> {
-    let mut watch = server.ledger.watch(of_cluster(id));
-    while !server.ledger.read(|state| is_to_be_closed(state, id)) {
-        watch.changed().await.map_err(|_| Trouble::Undecided("the server stops".into()))?;
-    }
-    Ok(())
+    let asked = server.ledger.until(of_cluster(id), |state| is_to_be_closed(state, id).then_some(()));
+    asked.await.map_err(|_| Trouble::Undecided("the server stops".into()))
 }
 
 async fn is_public(everybody: &Client) -> Result<bool, Trouble> {

@@ -9,7 +9,7 @@ use muster_kubeadm::{config::api_port, endpoint::Endpoint};
 use muster_state::{
     ClusterId, State,
     command::RecordLink,
-    record::{Cluster, LinkCondition, Node, Role},
+    record::{Cluster, LinkCondition, Node},
 };
 
 use super::{
@@ -104,17 +104,14 @@ async fn session(server: &Server, id: &ClusterId, relabel: &mut Option<Relabel>)
 
 /// Waits until the cluster's credentials or endpoint change.
 async fn replaced(server: &Server, id: &ClusterId, cluster: &Cluster) {
-    let mut watch = server.ledger.watch(of_cluster(id));
     let revision = |cluster: &Cluster| cluster.credentials.as_ref().map(|given| given.secret.revision);
     let is_as_it_was = |now: &Cluster| {
         revision(now) == revision(cluster) && now.spec.kubernetes.endpoint == cluster.spec.kubernetes.endpoint
     };
-    let is_same = |state: &State| state.clusters.get(id).is_some_and(is_as_it_was);
-    while server.ledger.read(is_same) {
-        if watch.changed().await.is_err() {
-            // The server is stopping, which will drop this future.
-            std::future::pending::<()>().await;
-        }
+    let is_other = |state: &State| (!state.clusters.get(id).is_some_and(is_as_it_was)).then_some(());
+    if server.ledger.until(of_cluster(id), is_other).await.is_err() {
+        // The server is stopping, which will drop this future.
+        std::future::pending::<()>().await;
     }
 }
 
@@ -174,5 +171,5 @@ pub(super) fn own_addresses(cluster: &Cluster, node: &Node) -> Vec<String> {
 
 /// Whether the node has joined as a control plane and is not locked.
 pub(super) fn is_joined_plane(node: &Node) -> bool {
-    node.locked.is_none() && node.has_joined() && node.placement().is_some_and(|place| place.role == Role::ControlPlane)
+    node.locked.is_none() && node.has_joined() && node.is_control_plane()
 }

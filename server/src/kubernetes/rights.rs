@@ -5,7 +5,7 @@
 use http::Method;
 use kube::Client;
 use muster_kubeadm::rbac;
-use muster_state::record::{Cluster, CsrApproval, LinkCondition};
+use muster_state::record::{Cluster, LinkCondition};
 use serde_json::Value;
 use zeroize::Zeroizing;
 
@@ -22,11 +22,7 @@ const OWNER: &str = "fieldManager=muster&force=true";
 /// # Errors
 /// If the cluster's name makes no group.
 fn wanted(cluster: &Cluster) -> Result<Vec<Value>, Trouble> {
-    let approval = match cluster.spec.csr_approval() {
-        CsrApproval::Muster | CsrApproval::Strict => rbac::CsrApproval::Explicit,
-        CsrApproval::Auto => rbac::CsrApproval::Automatic,
-    };
-    rbac::rights(&cluster.spec.name, cluster.workers_only.is_empty(), approval)
+    rbac::rights(&cluster.spec.name, cluster.workers_only.is_empty(), cluster.spec.csr_approval())
         .map_err(|err| Trouble::down(LinkCondition::Failing, err.to_string()))
 }
 

@@ -2,7 +2,6 @@
 //! answers is taken.
 
 use std::{
-    future::Future,
     io,
     pin::Pin,
     sync::{
@@ -44,11 +43,11 @@ use tokio::{
     net::TcpStream,
 };
 use tokio_rustls::{TlsConnector, client::TlsStream};
-use tower::{Layer as _, Service, util::MapRequestLayer};
+use tower::{Layer as _, service_fn};
 use zeroize::{Zeroize as _, Zeroizing};
 
 use super::{
-    bounded::BoundedAnswers,
+    bounded::bounded,
     trouble::{ConnectError, Trouble},
 };
 use crate::operations::link_identity::LinkCredential;
@@ -91,17 +90,18 @@ pub(super) fn client(targets: Vec<Target>, authority: &str, shown: Option<LinkCr
     });
     let tls = tls(authority, identity, b"http/1.1").ok_or_else(|| unusable("the authority or the certificate"))?;
     let connector = Connector { tls: TlsConnector::from(Arc::new(tls)), targets: targets.into(), good: Arc::default() };
-    let service: Hyper<Connector, Body> = Hyper::builder(TokioExecutor::new())
+    let connector = service_fn(move |_: Uri| Box::pin(connector.clone().connect()));
+    let hyper: Hyper<_, Body> = Hyper::builder(TokioExecutor::new())
         .pool_idle_timeout(IDLE)
         .pool_timer(hyper_util::rt::TokioTimer::new())
         .build(connector);
-    let service = MapRequestLayer::new(move |mut request: http::Request<Body>| {
+    let service = service_fn(move |mut request: http::Request<Body>| {
         if let Some(bearer) = &bearer {
             request.headers_mut().insert(AUTHORIZATION, bearer.clone());
         }
-        request
-    })
-    .layer(BoundedAnswers(service));
+        let hyper = hyper.clone();
+        bounded(request, move |request| hyper.request(request))
+    });
     Ok(Client::new(BaseUriLayer::new(base).layer(service), "kube-system"))
 }
 
@@ -147,24 +147,9 @@ struct Connector {
     good: Arc<AtomicUsize>,
 }
 
-impl Service<Uri> for Connector {
-    type Response = TokioIo<Socket>;
-    type Error = ConnectError;
-    type Future = Pin<Box<dyn Future<Output = Result<Self::Response, ConnectError>> + Send>>;
-
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), ConnectError>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn call(&mut self, _: Uri) -> Self::Future {
-        let connector = self.clone();
-        Box::pin(async move { connector.connect().await })
-    }
-}
-
 impl Connector {
     /// The target that answered last, then the others in their order.
-    async fn connect(&self) -> Result<TokioIo<Socket>, ConnectError> {
+    async fn connect(self) -> Result<TokioIo<Socket>, ConnectError> {
         let good = self.good.load(Ordering::Relaxed);
         let others = (0..self.targets.len()).filter(|at| *at != good);
         let mut failures = Vec::new();

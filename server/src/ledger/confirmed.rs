@@ -2,9 +2,11 @@
 //! server's leader.
 
 use std::{
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::{Duration, Instant},
 };
+
+use parking_lot::Mutex;
 
 use super::{Ledger, READ_WITHIN, ReadError};
 
@@ -18,7 +20,7 @@ pub(super) struct Confirmed(Arc<Mutex<Option<Instant>>>);
 impl Ledger {
     /// A majority answered the leader at that moment, and this server heard of it.
     pub fn note_majority(&self, moment: Instant) {
-        let mut last = self.confirmed.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.confirmed.0.lock();
         *last = last.max(Some(moment));
     }
 
@@ -26,7 +28,7 @@ impl Ledger {
     /// `None`. [`Duration::MAX`] if none was heard since this server started.
     #[must_use]
     pub fn unconfirmed_for(&self) -> Option<Duration> {
-        let last = *self.confirmed.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let last = *self.confirmed.0.lock();
         Some(last.map_or(Duration::MAX, |last| last.elapsed())).filter(|age| *age > READ_WITHIN)
     }
 

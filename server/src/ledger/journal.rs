@@ -5,13 +5,10 @@
 //! Nothing is copied or rendered here, and nobody is woken: an entry's list of changes is only kept
 //! a while longer.
 
-use std::{
-    collections::VecDeque,
-    fmt,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::VecDeque, fmt, sync::Arc};
 
 use muster_state::Change;
+use parking_lot::Mutex;
 
 /// Changes that are kept, about 3 MiB: enough for ten thousand agents that all attach anew.
 const CHANGES_MAX: usize = 50_000;
@@ -63,7 +60,7 @@ impl Default for Entries {
 impl Journal {
     /// Adds the next entry, and drops the oldest of too many.
     pub(super) fn add(&self, revision: Revision, changes: Arc<[Change]>) {
-        let mut kept = self.lock();
+        let mut kept = self.0.lock();
         kept.changes += changes.len();
         kept.entries.push_back((revision, changes));
         while kept.changes > CHANGES_MAX
@@ -75,23 +72,19 @@ impl Journal {
 
     /// Entries were missed: no earlier revision counts any more.
     pub(super) fn forget(&self) {
-        *self.lock() = Entries::default();
+        *self.0.lock() = Entries::default();
     }
 
     /// The latest revision, and what each entry after `revision` has changed; `None` in place of
     /// those if that revision is not known here.
     pub fn since(&self, revision: Option<Revision>) -> (Revision, Option<Vec<Arc<[Change]>>>) {
-        let Entries { base, entries, .. } = &*self.lock();
+        let Entries { base, entries, .. } = &*self.0.lock();
         let changes = revision.and_then(|revision| {
             let next = entries.partition_point(|(at, _)| at.index <= revision.index);
             let found = entries.range(..next).next_back().map_or(base, |(at, _)| at);
             (*found == revision).then(|| entries.range(next..).map(|(_, changes)| changes.clone()).collect())
         });
         (entries.back().map_or(*base, |(at, _)| *at), changes)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Entries> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -2,13 +2,11 @@
 //! streams must not wake because one node made progress, so one task receives all changes and
 //! dispatches them.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use muster_consensus::{Changes, Update};
 use muster_state::{Change, NodeId, State};
+use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
 use super::{Journal, Revision, Stopped};
@@ -48,18 +46,18 @@ impl NodeWatches {
                 // Changes were missed: anything may have happened.
                 Update::Resync => {
                     self.journal.forget();
-                    self.lock().waiting.values().for_each(|woken| woken.notify_one());
+                    self.inner.lock().waiting.values().for_each(|woken| woken.notify_one());
                     self.fleet.send_replace(());
                 }
             }
         }
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         inner.stopped = true;
         inner.waiting.values().for_each(|woken| woken.notify_one());
     }
 
     fn tell(&self, changes: &[Change]) {
-        let inner = self.lock();
+        let inner = self.inner.lock();
         changes.iter().for_each(|change| inner.notify(change));
         drop(inner);
         if changes.contains(&Change::Fleet) {
@@ -70,7 +68,7 @@ impl NodeWatches {
     /// Watches a node from now on.
     pub(super) fn watch(&self, node: NodeId) -> NodeWatch {
         let woken = Arc::new(Notify::new());
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         inner.last += 1;
         let key = (node, inner.last);
         inner.waiting.insert(key.clone(), woken.clone());
@@ -81,10 +79,6 @@ impl NodeWatches {
     /// Watches the fleet's own records from now on.
     pub(super) fn watch_fleet(&self) -> watch::Receiver<()> {
         self.fleet.subscribe()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -118,16 +112,16 @@ impl NodeWatch {
     pub async fn changed(&mut self) -> Result<(), Stopped> {
         // A stopping server sets `stopped` before it wakes everybody. So check it first, in case
         // that wake-up is already over.
-        if !self.watches.lock().stopped {
+        if !self.watches.inner.lock().stopped {
             self.woken.notified().await;
         }
-        if self.watches.lock().stopped { Err(Stopped) } else { Ok(()) }
+        if self.watches.inner.lock().stopped { Err(Stopped) } else { Ok(()) }
     }
 }
 
 impl Drop for NodeWatch {
     fn drop(&mut self) {
-        self.watches.lock().waiting.remove(&self.key);
+        self.watches.inner.lock().waiting.remove(&self.key);
     }
 }
 
@@ -144,7 +138,7 @@ mod tests {
     }
 
     fn notify(all: &NodeWatches, node: &str) {
-        all.lock().notify(&Change::Node(node.into()));
+        all.inner.lock().notify(&Change::Node(node.into()));
     }
 
     #[tokio::test(start_paused = true)]
@@ -163,7 +157,7 @@ mod tests {
     async fn a_server_that_moves_wakes_everybody() {
         let all = NodeWatches::default();
         let mut watches = [all.watch("a".into()), all.watch("b".into())];
-        all.lock().notify(&Change::Server(2));
+        all.inner.lock().notify(&Change::Server(2));
         let [a, b] = &mut watches;
         assert!(is_woken(a).await && is_woken(b).await);
     }
@@ -191,6 +185,6 @@ mod tests {
     fn a_watch_that_is_gone_leaves_nothing_behind() {
         let all = NodeWatches::default();
         drop((all.watch("a".into()), all.watch("a".into())));
-        assert!(all.lock().waiting.is_empty());
+        assert!(all.inner.lock().waiting.is_empty());
     }
 }

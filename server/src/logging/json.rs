@@ -14,13 +14,7 @@ use tracing_subscriber::layer::{Context, Layer};
 use tracing_subscriber::registry::LookupSpan;
 
 pub(super) struct JsonLines<W> {
-    writer: W,
-}
-
-impl<W> JsonLines<W> {
-    pub(super) fn new(writer: W) -> Self {
-        Self { writer }
-    }
+    pub(super) writer: W,
 }
 
 impl<S, W> Layer<S> for JsonLines<W>
@@ -61,7 +55,7 @@ where
 
 fn whole(event: &Event<'_>, mut fields: Fields) -> Map<String, Value> {
     let mut line = Map::new();
-    line.insert("timestamp".to_owned(), super::now().to_string().into());
+    line.insert("timestamp".to_owned(), super::now().into());
     line.insert("level".to_owned(), event.metadata().level().as_str().into());
     line.insert("target".to_owned(), event.metadata().target().into());
     line.insert("message".to_owned(), fields.0.remove("message").unwrap_or_else(|| "".into()));

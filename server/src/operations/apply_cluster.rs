@@ -16,7 +16,8 @@ use super::{
 use crate::ledger::ProposeError;
 
 /// What applying did, or would do.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
+#[strum(serialize_all = "lowercase")]
 pub enum Outcome {
     /// There was no such cluster.
     Created,

@@ -25,20 +25,14 @@ pub async fn run(server: &Server, cluster: &ClusterId, task: Task) -> Result<(),
     });
     let custodian =
         custodian.ok_or("no joined control plane's agent is attached, and nobody else can ask the cluster")?;
-    let mut watch = server.ledger.watch(|_| true);
     let task = OpenTask { cluster: cluster.clone(), task, custodian: custodian.clone() };
     let id = JobId::numbered(server.ledger.propose(task).await.map_err(|err| err.to_string())?);
-    let answered = timeout(ANSWER_WITHIN, async {
-        loop {
-            let job = server.ledger.read(|state| state.nodes.get(&custodian)?.job(&id).cloned());
-            match job.map(|job| (job.state, job.evidence.message)) {
-                Some((JobState::Done, _)) => return Ok(()),
-                Some((JobState::Failed | JobState::Cancelled, problem)) => return Err(problem),
-                Some((JobState::Waiting | JobState::Running, _)) => {}
-                None => return Err("its custodian was taken away meanwhile; try again".to_owned()),
-            }
-            watch.changed().await.map_err(|stopped| stopped.to_string())?;
-        }
-    });
-    answered.await.unwrap_or_else(|_| Err("its custodian has not answered in time".to_owned()))
+    let ended = |state: &muster_state::State| match state.nodes.get(&custodian).and_then(|node| node.job(&id)) {
+        Some(job) if job.is_open() => None,
+        Some(job) if job.state == JobState::Done => Some(Ok(())),
+        Some(job) => Some(Err(job.evidence.message.clone())),
+        None => Some(Err("its custodian was taken away meanwhile; try again".to_owned())),
+    };
+    let answer = timeout(ANSWER_WITHIN, server.ledger.until(|_| true, ended)).await;
+    answer.map_err(|_| "its custodian has not answered in time")?.map_err(|stopped| stopped.to_string())?
 }

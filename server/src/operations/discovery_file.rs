@@ -4,7 +4,6 @@
 use std::{
     collections::BTreeMap,
     net::{IpAddr, Ipv4Addr},
-    sync::{Mutex, PoisonError},
     time::Duration,
 };
 
@@ -17,6 +16,7 @@ use muster_state::{
     limits::network,
     record::{BootstrapToken as Record, Role},
 };
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::{NotAVoter, Server, payload::open_token};
@@ -134,12 +134,12 @@ impl DiscoveryFiles {
             Err(ProposeError::Refused(_)) => return Err(NoFile::Unknown),
             Err(err) => return Err(NoFile::Record(err)),
         }
-        self.recorded.lock().unwrap_or_else(PoisonError::into_inner).insert(key, Instant::now());
+        self.recorded.lock().insert(key, Instant::now());
         Ok(())
     }
 
     fn is_recorded(&self, key: &(TokenId, IpAddr)) -> Result<bool, NoFile> {
-        let mut recorded = self.recorded.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut recorded = self.recorded.lock();
         if recorded.get(key).is_some_and(|since| since.elapsed() < RECORDED_FOR) {
             return Ok(true);
         }

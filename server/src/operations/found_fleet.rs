@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 
 use muster_secrets::pki::FleetPki;
-use muster_secrets::seal::{DataKey, SealKey, Sealer, StoredDataKey, WrapContext};
+use muster_secrets::seal::{DataKey, SealKey, Sealer, SecretBytes, StoredDataKey, WrapContext};
+use muster_state::record::SealedSecret;
 use muster_state::{Bytes, FleetId, command::FoundFleet, version};
 use muster_trust::Role;
 
@@ -25,16 +26,27 @@ pub fn make(seal_key: &SealKey, server_id: u64, now_ms: u64) -> anyhow::Result<F
     let wrapped = data_key.wrap(seal_key, &WrapContext { fleet: id.as_str(), server: &server })?;
     let sealer = Sealer::new(id.as_str(), vec![data_key])?;
     let made = FleetPki::generate(id.as_str(), now_ms)?;
-    let mut keys =
-        BTreeMap::from([("root".to_owned(), Secret::FleetKey("root").seal(&sealer, 1, made.root_key.expose())?)]);
-    let mut intermediates = BTreeMap::new();
-    for role in Role::ALL {
-        let authority = made.pki.authority(role);
-        let sealed = Secret::FleetKey(role.as_str()).seal(&sealer, 1, authority.key().expose())?;
-        keys.insert(role.as_str().to_owned(), sealed);
-        intermediates.insert(role.as_str().to_owned(), Bytes(authority.certificate().to_vec()));
-    }
+    let (intermediates, keys) = stored(&made.pki, &made.root_key, &sealer, |_| 1)?;
     let root = Bytes(made.pki.root().to_vec());
     let wrapped = BTreeMap::from([(server_id, Bytes(StoredDataKey::Wrapped(wrapped).to_bytes()))]);
     Ok(FoundFleet { id, version: version::newest(), root, intermediates, keys, wrapped })
+}
+
+/// The intermediates' certificates, and the sealed keys of all authorities, by role. `revision`
+/// gives that of each key.
+pub(super) fn stored(
+    pki: &FleetPki,
+    root_key: &SecretBytes,
+    sealer: &Sealer,
+    revision: impl Fn(&str) -> u64,
+) -> anyhow::Result<(BTreeMap<String, Bytes>, BTreeMap<String, SealedSecret>)> {
+    let seal = |role: &str, key: &SecretBytes| Secret::FleetKey(role).seal(sealer, revision(role), key.expose());
+    let mut keys = BTreeMap::from([("root".to_owned(), seal("root", root_key)?)]);
+    let mut intermediates = BTreeMap::new();
+    for role in Role::ALL {
+        let authority = pki.authority(role);
+        keys.insert(role.to_string(), seal(role.as_str(), &authority.key())?);
+        intermediates.insert(role.to_string(), Bytes(authority.certificate().to_vec()));
+    }
+    Ok((intermediates, keys))
 }

@@ -36,14 +36,10 @@ pub(super) struct Recipient {
 /// The server as the state knows it.
 pub(super) fn recipient(server: &Server, id: u64) -> Result<Recipient, OperationError> {
     let known = server.ledger.read(|state| state.servers.get(&id).map(|record| record.sealing_key.clone()));
-    let Some(sealing_key) = known else { return Err(refused(Refusal::not_found("server", id))) };
+    let Some(sealing_key) = known else { return Err(OperationError::Propose(Refusal::not_found("server", id).into())) };
     let sealing_key = SealingPublicKey::from_bytes(&sealing_key.0)
         .map_err(|_| OperationError::NotNow(format!("server {id} has not told its sealing key yet")))?;
     Ok(Recipient { name: id.to_string(), sealing_key })
-}
-
-fn refused(refusal: Refusal) -> OperationError {
-    OperationError::Propose(refusal.into())
 }
 
 impl Recipient {

@@ -84,7 +84,8 @@ pub struct PrintedJoinCommand {
 }
 
 /// Who approves the certificate request of a machine that joins with a line.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
+#[strum(serialize_all = "lowercase")]
 pub enum Approval {
     /// Muster, the first one for the name that the line is for.
     Muster,
@@ -100,16 +101,6 @@ impl Approval {
             CsrApproval::Muster | CsrApproval::Strict if purpose.line_name().is_some() => Self::Muster,
             CsrApproval::Muster | CsrApproval::Strict => Self::Person,
             CsrApproval::Auto => Self::Cluster,
-        }
-    }
-
-    /// The word for it.
-    #[must_use]
-    pub fn word(self) -> &'static str {
-        match self {
-            Self::Muster => "muster",
-            Self::Person => "person",
-            Self::Cluster => "cluster",
         }
     }
 }

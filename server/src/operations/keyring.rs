@@ -52,11 +52,6 @@ impl Keyring {
         self.keys.borrow().clone()
     }
 
-    /// Watches for other keys.
-    pub fn watch(&self) -> watch::Receiver<Option<Arc<Keys>>> {
-        self.keys.subscribe()
-    }
-
     /// Reloads the keys from the state if they have changed, or if the CA certificates need
     /// renewal. Returns whether this server has keys. With a passphrase it may block for a third of
     /// a second.
@@ -183,7 +178,7 @@ mod tests {
         let (first, ring) = (Keyring::new(1, founder), Keyring::new(2, Arc::clone(&second)));
         assert!(first.refresh(&fleet, NOW_MS).unwrap());
         assert!(!ring.refresh(&fleet, NOW_MS).unwrap() && ring.keys().is_none());
-        let mut watch = ring.watch();
+        let mut watch = ring.keys.subscribe();
         watch.mark_unchanged();
         hand_all(&mut fleet, &first.keys().unwrap(), &second);
         assert!(ring.refresh(&fleet, NOW_MS).unwrap() && watch.has_changed().unwrap());

@@ -8,7 +8,6 @@ use muster_secrets::backup::Contents;
 use muster_secrets::pki::{Authority, FleetPki};
 use muster_secrets::seal::{DataKey, SealKey, Sealer, SecretBytes, StoredDataKey, WrapContext};
 use muster_state::{Bytes, FleetId, NewFleet, SecretName, State, record::SealedSecret};
-use muster_trust::Role;
 use rustls_pki_types::CertificateDer;
 
 use super::sealed_secret::Secret;
@@ -41,11 +40,12 @@ pub fn make(contents: Contents, seal_key: &SealKey, server: u64, now_ms: u64) ->
     let name = server.to_string();
     let wrapped = data_key.wrap(seal_key, &WrapContext { fleet: fleet.as_str(), server: &name })?;
     let new = Sealer::new(fleet.as_str(), [data_key])?;
-    let authorities = Authorities::make(&state, &old, &new, &fleet, now_ms)?;
+    let (pki, root_key) = authorities(&state, &old, &fleet, now_ms)?;
+    let (intermediates, keys) = super::found_fleet::stored(&pki, &root_key, &new, |_| 1)?;
     let new_fleet = NewFleet {
         fleet: fleet.clone(),
-        intermediates: authorities.intermediates,
-        keys: authorities.keys,
+        intermediates,
+        keys,
         epoch,
         wrapped: BTreeMap::from([(server, Bytes(StoredDataKey::Wrapped(wrapped).to_bytes()))]),
         now_ms,
@@ -55,34 +55,16 @@ pub fn make(contents: Contents, seal_key: &SealKey, server: u64, now_ms: u64) ->
         Secret::from(name).seal(&new, secret.revision, &plain)
     };
     let state = state.restore_as_new(new_fleet, reseal)?;
-    Ok(Restored { state, fleet, old_fleet: head.fleet, pin: authorities.pin })
+    Ok(Restored { state, fleet, old_fleet: head.fleet, pin: pki.anchors()?.pin()?.to_string() })
 }
 
-/// The old root with new intermediates.
-struct Authorities {
-    intermediates: BTreeMap<String, Bytes>,
-    keys: BTreeMap<String, SealedSecret>,
-    pin: String,
-}
-
-impl Authorities {
-    fn make(state: &State, old: &Sealer, new: &Sealer, id: &FleetId, now_ms: u64) -> anyhow::Result<Self> {
-        let fleet = state.fleet.as_ref().context("there is no fleet in it")?;
-        let sealed = fleet.keys.get("root").context("it has no key of the fleet's root")?;
-        let root_key = SecretBytes::from(Secret::FleetKey("root").open(old, sealed)?);
-        let root = Authority::from_parts(CertificateDer::from(fleet.root.0.clone()), &root_key)?;
-        let pki = FleetPki::below(&root, id.as_str(), now_ms)?;
-        let root_key = Secret::FleetKey("root").seal(new, 1, root_key.expose())?;
-        let mut keys = BTreeMap::from([("root".to_owned(), root_key)]);
-        let mut intermediates = BTreeMap::new();
-        for role in Role::ALL {
-            let authority = pki.authority(role);
-            let sealed = Secret::FleetKey(role.as_str()).seal(new, 1, authority.key().expose())?;
-            keys.insert(role.as_str().to_owned(), sealed);
-            intermediates.insert(role.as_str().to_owned(), Bytes(authority.certificate().to_vec()));
-        }
-        Ok(Self { intermediates, keys, pin: pki.anchors()?.pin()?.to_string() })
-    }
+/// New intermediates under the backup's root, and the key of that root.
+fn authorities(state: &State, old: &Sealer, id: &FleetId, now_ms: u64) -> anyhow::Result<(FleetPki, SecretBytes)> {
+    let fleet = state.fleet.as_ref().context("there is no fleet in it")?;
+    let sealed = fleet.keys.get("root").context("it has no key of the fleet's root")?;
+    let root_key = SecretBytes::from(Secret::FleetKey("root").open(old, sealed)?);
+    let root = Authority::from_parts(CertificateDer::from(fleet.root.0.clone()), &root_key)?;
+    Ok((FleetPki::below(&root, id.as_str(), now_ms)?, root_key))
 }
 
 #[cfg(test)]

@@ -1,8 +1,6 @@
 //! Rotates the fleet's root and intermediates. This is needed after a compromised voter was
 //! removed, because it knew their keys.
 
-use std::collections::BTreeMap;
-
 use anyhow::Context as _;
 use muster_secrets::pki::Successor;
 use muster_secrets::seal::SecretBytes;
@@ -11,7 +9,7 @@ use muster_state::{
     command::{FinishRotation, RotateAuthorities},
     record::Node,
 };
-use muster_trust::{Anchor, Role, ServerVerifier};
+use muster_trust::{Anchor, ServerVerifier};
 
 use super::{OperationError, Server, sealed_secret::Secret};
 
@@ -42,14 +40,7 @@ pub async fn run(server: &Server, request: Request) -> Result<(), OperationError
     let sealed = fleet.keys.get("root").context("no key of the root")?;
     let root_key = SecretBytes::from(Secret::FleetKey("root").open(&keys.sealer, sealed)?);
     let Successor { fleet: new, crossing } = keys.pki.successor(&root_key, now_ms).context("making authorities")?;
-    let seal = |role: &str, key: &SecretBytes| Secret::FleetKey(role).seal(&keys.sealer, revision(role), key.expose());
-    let mut sealed = BTreeMap::from([("root".to_owned(), seal("root", &new.root_key)?)]);
-    let mut intermediates = BTreeMap::new();
-    for role in Role::ALL {
-        let authority = new.pki.authority(role);
-        sealed.insert(role.as_str().to_owned(), seal(role.as_str(), &authority.key())?);
-        intermediates.insert(role.as_str().to_owned(), Bytes(authority.certificate().to_vec()));
-    }
+    let (intermediates, sealed) = super::found_fleet::stored(&new.pki, &new.root_key, &keys.sealer, revision)?;
     let (root, crossing) = (Bytes(new.pki.root().to_vec()), crossing.iter().map(|der| Bytes(der.to_vec())).collect());
     server.ledger.propose_for(request, RotateAuthorities { root, intermediates, keys: sealed, crossing }).await?;
     Ok(())

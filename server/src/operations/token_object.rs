@@ -3,7 +3,7 @@
 use anyhow::Context as _;
 use jiff::Timestamp;
 use muster_kubeadm::{
-    group::{self, BootstrapGroup},
+    group::BootstrapGroup,
     redacted::SecretManifest,
     token,
     token_secret::{TokenSecret, Usages},
@@ -48,17 +48,9 @@ pub fn render(server: &Server, spec: &ClusterSpec, record: &BootstrapToken) -> a
     Ok(TokenObject { secret: secret.manifest(&token)?, token, signing: usages.signing })
 }
 
-fn token_role(server: &Server, record: &BootstrapToken) -> group::Role {
-    let role = match &record.purpose {
-        Purpose::JoinCommand(role) | Purpose::NamedJoinCommand(role, _) | Purpose::FileJoinCommand(role, _) => {
-            Some(*role)
-        }
-        Purpose::Node(node) => server.ledger.read(|state| state.nodes.get(node)?.placement().map(|place| place.role)),
-    };
-    match role {
-        Some(Role::ControlPlane) => group::Role::ControlPlane,
-        Some(Role::Worker) | None => group::Role::Worker,
-    }
+fn token_role(server: &Server, record: &BootstrapToken) -> Role {
+    let of_node = || server.ledger.read(|state| Some(state.nodes.get(record.purpose.node()?)?.placement()?.role));
+    record.purpose.line_role().or_else(of_node).unwrap_or(Role::Worker)
 }
 
 /// Only a node that discovers by token gets the signing usage.

@@ -1,9 +1,10 @@
 //! The addresses at which machines, agents and operators reach the fleet: from the settings, or as
 //! the servers have registered them.
 
+pub use muster_state::record::ServerUrls as Urls;
 use muster_state::{
     State,
-    record::{ServerRecord, ServerStanding, ServerUrls},
+    record::{ServerRecord, ServerStanding},
 };
 
 /// What stands before a cluster's name in the URL of its discovery file.
@@ -12,17 +13,6 @@ pub const DISCOVERY_PATH: &str = "/discovery/v1/clusters/";
 /// Maximum URLs per relay that machines are given: one per address family. They go into kernel
 /// command lines, which hold 2 KiB.
 const RELAY_URLS_MAX: usize = 2;
-
-/// Where machines and operators reach this fleet.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Urls {
-    /// Enrolment listeners (9443).
-    pub enrolment: Vec<String>,
-    /// Node listeners (9444).
-    pub nodes: Vec<String>,
-    /// Operator listeners (9445), of voters.
-    pub operators: Vec<String>,
-}
 
 /// What one server knows of it from its own settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -80,7 +70,7 @@ impl UrlSettings {
     /// this server's. For this server, `id`, its current settings are used, since its registered
     /// addresses may be outdated.
     pub fn urls(&self, state: &State, id: u64) -> Urls {
-        let list = |written: &Vec<String>, own: &Vec<String>, of: fn(&ServerUrls) -> &Vec<String>, per_relay| {
+        let list = |written: &Vec<String>, own: &Vec<String>, of: fn(&Urls) -> &Vec<String>, per_relay| {
             if !written.is_empty() {
                 return written.clone();
             }
@@ -146,7 +136,7 @@ mod tests {
             key: Digest([0; 32]),
             sealing_key: Bytes(vec![1; 32]),
             address: format!("{host}:9446"),
-            urls: ServerUrls { enrolment, nodes, operators },
+            urls: Urls { enrolment, nodes, operators },
             version: String::new(),
             knows: muster_state::version::newest(),
             generation: 1,

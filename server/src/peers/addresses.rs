@@ -5,9 +5,10 @@
 //! verifies the certificate, not the address. Servers also tell each other where they reach it.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use muster_consensus::{Peer, ServerId};
+use parking_lot::Mutex;
 
 /// Addresses that are tried for one server beside those it is known to have had.
 const HINTS_MAX: usize = 8;
@@ -15,6 +16,7 @@ const HINTS_MAX: usize = 8;
 const SERVERS_MAX: usize = 64;
 
 /// Addresses of servers that moved. Clones share them.
+/// Locked only for a map operation, never across an await.
 #[derive(Clone, Debug, Default)]
 pub struct PeerAddresses(Arc<Mutex<AddressBook>>);
 
@@ -35,22 +37,17 @@ struct AddressChange {
 }
 
 impl PeerAddresses {
-    // Locked only for a map operation, never across an await.
-    fn heard(&self) -> MutexGuard<'_, AddressBook> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Where to call a server that the log has at `logged`.
     #[must_use]
     pub fn of(&self, server: ServerId, logged: &Peer) -> Peer {
-        let heard = self.heard();
+        let heard = self.0.lock();
         let moved = heard.moved.get(&server).filter(|moved| moved.logged.as_ref() == Some(logged));
         moved.map_or(logged, |moved| &moved.to).clone()
     }
 
     /// Notes that the server answered at this address, or announced its start from there.
     pub fn found(&self, server: ServerId, logged: Option<&Peer>, at: &Peer) {
-        let mut heard = self.heard();
+        let mut heard = self.0.lock();
         heard.hints.remove(&server);
         heard.moved.remove(&server);
         if logged != Some(at) {
@@ -60,7 +57,7 @@ impl PeerAddresses {
 
     /// Records an unconfirmed address of the server.
     pub fn hint(&self, server: ServerId, at: Peer) {
-        let mut heard = self.heard();
+        let mut heard = self.0.lock();
         let is_full = heard.hints.len() >= SERVERS_MAX && !heard.hints.contains_key(&server);
         let hints = if is_full { return } else { heard.hints.entry(server).or_default() };
         if hints.len() < HINTS_MAX && !hints.contains(&at) {
@@ -72,7 +69,7 @@ impl PeerAddresses {
     /// log.
     #[must_use]
     pub fn to_try(&self, server: ServerId, logged: Option<&Peer>) -> Vec<Peer> {
-        let heard = self.heard();
+        let heard = self.0.lock();
         let moved = heard.moved.get(&server).filter(|moved| moved.logged.as_ref() == logged).map(|moved| &moved.to);
         let hints = heard.hints.get(&server).into_iter().flatten();
         let mut places: Vec<Peer> = Vec::new();

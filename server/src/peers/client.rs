@@ -5,13 +5,14 @@ mod raft;
 
 use std::collections::BTreeMap;
 use std::error::Error as StdError;
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use muster_consensus::transport::TransportError;
 use muster_consensus::types::{Peer, ServerId};
 use muster_proto::internal::raft::v1::{Answer, Envelope, Question};
 use muster_trust::ServerVerifier;
+use parking_lot::{Mutex, RwLock};
 use prost::Message as _;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
@@ -112,11 +113,11 @@ impl Client {
     /// Uses these credentials from now on. Existing connections are replaced when they are next
     /// used.
     pub fn present(&self, credentials: Credentials) {
-        *self.inner.credentials.write().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(credentials));
+        *self.inner.credentials.write() = Some(Arc::new(credentials));
     }
 
     fn credentials(&self) -> Option<Arc<Credentials>> {
-        self.inner.credentials.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.inner.credentials.read().clone()
     }
 
     /// Fetches the certificate that a server presents now. Existing connections may have seen an
@@ -191,7 +192,7 @@ impl Client {
         let (fleet, from, start) = (fleet.clone(), *from, Some(ask::render_start(*start)));
         let envelope = Envelope { fleet, from, to, start, address: place.address.clone() };
         let now = Instant::now();
-        let mut connections = self.inner.connections.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut connections = self.inner.connections.lock();
         connections.retain(|_, kept| now.duration_since(kept.used) < IDLE_MAX);
         let key = (to, lane(ask.call()), peer.address.clone());
         let known = connections.get(&key).map(|kept| &kept.connection);

@@ -3,9 +3,10 @@
 
 use std::future::Future;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use futures_util::stream::{self, Stream};
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
@@ -51,6 +52,7 @@ where
 }
 
 /// A pool of open, idle streams to one server. Clones share the pool.
+/// Locked only for a push or a pop.
 pub(super) struct Idle<Q, A>(Arc<Mutex<Vec<Exchange<Q, A>>>>);
 
 /// A stream to a server.
@@ -60,11 +62,6 @@ struct Exchange<Q, A> {
 }
 
 impl<Q, A> Idle<Q, A> {
-    // Held for a push or a pop.
-    fn streams(&self) -> MutexGuard<'_, Vec<Exchange<Q, A>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Sends a message and waits for its response, on an idle stream or on a new one from `open`.
     /// Dropping the future also drops that stream.
     pub(super) async fn send<Opened>(
@@ -75,7 +72,7 @@ impl<Q, A> Idle<Q, A> {
     where
         Opened: Future<Output = Result<Response<Streaming<A>>, Status>>,
     {
-        let idle = self.streams().pop();
+        let idle = self.0.lock().pop();
         let mut exchange = match idle {
             Some(exchange) => {
                 // If the stream has ended, reading the response reports why.
@@ -90,7 +87,7 @@ impl<Q, A> Idle<Q, A> {
         };
         let answer = exchange.answers.message().await?;
         let answer = answer.ok_or_else(|| Status::unavailable("the server has ended the stream"))?;
-        self.streams().push(exchange);
+        self.0.lock().push(exchange);
         Ok(Response::new(answer))
     }
 }

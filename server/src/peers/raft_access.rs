@@ -6,11 +6,12 @@
 //! message from it.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use tokio::sync::Notify;
 
 use muster_consensus::ServerId;
+use parking_lot::Mutex;
 
 /// With which peers Raft's messages may be exchanged; with none at first. Clones share it.
 #[derive(Clone, Debug, Default)]
@@ -18,6 +19,7 @@ pub struct RaftAccess(Arc<Inner>);
 
 #[derive(Debug, Default)]
 struct Inner {
+    // Locked only for a set operation, never across an await.
     state: Mutex<State>,
     called: Notify,
     opened: Notify,
@@ -31,20 +33,15 @@ struct State {
 }
 
 impl RaftAccess {
-    // Locked only for a set operation, never across an await.
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Requires that each of these peers accepts this start before messages are exchanged with it.
     pub fn require(&self, peers: impl IntoIterator<Item = ServerId>) {
-        self.state().unconfirmed.extend(peers);
+        self.0.state.lock().unconfirmed.extend(peers);
     }
 
     /// Records a call from a peer. Even a peer that is not in the log is then asked to accept this
     /// start, because those in the log may be gone.
     pub fn called_by(&self, peer: ServerId) {
-        let mut state = self.state();
+        let mut state = self.0.state.lock();
         if !state.allowed && !state.accepted_by.contains(&peer) && state.unconfirmed.insert(peer) {
             drop(state);
             self.0.called.notify_one();
@@ -59,12 +56,12 @@ impl RaftAccess {
     /// Returns the peers that have not accepted this start yet.
     #[must_use]
     pub fn unconfirmed(&self) -> BTreeSet<ServerId> {
-        self.state().unconfirmed.clone()
+        self.0.state.lock().unconfirmed.clone()
     }
 
     /// Notes that the peer has accepted this start.
     pub fn accepted_by(&self, peer: ServerId) {
-        let mut state = self.state();
+        let mut state = self.0.state.lock();
         state.unconfirmed.remove(&peer);
         state.accepted_by.insert(peer);
     }
@@ -73,7 +70,7 @@ impl RaftAccess {
     /// That peer must be asked first, or it never would be.
     #[must_use]
     pub fn allow(&self, asked: &BTreeSet<ServerId>) -> bool {
-        let mut state = self.state();
+        let mut state = self.0.state.lock();
         state.allowed = state.unconfirmed.is_subset(asked);
         if state.allowed {
             self.0.opened.notify_waiters();
@@ -92,13 +89,13 @@ impl RaftAccess {
     /// Whether messages are allowed at all.
     #[must_use]
     pub fn is_allowed(&self) -> bool {
-        self.state().allowed
+        self.0.state.lock().allowed
     }
 
     /// Whether messages are exchanged with that peer.
     #[must_use]
     pub fn allows(&self, peer: ServerId) -> bool {
-        let state = self.state();
+        let state = self.0.state.lock();
         state.allowed && !state.unconfirmed.contains(&peer)
     }
 }

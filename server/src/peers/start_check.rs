@@ -9,7 +9,7 @@ mod announcer;
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 pub use announcer::{Announcer, StartError};
 use uuid::Uuid;
@@ -17,6 +17,7 @@ use uuid::Uuid;
 use super::backend::ServerInfo;
 use muster_consensus::types::{ServerId, Vote};
 use muster_state::version::Version;
+use parking_lot::Mutex;
 
 /// One start of a server. Two processes on copies of one disk have different ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -135,6 +136,7 @@ impl Refused {
 }
 
 /// What this server has seen its peers acknowledge since it started. Clones share the data.
+/// Locked only for a map operation, never across an await.
 #[derive(Clone, Debug, Default)]
 pub struct Memory(Arc<Mutex<BTreeMap<ServerId, PeerHistory>>>);
 
@@ -147,15 +149,10 @@ struct PeerHistory {
 }
 
 impl Memory {
-    // Locked only for a map operation, never across an await.
-    fn seen(&self) -> MutexGuard<'_, BTreeMap<ServerId, PeerHistory>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Records that the server has accepted the vote of `leader` and holds all entries up to
     /// `last`.
     pub fn acknowledged(&self, server: ServerId, leader: Vote, last: Option<u64>) {
-        let mut all = self.seen();
+        let mut all = self.0.lock();
         let seen = all.entry(server).or_default();
         raise(&mut seen.vote, leader);
         let Some(last) = last else { return };
@@ -171,18 +168,18 @@ impl Memory {
 
     /// The server has this vote on its disk.
     pub fn voted(&self, server: ServerId, vote: Vote) {
-        raise(&mut self.seen().entry(server).or_default().vote, vote);
+        raise(&mut self.0.lock().entry(server).or_default().vote, vote);
     }
 
     /// Whether that server takes part with this start, as far as was seen.
     pub fn knows(&self, server: ServerId, start: Start) -> bool {
-        self.seen().get(&server).is_some_and(|seen| seen.start == Some(start))
+        self.0.lock().get(&server).is_some_and(|seen| seen.start == Some(start))
     }
 
     /// Records a message from this start. Returns false if another process has since replaced it;
     /// its messages must then be ignored.
     pub fn hears(&self, server: ServerId, start: Start) -> bool {
-        let mut all = self.seen();
+        let mut all = self.0.lock();
         let known = &mut all.entry(server).or_default().start;
         let is_over = known.is_some_and(|known| known != start && known.generation >= start.generation);
         if !is_over {
@@ -202,7 +199,7 @@ impl Memory {
         if knows < in_force {
             return StartAnswer::Refused(Refused::ProgramTooOld { knows, in_force });
         }
-        let mut all = self.seen();
+        let mut all = self.0.lock();
         let seen = all.entry(server).or_default();
         let refused = stale(seen, announcement, standing.generation)
             .or_else(|| lost_vote(seen, announcement))

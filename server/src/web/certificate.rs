@@ -4,12 +4,13 @@
 use std::{
     fmt,
     path::{Path, PathBuf},
-    sync::{Arc, PoisonError, RwLock},
+    sync::Arc,
     time::Duration,
 };
 
 use anyhow::{Context as _, ensure};
 use muster_secrets::pki::not_after_ms;
+use parking_lot::RwLock;
 use rustls::{
     server::{ClientHello, ResolvesServerCert},
     sign::CertifiedKey,
@@ -62,7 +63,7 @@ impl WebCertificate {
     /// As [`WebCertificate::read`]. The previous certificate stays in use.
     pub fn look(&self) -> anyhow::Result<bool> {
         let next = read(&self.certificate, &self.key)?;
-        let mut current = self.current.write().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.current.write();
         let is_new = next.digest != current.digest;
         *current = next;
         Ok(is_new)
@@ -100,7 +101,7 @@ impl WebCertificate {
     }
 
     fn shown(&self) -> Arc<CertifiedKey> {
-        Arc::clone(&self.current.read().unwrap_or_else(PoisonError::into_inner).shown)
+        Arc::clone(&self.current.read().shown)
     }
 
     fn end_ms(&self) -> Option<u64> {

@@ -69,16 +69,6 @@ impl Health {
         checks
     }
 
-    /// All of [`Health::readiness`] is well.
-    pub fn is_ready(&self) -> bool {
-        self.readiness().iter().all(|check| check.result.is_ok())
-    }
-
-    /// Waits for the next report; `false` when there will be none any more.
-    pub async fn changed(&mut self) -> bool {
-        self.0.changed().await.is_ok()
-    }
-
     fn silence(&self, now: Instant) -> Option<String> {
         if self.0.has_changed().is_err() {
             return Some("it has ended".to_owned());
@@ -98,6 +88,16 @@ impl HealthReporter {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    impl Health {
+        fn is_ready(&self) -> bool {
+            self.readiness().iter().all(|check| check.result.is_ok())
+        }
+
+        async fn changed(&mut self) -> bool {
+            self.0.changed().await.is_ok()
+        }
+    }
 
     fn failed(checks: &[Check]) -> Vec<&'static str> {
         checks.iter().filter(|check| check.result.is_err()).map(|check| check.name).collect()

@@ -106,8 +106,8 @@ const CALL_BUCKETS: [f64; 11] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 
 /// If a recorder of another kind was installed before.
 pub fn recorder() -> Result<PrometheusHandle, BuildError> {
     static INSTALLED: OnceLock<PrometheusHandle> = OnceLock::new();
-    static INSTALLING: std::sync::Mutex<()> = std::sync::Mutex::new(());
-    let _one_at_a_time = INSTALLING.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+    static INSTALLING: parking_lot::Mutex<()> = parking_lot::Mutex::new(());
+    let _one_at_a_time = INSTALLING.lock();
     if let Some(handle) = INSTALLED.get() {
         return Ok(handle.clone());
     }
@@ -242,7 +242,8 @@ pub fn raft(before: &Raft, now: &Raft) {
 }
 
 /// What became of a command.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 pub enum Proposal {
     /// Committed and done.
     Done,
@@ -254,11 +255,7 @@ pub enum Proposal {
 
 /// Records a command and how long its reply took.
 pub fn proposal(result: Proposal, took: Duration) {
-    let result = match result {
-        Proposal::Done => "done",
-        Proposal::Refused => "refused",
-        Proposal::Failed => "failed",
-    };
+    let result: &'static str = result.into();
     counter!(RAFT_PROPOSALS, "result" => result).increment(1);
     histogram!(RAFT_PROPOSAL_DURATION).record(took.as_secs_f64());
 }
@@ -269,7 +266,8 @@ pub fn agents_connected(role: Option<Role>, count: usize) {
 }
 
 /// Why an identity was refused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
 pub enum AuthenticationFailure {
     /// The TLS handshake failed; a certificate of another role than the listener serves is one
     /// reason.
@@ -292,22 +290,12 @@ pub fn web_certificate_ends(section: &'static str, not_after_ms: u64) {
 
 /// Records a refused identity.
 pub fn authentication_failed(reason: AuthenticationFailure) {
-    let reason = match reason {
-        AuthenticationFailure::Handshake => "handshake",
-        AuthenticationFailure::Unknown => "unknown",
-        AuthenticationFailure::Locked => "locked",
-        AuthenticationFailure::Token => "token",
-        AuthenticationFailure::Proof => "proof",
-    };
+    let reason: &'static str = reason.into();
     counter!(AUTHENTICATION_FAILURES, "reason" => reason).increment(1);
 }
 
 pub(super) fn role_word(role: Option<Role>) -> &'static str {
-    match role {
-        Some(Role::ControlPlane) => "control-plane",
-        Some(Role::Worker) => "worker",
-        None => "unassigned",
-    }
+    role.map_or("unassigned", Role::word)
 }
 
 fn truth(is: bool) -> f64 {

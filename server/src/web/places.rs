@@ -1,13 +1,10 @@
 //! Limits on connections, in total and per network, so that one client cannot lock everybody else
 //! out.
 
-use std::{
-    collections::BTreeMap,
-    net::IpAddr,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use muster_state::limits::network;
+use parking_lot::Mutex;
 
 /// The number of slots that one machine or operator needs at a time.
 const FEW: usize = 8;
@@ -68,7 +65,7 @@ impl<T: Default, K: Ord + Clone> ConnectionSlots<T, K> {
     /// Takes a slot for that key, if one is free.
     #[must_use]
     pub fn take_for(&self, network: K) -> Option<ConnectionSlot<T, K>> {
-        let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut taken = self.taken.lock();
         let same = taken.by_network.get(&network).map_or(0, |(count, _)| *count);
         let reserve = if same < FEW { 0 } else { self.reserve };
         if taken.all + reserve >= self.all || same >= self.per_network {
@@ -90,7 +87,7 @@ impl<T, K: Ord> ConnectionSlot<T, K> {
 
 impl<T, K: Ord> Drop for ConnectionSlot<T, K> {
     fn drop(&mut self) {
-        let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut taken = self.taken.lock();
         taken.all -= 1;
         if let Some((count, _)) = taken.by_network.get_mut(&self.network) {
             *count -= 1;

@@ -279,6 +279,10 @@ fn and_more(all: u64) -> String {
 }
 
 impl Refusal {
+    pub(crate) fn full(what: &str, limit: usize) -> Self {
+        Self::Full { what: what.to_owned(), limit: limit as u64 }
+    }
+
     /// A named record does not exist.
     pub fn not_found(kind: &str, name: impl ToString) -> Self {
         // The name is the caller's text, and a refusal is stored in the state for retries.

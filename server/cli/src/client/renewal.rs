@@ -23,7 +23,7 @@ use crate::exit::{Exit, Failure};
 /// If it has expired. The error says how to get a new one.
 pub(crate) fn refuse_run_out(context: &Context, now: Timestamp) -> Result<(), Failure> {
     // An unreadable certificate is reported later, when it is needed.
-    let Ok((_, peer)) = read(context) else { return Ok(()) };
+    let Ok(peer) = operator(context) else { return Ok(()) };
     let end = end_of(&peer);
     if now <= end {
         return Ok(());
@@ -42,15 +42,7 @@ pub(crate) fn refuse_run_out(context: &Context, now: Timestamp) -> Result<(), Fa
 
 /// When the operator's certificate ends; `None` if it can't be read.
 pub(crate) fn end(context: &Context) -> Option<Timestamp> {
-    read(context).ok().map(|(_, peer)| end_of(&peer))
-}
-
-/// Who the operator is, and in which fleet, by the certificate.
-///
-/// # Errors
-/// If it can't be read.
-pub(crate) fn operator(context: &Context) -> Result<Peer, Failure> {
-    read(context).map(|(_, peer)| peer)
+    operator(context).ok().as_ref().map(end_of)
 }
 
 fn end_of(peer: &Peer) -> Timestamp {
@@ -61,7 +53,7 @@ fn end_of(peer: &Peer) -> Timestamp {
 /// the command.
 pub(crate) async fn when_due(context: &Context, session: &Session, console: &mut Console) {
     let now_ms = u64::try_from(console.now().as_millisecond()).unwrap_or_default();
-    let Ok((_, peer)) = read(context) else { return };
+    let Ok(peer) = operator(context) else { return };
     if now_ms < peer.renew_at_ms() {
         return;
     }
@@ -78,7 +70,7 @@ pub(crate) async fn when_due(context: &Context, session: &Session, console: &mut
 /// If the key can't be read, no voter signs, what comes is for somebody else, or the file can't be
 /// replaced.
 pub(crate) async fn renew(context: &Context, session: &Session) -> Result<u64, Failure> {
-    let (_, before) = read(context)?;
+    let before = operator(context)?;
     let request = RenewOperatorRequest { request_id: request_id(), csr_der: request_for_file(&context.key)? };
     let issued = session.call(async |mut client| client.renew_operator(request.clone()).await).await?;
     let chain: Vec<CertificateDer<'_>> = issued.chain_der.into_iter().map(CertificateDer::from).collect();
@@ -94,11 +86,14 @@ pub(crate) async fn renew(context: &Context, session: &Session) -> Result<u64, F
     Ok(after.not_after_ms)
 }
 
-fn read(context: &Context) -> Result<(Vec<CertificateDer<'static>>, Peer), Failure> {
+/// The operator whom the context's certificate names.
+///
+/// # Errors
+/// If the certificate can't be read.
+pub(crate) fn operator(context: &Context) -> Result<Peer, Failure> {
     let chain = CertificateDer::pem_file_iter(&context.certificate).and_then(Iterator::collect::<Result<Vec<_>, _>>);
     let chain = chain.map_err(|error| failed(&context.certificate, &error))?;
-    let peer = Peer::of_certificates(&chain).map_err(|error| failed(&context.certificate, &error))?;
-    Ok((chain, peer))
+    Peer::of_certificates(&chain).map_err(|error| failed(&context.certificate, &error))
 }
 
 /// PKCS#10 for the key in a file.

@@ -4,7 +4,7 @@ mod feature_gates;
 
 use muster_cluster::KubeadmFields;
 use serde_json::{Map, Value};
-use std::{collections::BTreeSet, fmt, net::IpAddr, time::Duration};
+use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
 use super::schema::{self, Field, Shape};
 use crate::certs_secret::EtcdTopology;
@@ -84,20 +84,9 @@ pub struct ExtraProblem {
 }
 
 /// All that is wrong with a cluster file's own fields.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{}", .0.iter().map(|one| format!("kubeadm.{}: {}", one.path, one.reason)).collect::<Vec<_>>().join("; "))]
 pub struct ExtraProblems(pub Vec<ExtraProblem>);
-
-impl fmt::Display for ExtraProblems {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (index, problem) in self.0.iter().enumerate() {
-            let separator = if index == 0 { "" } else { "; " };
-            write!(f, "{separator}kubeadm.{}: {}", problem.path, problem.reason)?;
-        }
-        Ok(())
-    }
-}
-
-impl std::error::Error for ExtraProblems {}
 
 /// Checks a cluster file's own fields for a Kubernetes version: unknown fields, fields of another
 /// API, wrong shapes, and fields that Muster owns. All problems are reported at once.

@@ -67,10 +67,6 @@ pub(super) enum Shape {
 }
 
 impl Field {
-    const fn new(name: &'static str, shape: Shape) -> Self {
-        Self { name, shape, from: V1Beta2, until: V1Beta4, since_minor: 0 }
-    }
-
     const fn from(self, from: ConfigApi) -> Self {
         Self { from, ..self }
     }
@@ -85,7 +81,7 @@ impl Field {
 }
 
 const fn f(name: &'static str, shape: Shape) -> Field {
-    Field::new(name, shape)
+    Field { name, shape, from: V1Beta2, until: V1Beta4, since_minor: 0 }
 }
 
 use Shape::{Args, Checked, Duration, Flag, Gates, Names, Open, Owned, Port, Text, Texts, Tree, Trees, Union};

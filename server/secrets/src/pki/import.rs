@@ -75,8 +75,8 @@ pub struct Imported {
 pub fn import(files: &BTreeMap<String, Vec<u8>>, now_ms: u64) -> Result<Imported, ImportError> {
     let mut reading = Reading { files, now_ms, kept: BTreeMap::new(), problems: Vec::new(), missing: Vec::new() };
     let authorities = Authority::ALL.into_iter().filter_map(|authority| reading.authority(authority)).collect();
-    reading.service_accounts();
-    reading.etcd_client();
+    let problems = [reading.service_accounts(), reading.etcd_client()];
+    reading.problems.extend(problems.into_iter().filter_map(Result::err));
     if !reading.problems.is_empty() {
         return Err(ImportError { problems: reading.problems });
     }
@@ -131,29 +131,16 @@ impl Reading<'_> {
         Some(AuthorityReport { authority, certificates: certificates.reports, key: key_report })
     }
 
-    fn service_accounts(&mut self) {
-        let key = match self.files.get(file::SA_KEY).map(|bytes| private_key(bytes)) {
-            None => None,
-            Some(Ok(key)) => Some(key),
-            Some(Err(problem)) => {
-                self.refuse::<()>(file::SA_KEY, problem);
-                return;
-            }
-        };
-        let public = match self.files.get(file::SA_PUB).map(|bytes| public_keys(bytes)) {
-            None => None,
-            Some(Ok(public)) => Some(public),
-            Some(Err(problem)) => {
-                self.refuse::<()>(file::SA_PUB, problem);
-                return;
-            }
-        };
+    fn service_accounts(&mut self) -> Result<(), FileProblem> {
+        let key = self.files.get(file::SA_KEY).map(|bytes| private_key(bytes)).transpose().map_err(of(file::SA_KEY))?;
+        let public =
+            self.files.get(file::SA_PUB).map(|bytes| public_keys(bytes)).transpose().map_err(of(file::SA_PUB))?;
         let text = |keys: &[Vec<u8>]| {
             PkiFile::Public(keys.iter().map(|key| pem::encode("PUBLIC KEY", key).to_string()).collect())
         };
         match (key, public) {
             (Some(key), Some(public)) if !public.contains(&key.pair.subject_public_key_info()) => {
-                self.refuse::<()>(file::SA_PUB, Problem::PublicKeyOfAnother { key_file: file::SA_KEY });
+                return Err(of(file::SA_PUB)(Problem::PublicKeyOfAnother { key_file: file::SA_KEY }));
             }
             (Some(key), public) => {
                 // kubeadm writes both files, but the public key can be derived if it is missing.
@@ -167,30 +154,20 @@ impl Reading<'_> {
             }
             (None, None) => self.missing.extend([file::SA_KEY, file::SA_PUB]),
         }
+        Ok(())
     }
 
     /// Without the key of etcd's CA, etcd is external. All control planes then share one client
     /// certificate, which is imported too.
-    fn etcd_client(&mut self) {
+    fn etcd_client(&mut self) -> Result<(), FileProblem> {
         let is_elsewhere = self.kept.contains_key(file::ETCD_CA_CRT) && !self.kept.contains_key(file::ETCD_CA_KEY);
         let pair = self.files.get(file::ETCD_CLIENT_CRT).zip(self.files.get(file::ETCD_CLIENT_KEY));
-        let Some((certificate, key)) = pair.filter(|_| is_elsewhere) else { return };
-        let key = match private_key(key) {
-            Ok(key) => key,
-            Err(problem) => {
-                self.refuse::<()>(file::ETCD_CLIENT_KEY, problem);
-                return;
-            }
-        };
-        match client_certificate(certificate, &key.pair, self.now_ms) {
-            Ok(text) => {
-                self.kept.insert(file::ETCD_CLIENT_CRT, PkiFile::Public(text));
-                self.kept.insert(file::ETCD_CLIENT_KEY, key.file);
-            }
-            Err(problem) => {
-                self.refuse::<()>(file::ETCD_CLIENT_CRT, problem);
-            }
-        }
+        let Some((certificate, key)) = pair.filter(|_| is_elsewhere) else { return Ok(()) };
+        let key = private_key(key).map_err(of(file::ETCD_CLIENT_KEY))?;
+        let text = client_certificate(certificate, &key.pair, self.now_ms).map_err(of(file::ETCD_CLIENT_CRT))?;
+        self.kept.insert(file::ETCD_CLIENT_CRT, PkiFile::Public(text));
+        self.kept.insert(file::ETCD_CLIENT_KEY, key.file);
+        Ok(())
     }
 
     fn refuse<T>(&mut self, file: &'static str, problem: Problem) -> Option<T> {
@@ -240,6 +217,11 @@ impl fmt::Debug for ParsedKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("[redacted]")
     }
+}
+
+/// Names the file that has a problem.
+fn of(file: &'static str) -> impl Fn(Problem) -> FileProblem {
+    move |problem| FileProblem { file, problem }
 }
 
 fn check_length(bytes: &[u8]) -> Result<(), Problem> {

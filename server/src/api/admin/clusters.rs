@@ -25,7 +25,7 @@ use crate::{
     kubernetes,
     operations::{
         OperationError, Server,
-        apply_cluster::{self, Applied, ApplyOrder, Outcome},
+        apply_cluster::{self, Applied, ApplyOrder},
         ask_custodian,
         create_cluster::{self, Pki},
         delete_cluster,
@@ -59,7 +59,7 @@ pub(super) async fn apply(server: &Server, request: Request<ApplyClusterRequest>
     let cluster = cluster.map_or_else(|| Cluster { spec: Some(made), ..Cluster::default() }, |id| view(server, &id));
     Ok(Response::new(ApplyClusterResponse {
         cluster: Some(cluster),
-        outcome: word(outcome).into(),
+        outcome: outcome.to_string(),
         changes,
         notes,
         live_tokens,
@@ -116,14 +116,6 @@ pub(super) fn view(server: &Server, id: &ClusterId) -> Cluster {
     let found =
         server.ledger.read(|state| state.clusters.get(id).map(|cluster| wire::cluster::render(state, cluster, now_ms)));
     found.unwrap_or_else(|| Cluster { id: id.to_string(), ..Cluster::default() })
-}
-
-fn word(outcome: Outcome) -> &'static str {
-    match outcome {
-        Outcome::Created => "created",
-        Outcome::Configured => "configured",
-        Outcome::Unchanged => "unchanged",
-    }
 }
 
 pub(super) async fn remove_etcd_member(

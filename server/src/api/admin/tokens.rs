@@ -93,7 +93,7 @@ pub(super) async fn join_command(
         line: line.text.expose().to_owned(),
         expires: line.expires_ms.and_then(timestamp),
         token_id: line.token.to_string(),
-        approval: line.approval.word().to_owned(),
+        approval: line.approval.to_string(),
         ttl_seconds: line.ttl_ms / 1000,
         brings_root: line.brings_root,
         replaced_token_ids: line.replaced.iter().map(ToString::to_string).collect(),

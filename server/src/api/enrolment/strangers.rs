@@ -7,7 +7,6 @@
 use std::{
     collections::HashMap,
     net::IpAddr,
-    sync::{Mutex, PoisonError},
     time::{Duration, Instant},
 };
 
@@ -15,6 +14,7 @@ use aws_lc_rs::digest::{SHA256, digest};
 use muster_proto::enrolment::v1::{Proof, refused::Reason};
 use muster_secrets::pki::CertificateRequest;
 use muster_state::{Digest, NodeId, TokenId, limits::network, record::TokenStanding};
+use parking_lot::Mutex;
 
 use super::{End, refused};
 use crate::{
@@ -58,7 +58,7 @@ impl Strangers {
     /// Counts a statement against its network, or refuses it.
     pub(super) fn count(&self, from: &str, proof: &Proof) -> Result<(), End> {
         let bytes = proof.statement.len() + proof.token.as_ref().map_or(0, |token| token.id.len());
-        let mut rates = self.rates.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut rates = self.rates.lock();
         if rates.take(from.parse().ok().map(network), bytes, Instant::now()) {
             return Ok(());
         }

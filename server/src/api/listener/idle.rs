@@ -1,14 +1,9 @@
 //! Closes connections that have had no active call for a while. They only take slots from others,
 //! and answering pings costs their owner nothing.
 
-use std::{
-    io,
-    pin::Pin,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    task::Context,
-    time::Duration,
-};
+use std::{io, pin::Pin, sync::Arc, task::Context, time::Duration};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{
     sync::Notify,
     time::{Instant, Sleep, sleep},
@@ -33,7 +28,7 @@ impl Calls {
 
     // Locked only briefly, never across an await.
     fn seen(&self) -> MutexGuard<'_, CallActivity> {
-        self.0.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.0.lock()
     }
 
     pub(super) fn begin(&self) -> Call {

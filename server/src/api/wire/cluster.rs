@@ -6,7 +6,7 @@ use muster_proto::admin::v1::{
 use muster_secrets::pki::file::CA_CRT;
 use muster_state::{
     ClusterId, Phase, State,
-    record::{Cluster, ClusterSpec, Credentials, LinkCondition, Node, Origin, Role},
+    record::{Cluster, ClusterSpec, Credentials, LinkCondition, Node, Role},
 };
 
 use super::time::timestamp;
@@ -48,7 +48,7 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
         id: cluster.id.to_string(),
         spec: Some((&cluster.spec).into()),
         revision: cluster.revision,
-        origin: origin(cluster.origin).into(),
+        origin: cluster.origin.to_string(),
         ca_pins: ca.map(|ca| ca.pins.clone()).unwrap_or_default(),
         ca_certificate_pem: ca.map(|ca| ca.pem.clone()).unwrap_or_default(),
         certificates: expiry.collect(),
@@ -99,13 +99,6 @@ fn condition(condition: LinkCondition) -> Link {
         LinkCondition::Throttled => Link::Throttled,
         LinkCondition::Failing => Link::Failing,
         LinkCondition::NoKey => Link::NoKey,
-    }
-}
-
-fn origin(origin: Origin) -> &'static str {
-    match origin {
-        Origin::Created => "created",
-        Origin::Imported => "imported",
     }
 }
 

@@ -3,7 +3,7 @@
 use muster_proto::admin::v1::Permit as Wire;
 use muster_state::{
     Phase, State,
-    record::{Cluster, JobState, Node, PermitKind, Role},
+    record::{Cluster, JobState, Node, PermitKind},
 };
 
 use super::time::timestamp;
@@ -29,19 +29,13 @@ pub fn render(state: &State, cluster: &Cluster, kind: PermitKind) -> Wire {
 /// Labels of the nodes that wait for it, those first that have waited longest.
 fn waiting(state: &State, cluster: &Cluster, kind: PermitKind) -> Vec<String> {
     let waits = |node: &&Node| match kind {
-        PermitKind::Init => waits_for_init(node),
+        // Workers wait for init to finish, but never get the permit.
+        PermitKind::Init => node.is_control_plane() && node.phase == Phase::WaitingForInit,
         PermitKind::EtcdJoin => waits_at_step(state, node, kind),
     };
     let mut waiting: Vec<&Node> = state.nodes_of(&cluster.id).filter(waits).collect();
     waiting.sort_by_key(|node| (node.timeline.last().map_or(0, |entry| entry.at_ms), &node.id));
     waiting.into_iter().map(Node::label).collect()
-}
-
-/// Only control planes wait for the init permit. Workers wait for init to finish, but never get the
-/// permit.
-fn waits_for_init(node: &Node) -> bool {
-    let control_plane = node.placement().is_some_and(|place| place.role == Role::ControlPlane);
-    control_plane && node.phase == Phase::WaitingForInit
 }
 
 fn waits_at_step(state: &State, node: &Node, kind: PermitKind) -> bool {

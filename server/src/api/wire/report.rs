@@ -106,12 +106,8 @@ const LINES_MAX: usize = 100;
 /// Bytes of one line.
 const LINE_MAX: usize = 1024;
 
-/// Cuts what is more than the contract allows.
+/// Cuts what is more than the contract allows. Lines are copied, because truncating in place would
+/// keep the whole allocation.
 pub fn clip_lines(lines: Vec<String>) -> Vec<String> {
-    lines.into_iter().take(LINES_MAX).map(clip_line).collect()
-}
-
-/// Makes a copy, because truncating in place would keep the whole allocation.
-fn clip_line(line: String) -> String {
-    clip_to(&line, LINE_MAX)
+    lines.into_iter().take(LINES_MAX).map(|line| clip_to(&line, LINE_MAX)).collect()
 }

@@ -8,7 +8,7 @@ use muster_state::{
     ClusterId, Digest, NodeName, NodeToken, NodeTokens, State, TokenId,
     command::{CreateEnrolmentToken, CreateServerToken},
     record::{
-        BootstrapToken, BootstrapTokenState, Cluster, EnrolmentToken, LinkCondition, Node, Purpose, Role, ServerToken,
+        BootstrapToken, BootstrapTokenState, Cluster, EnrolmentToken, LinkCondition, Node, ServerToken,
         TokenDifference, TokenStanding,
     },
 };
@@ -160,11 +160,12 @@ pub fn bootstrap(state: &State, token: &BootstrapToken, now_ms: u64) -> Wire {
     let node = token.purpose.node().and_then(|id| state.nodes.get(id));
     let place = node.and_then(Node::placement);
     let name = place.map(|place| &place.name).or(token.purpose.line_name());
+    let role = token.purpose.line_role().or(place.map(|place| place.role));
     Wire {
         id: token.id.to_string(),
         cluster: cluster.map(|cluster| cluster.spec.name.clone()).unwrap_or_default(),
         pool: place.map(|place| place.pool.clone()).unwrap_or_default(),
-        role: role_of(token, node).map(|role| role.to_string()).unwrap_or_default(),
+        role: role.map(|role| role.to_string()).unwrap_or_default(),
         node_name: name.map(ToString::to_string).unwrap_or_default(),
         created: timestamp(token.created_ms),
         // Its lifetime starts only when it is created in the cluster.
@@ -197,15 +198,6 @@ fn in_cluster(cluster: Option<&Cluster>, token: &BootstrapToken, now_ms: u64) ->
             BootstrapTokenState::Deleted => "gone",
         },
         (Some(TokenDifference::LeftOver) | None, Some(_) | None) => "unknown",
-    }
-}
-
-fn role_of(token: &BootstrapToken, node: Option<&Node>) -> Option<Role> {
-    match &token.purpose {
-        Purpose::Node(_) => Some(node?.placement()?.role),
-        Purpose::JoinCommand(role) | Purpose::NamedJoinCommand(role, _) | Purpose::FileJoinCommand(role, _) => {
-            Some(*role)
-        }
     }
 }
 

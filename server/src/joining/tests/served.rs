@@ -96,8 +96,8 @@ impl Host {
             key: &self.key,
             sealing: self.sealing.public(),
             token: token.cloned(),
-            places: ServerAddresses {
-                address: "192.0.2.7:9446".into(),
+            address: "192.0.2.7:9446".into(),
+            urls: muster_state::record::ServerUrls {
                 enrolment: vec!["https://192.0.2.7:9443".into()],
                 nodes: Vec::new(),
                 operators: Vec::new(),

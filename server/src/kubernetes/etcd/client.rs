@@ -4,7 +4,7 @@
 use std::{
     collections::BTreeMap,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicUsize, Ordering},
     },
     time::Duration,
@@ -21,6 +21,7 @@ use muster_state::{
     record::{EtcdMember, WatchedMember},
 };
 use muster_trust::TlsIdentity;
+use parking_lot::Mutex;
 use tokio::{task::JoinSet, time::timeout};
 use tokio_rustls::TlsConnector;
 use tonic::{
@@ -220,7 +221,7 @@ impl Inner {
         target: &Target,
         asked: impl AsyncFnOnce(Channel) -> Result<tonic::Response<A>, Status>,
     ) -> Result<A, Failure> {
-        let known = self.lines.lock().unwrap_or_else(PoisonError::into_inner).get(target).cloned();
+        let known = self.lines.lock().get(target).cloned();
         let channel = match known {
             Some(channel) => channel,
             None => connect(&self.tls, target).await.map_err(Failure::Connection)?,
@@ -230,7 +231,7 @@ impl Inner {
             Ok(Err(status)) => Err(Failure::Answer(status)),
             Err(_) => Err(Failure::Silence),
         };
-        let mut lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut lines = self.lines.lock();
         match &outcome {
             Ok(_) => lines.insert(target.clone(), channel),
             Err(_) => lines.remove(target),

@@ -94,7 +94,7 @@ async fn who_may_not_give_rights_away_is_told_what_an_administrator_has_to_apply
     world.until_condition(LinkCondition::Forbidden).await;
     let link = world.state(|state| state.clusters[&ClusterId::from(CLUSTER)].link.clone().unwrap());
     assert!(link.message.contains("muster cluster rbac prod"), "{}", link.message);
-    for object in rbac::rights("prod", false, CsrApproval::Explicit).unwrap() {
+    for object in rbac::rights("prod", false, CsrApproval::Muster).unwrap() {
         let collection = if object["kind"] == "RoleBinding" { BINDINGS } else { CLUSTER_BINDINGS };
         double.put(collection, object);
     }
@@ -106,7 +106,7 @@ async fn who_may_not_give_rights_away_is_told_what_an_administrator_has_to_apply
 async fn a_binding_of_that_name_to_another_role_is_left_alone_and_said() {
     let pki = mk_pki();
     let double = Double::start(&pki).await;
-    let mut other = rbac::rights("prod", false, CsrApproval::Explicit).unwrap().remove(0);
+    let mut other = rbac::rights("prod", false, CsrApproval::Muster).unwrap().remove(0);
     other["roleRef"]["name"] = "cluster-admin".into();
     double.put(CLUSTER_BINDINGS, other);
     let world = World::imported(&pki, &mk_kubeconfig(&pki, double.port, token(TOKEN)), "no keys").await;

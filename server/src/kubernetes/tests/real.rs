@@ -112,7 +112,7 @@ impl Drop for Lab {
 pub(super) fn install_rights(lab: &Lab) {
     let mut objects = link_rbac::objects("prod", true).unwrap();
     for role in [Role::Worker, Role::ControlPlane] {
-        objects.extend(rbac::bindings("prod", role, rbac::CsrApproval::Explicit).unwrap());
+        objects.extend(rbac::bindings("prod", role, rbac::CsrApproval::Muster).unwrap());
     }
     objects.iter().for_each(|object| lab.apply(object));
 }

@@ -16,7 +16,7 @@ use muster_kubeadm::{
 use muster_secrets::seal::SecretText;
 use muster_state::record::{BootstrapToken, Cluster, Role};
 
-use super::{Approval, Discovery, JoinCommandOrder, PrintedJoinCommand};
+use super::{Discovery, JoinCommandOrder};
 use crate::operations::{
     OperationError, Server,
     payload::{NodeSettings, open_certificate_key, open_token},

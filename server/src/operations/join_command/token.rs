@@ -145,21 +145,15 @@ fn unused(
 
 /// Waits until the cluster knows it.
 async fn present(server: &Server, cluster: &ClusterId, id: &TokenId) -> Result<(), OperationError> {
-    let mut watch = server.ledger.watch(|_| true);
-    let found = timeout(KNOWN_WITHIN, async {
-        loop {
-            match server.ledger.read(|state| state.bootstrap_tokens.get(id).map(|token| token.state)) {
-                Some(BootstrapTokenState::Present) => return Ok(()),
-                Some(BootstrapTokenState::Minted) => {}
-                Some(BootstrapTokenState::Ending | BootstrapTokenState::Deleted) | None => {
-                    return Err(OperationError::NotNow(format!("token {id} was revoked meanwhile")));
-                }
-            }
-            watch.changed().await.map_err(|stopped| OperationError::NotNow(stopped.to_string()))?;
+    let settled = |state: &State| match state.bootstrap_tokens.get(id).map(|token| token.state) {
+        Some(BootstrapTokenState::Present) => Some(Ok(())),
+        Some(BootstrapTokenState::Minted) => None,
+        Some(BootstrapTokenState::Ending | BootstrapTokenState::Deleted) | None => {
+            Some(Err(OperationError::NotNow(format!("token {id} was revoked meanwhile"))))
         }
-    });
-    if let Ok(outcome) = found.await {
-        return outcome;
+    };
+    if let Ok(outcome) = timeout(KNOWN_WITHIN, server.ledger.until(|_| true, settled)).await {
+        return outcome.map_err(|stopped| OperationError::NotNow(stopped.to_string()))?;
     }
     let why = server.ledger.read(|state| {
         let differs = state.bootstrap_tokens.get(id).and_then(|token| token.differs);

@@ -6,7 +6,7 @@ use muster_kubeadm::{
     rbac::{CsrApproval, KUBEADMS_APPROVALS, renewals_binding, rights},
     token_secret::{NAMESPACE, object_name},
 };
-use muster_state::record::{self, Task};
+use muster_state::record::Task;
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
@@ -40,17 +40,16 @@ pub(super) fn render(server: &Server, records: &Records, task: &Task) -> anyhow:
 /// any node name. If Muster approves, kubeadm's automatic approvals are deleted.
 pub(super) fn custodian(records: &Records) -> anyhow::Result<Payload> {
     let (spec, mut items) = (&records.cluster.spec, Vec::new());
-    let approval = match spec.csr_approval() {
-        record::CsrApproval::Muster | record::CsrApproval::Strict => CsrApproval::Explicit,
-        record::CsrApproval::Auto => CsrApproval::Automatic,
-    };
+    let approval = spec.csr_approval();
     items.extend(rights(&spec.name, true, approval)?);
     if spec.is_linked() {
         items.extend(link_rbac::objects(&spec.name, !records.cluster.secrets_by_custodian())?);
     }
     let mut delete = match approval {
-        CsrApproval::Explicit => KUBEADMS_APPROVALS.map(|name| format!("clusterrolebinding//{name}")).to_vec(),
-        CsrApproval::Automatic => Vec::new(),
+        CsrApproval::Muster | CsrApproval::Strict => {
+            KUBEADMS_APPROVALS.map(|name| format!("clusterrolebinding//{name}")).to_vec()
+        }
+        CsrApproval::Auto => Vec::new(),
     };
     if spec.has_closed_cluster_info() {
         delete.push(format!("rolebinding/{CLUSTER_INFO_NAMESPACE}/{CLUSTER_INFO_BINDING}"));

@@ -1,6 +1,5 @@
 //! What consensus sends.
 
-use std::sync::PoisonError;
 use std::time::Duration;
 
 use muster_consensus::transport::{
@@ -116,13 +115,13 @@ impl Client {
         let key = (to, lane(call), self.inner.addresses.of(to, peer).address);
         let is_to_voter = self.is_connection_to_voter(&key);
         if !is_to_voter {
-            self.inner.connections.lock().unwrap_or_else(PoisonError::into_inner).remove(&key);
+            self.inner.connections.lock().remove(&key);
         }
         is_to_voter
     }
 
     pub(super) fn is_connection_to_voter(&self, key: &(ServerId, Lane, String)) -> bool {
-        let connections = self.inner.connections.lock().unwrap_or_else(PoisonError::into_inner);
+        let connections = self.inner.connections.lock();
         connections.get(key).is_some_and(|kept| kept.connection.is_to_voter())
     }
 }

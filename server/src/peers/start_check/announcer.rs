@@ -1,11 +1,12 @@
 //! Announces a start to all peers.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use muster_consensus::{Machine, Member, Peer, PeerHandle, ReadError, ServerId};
 use muster_state::version;
+use parking_lot::Mutex;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -170,7 +171,7 @@ impl<M: Machine> Announcer<M> {
     }
 
     fn say_who_is_missing(&self) {
-        let failures = self.context.failures.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let failures = self.context.failures.lock().clone();
         let others = self.members.iter().filter(|(id, member)| **id != self.context.id && member.voter);
         let others: Vec<_> = others
             .map(|(id, member)| match failures.get(id) {
@@ -230,7 +231,7 @@ impl<M: Machine> Context<M> {
                 Ok((StartAnswer::Refused(refused), _)) if self.must_obey(id, &place) => return Err(refused.into()),
                 Ok((StartAnswer::Refused(refused), _)) => {
                     let why = format!("it does not vote, and does not want this server to take part: {refused}");
-                    let before = self.failures.lock().unwrap_or_else(PoisonError::into_inner).insert(id, why.clone());
+                    let before = self.failures.lock().insert(id, why.clone());
                     if before.as_ref() != Some(&why) {
                         tracing::warn!(
                             server = id,
@@ -240,7 +241,7 @@ impl<M: Machine> Context<M> {
                     }
                 }
                 Err(error) => {
-                    self.failures.lock().unwrap_or_else(PoisonError::into_inner).insert(id, error.to_string());
+                    self.failures.lock().insert(id, error.to_string());
                 }
             }
         }

@@ -1,10 +1,10 @@
 //! Messages to other servers.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use metrics::{Counter, Histogram, counter, histogram};
+use parking_lot::Mutex;
 use strum::IntoStaticStr;
 
 use super::{PEER_BYTES, PEER_FAILURES, PEER_ROUND_TRIP};
@@ -49,15 +49,9 @@ pub enum PeerCall {
     ReadAudit,
 }
 
-impl PeerCall {
-    /// What it is called in the metrics.
-    fn word(self) -> &'static str {
-        self.into()
-    }
-}
-
 /// Why a message to another server got no answer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub enum PeerFailure {
     /// No connection, or it broke.
     Unreachable,
@@ -89,21 +83,18 @@ impl PeerFigures {
 
     /// Records a message of `sent` bytes, and how long its answer took and how many bytes it had.
     pub fn record(&self, call: PeerCall, sent: usize, outcome: Result<(Duration, usize), PeerFailure>) {
-        let call = call.word();
+        let call: &'static str = call.into();
         self.sent.increment(sent as u64);
-        let failure = match outcome {
+        let failure: &'static str = match outcome {
             Ok((took, received)) => {
                 self.received.increment(received as u64);
-                let mut round_trips = self.round_trips.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut round_trips = self.round_trips.lock();
                 let of_call = round_trips.entry(call);
                 let of_call =
                     of_call.or_insert_with(|| histogram!(PEER_ROUND_TRIP, "peer" => self.peer.clone(), "call" => call));
                 return of_call.record(took.as_secs_f64());
             }
-            Err(PeerFailure::Unreachable) => "unreachable",
-            Err(PeerFailure::TimedOut) => "timed-out",
-            Err(PeerFailure::TooLarge) => "too-large",
-            Err(PeerFailure::Refused) => "refused",
+            Err(failure) => failure.into(),
         };
         counter!(PEER_FAILURES, "peer" => self.peer.clone(), "call" => call, "reason" => failure).increment(1);
     }

@@ -48,7 +48,7 @@ impl AddOperator {
             return Err(Refusal::Exists { kind: "operator".into(), name });
         }
         if state.operators.len() >= limits::OPERATORS_MAX && !state.operators.contains_key(&name) {
-            return Err(Refusal::Full { what: "operators".into(), limit: limits::OPERATORS_MAX as u64 });
+            return Err(Refusal::full("operators", limits::OPERATORS_MAX));
         }
         let text = format!("operator {name} may command the fleet ({role:?}) with key {key}");
         // A new key keeps the operator's `made` record: a host's operator gets a new key at each

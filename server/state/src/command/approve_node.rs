@@ -163,9 +163,7 @@ impl ApproveNode {
         if node.facts_revision != self.facts_revision {
             return Err(Refusal::SeenDiffers { what: "what the machine claims".into() });
         }
-        if let Some(reason) = &node.locked {
-            return Err(Refusal::Locked(reason.clone()));
-        }
+        node.check_unlocked()?;
         let Standing::Pending { suggested, .. } = &node.standing else {
             let problem = match &node.standing {
                 Standing::Denied(_) => {

@@ -24,8 +24,7 @@ impl CompareTokens {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         check_linked(state, &self.cluster)?;
         if self.tokens.len() > limits::TASK_TOKENS_MAX {
-            let limit = limits::TASK_TOKENS_MAX as u64;
-            return Err(Refusal::Full { what: "tokens of one command".into(), limit });
+            return Err(Refusal::full("tokens of one command", limits::TASK_TOKENS_MAX));
         }
         for (id, differs) in self.tokens {
             let Some(token) = state.bootstrap_tokens.get_mut(&id).filter(|token| token.cluster == self.cluster) else {

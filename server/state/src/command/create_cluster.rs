@@ -84,8 +84,7 @@ impl CreateCluster {
             state.bootstrap_tokens.insert(token.clone(), record);
             token
         });
-        let message =
-            format!("cluster {} at {} was {}", self.spec.name, self.spec.kubernetes.endpoint, origin_word(self.origin));
+        let message = format!("cluster {} at {} was {}", self.spec.name, self.spec.kubernetes.endpoint, self.origin);
         let cluster = Cluster {
             id: id.clone(),
             spec: self.spec,
@@ -141,15 +140,8 @@ impl CreateCluster {
             return Err(Refusal::Exists { kind: "cluster".into(), name: spec.name.clone() });
         }
         if state.clusters.len() >= limits::CLUSTERS_MAX {
-            return Err(Refusal::Full { what: "clusters".into(), limit: limits::CLUSTERS_MAX as u64 });
+            return Err(Refusal::full("clusters", limits::CLUSTERS_MAX));
         }
         Ok(())
-    }
-}
-
-fn origin_word(origin: Origin) -> &'static str {
-    match origin {
-        Origin::Created => "created",
-        Origin::Imported => "imported",
     }
 }

@@ -62,7 +62,7 @@ impl CreateEnrolmentToken {
             return Err(Refusal::Exists { kind: "token".into(), name: self.id.to_string() });
         }
         if state.enrolment_tokens.len() >= limits::ENROLMENT_TOKENS_MAX {
-            return Err(Refusal::Full { what: "enrolment tokens".into(), limit: limits::ENROLMENT_TOKENS_MAX as u64 });
+            return Err(Refusal::full("enrolment tokens", limits::ENROLMENT_TOKENS_MAX));
         }
         self.insert(pool, state, context);
         Ok(())

@@ -30,7 +30,7 @@ impl CreateServerToken {
             return Err(Refusal::Exists { kind: "token".into(), name: self.id.to_string() });
         }
         if state.server_tokens.len() >= limits::SERVER_TOKENS_MAX {
-            return Err(Refusal::Full { what: "server tokens".into(), limit: limits::SERVER_TOKENS_MAX as u64 });
+            return Err(Refusal::full("server tokens", limits::SERVER_TOKENS_MAX));
         }
         let token = ServerToken {
             id: self.id.clone(),

@@ -86,9 +86,7 @@ impl Enrol {
     /// Proving a key here counts as using it, so a key of an earlier generation locks the node.
     fn again(self, state: &mut State, context: Context, id: NodeId) -> Result<NodeId, Refusal> {
         let node = state.node(&id)?;
-        if let Some(reason) = &node.locked {
-            return Err(Refusal::Locked(reason.clone()));
-        }
+        node.check_unlocked()?;
         match &node.standing {
             Standing::Denied(reason) => Err(Refusal::Denied(reason.clone())),
             Standing::Admitted(_) if node.identity.sealing_key != self.sealing_key => {

@@ -23,9 +23,7 @@ pub struct Instruct {
 impl Instruct {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<u32, Refusal> {
         let node = state.node(&self.node)?;
-        if let Some(reason) = &node.locked {
-            return Err(Refusal::Locked(reason.clone()));
-        }
+        node.check_unlocked()?;
         self.problem(state, node, context)
             .map_or(Ok(()), |problem| Err(Refusal::WrongPhase { phase: node.phase, problem: problem.into() }))?;
         // A token made before the node was chosen as the first control plane is no longer needed.

@@ -23,9 +23,7 @@ pub struct IssueCertificate {
 impl IssueCertificate {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<Certificate, Refusal> {
         let node = state.node(&self.node)?;
-        if let Some(reason) = &node.locked {
-            return Err(Refusal::Locked(reason.clone()));
-        }
+        node.check_unlocked()?;
         if !node.is_proven() {
             return Err(Refusal::SeenDiffers { what: "the identity key".into() });
         }

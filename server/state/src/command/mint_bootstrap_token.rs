@@ -31,8 +31,7 @@ impl MintBootstrapToken {
             return Err(Refusal::Exists { kind: "bootstrap token".into(), name: self.id.to_string() });
         }
         if state.bootstrap_tokens.len() >= limits::BOOTSTRAP_TOKENS_MAX {
-            let limit = limits::BOOTSTRAP_TOKENS_MAX as u64;
-            return Err(Refusal::Full { what: "bootstrap tokens".into(), limit });
+            return Err(Refusal::full("bootstrap tokens", limits::BOOTSTRAP_TOKENS_MAX));
         }
         if let Purpose::Node(id) = &self.purpose {
             self.check_node(state, id)?;

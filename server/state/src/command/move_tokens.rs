@@ -43,8 +43,7 @@ impl MoveTokens {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         check_linked(state, &self.cluster)?;
         if self.tokens.len() > limits::TASK_TOKENS_MAX {
-            let limit = limits::TASK_TOKENS_MAX as u64;
-            return Err(Refusal::Full { what: "tokens of one command".into(), limit });
+            return Err(Refusal::full("tokens of one command", limits::TASK_TOKENS_MAX));
         }
         let of_cluster =
             |id: &TokenId| state.bootstrap_tokens.get(id).is_some_and(|token| token.cluster == self.cluster);

@@ -95,7 +95,7 @@ fn checked(members: Vec<WatchedMember>) -> Result<Vec<WatchedMember>, Refusal> {
         return Err(Refusal::invalid("members", "no etcd is without members"));
     }
     if members.len() > limits::ETCD_MEMBERS_MAX {
-        return Err(Refusal::Full { what: "members of one etcd".into(), limit: limits::ETCD_MEMBERS_MAX as u64 });
+        return Err(Refusal::full("members of one etcd", limits::ETCD_MEMBERS_MAX));
     }
     Ok(bounded(members))
 }

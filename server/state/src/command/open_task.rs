@@ -69,8 +69,7 @@ impl OpenTask {
     fn check_tokens(&self, state: &State) -> Result<(), Refusal> {
         let tokens = self.task.tokens();
         if tokens.len() > limits::TASK_TOKENS_MAX {
-            let limit = limits::TASK_TOKENS_MAX as u64;
-            return Err(Refusal::Full { what: "tokens of one task".into(), limit });
+            return Err(Refusal::full("tokens of one task", limits::TASK_TOKENS_MAX));
         }
         let is_wanted = |token: &TokenId| {
             let record = state.bootstrap_tokens.get(token).filter(|record| record.cluster == self.cluster);
@@ -100,8 +99,7 @@ impl OpenTask {
         if let Task::ObserveRequests { passed_over, nodes } = &self.task
             && (passed_over.len() > limits::REQUESTS_PASSED_MAX || nodes.len() > limits::REQUESTS_NODES_MAX)
         {
-            let limit = limits::REQUESTS_PASSED_MAX as u64;
-            return Err(Refusal::Full { what: "requests to be passed over".into(), limit });
+            return Err(Refusal::full("requests to be passed over", limits::REQUESTS_PASSED_MAX));
         }
         if matches!(&self.task, Task::ConcludeRequests(verdicts) if !state.are_due(&self.cluster, verdicts)) {
             return Err(Refusal::invalid("verdicts", "are not, or no longer, those that were decided"));

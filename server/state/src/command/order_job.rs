@@ -31,9 +31,7 @@ impl OrderJob {
         };
         check_role(node, self.kind, self.by_administrator)?;
         orderable.check(&self.argument).map_err(|problem| Refusal::invalid("argument", problem))?;
-        if let Some(reason) = &node.locked {
-            return Err(Refusal::Locked(reason.clone()));
-        }
+        node.check_unlocked()?;
         if !node.has_joined() || !node.is_proven() {
             return Err(Refusal::WrongPhase { phase: node.phase, problem: "only a joined node is given jobs".into() });
         }
@@ -44,7 +42,7 @@ impl OrderJob {
             return Err(Refusal::Exists { kind: "the same job".into(), name: same.id.to_string() });
         }
         if node.open_jobs().filter(|job| job.is_order()).count() >= limits::OPEN_ORDERS_MAX {
-            return Err(Refusal::Full { what: "open jobs of one node".into(), limit: limits::OPEN_ORDERS_MAX as u64 });
+            return Err(Refusal::full("open jobs of one node", limits::OPEN_ORDERS_MAX));
         }
         let may_succeed = |job: &Job| job.is_order() && (job.is_open() || job.state == JobState::Done);
         if self.after.as_ref().is_some_and(|id| !node.job(id).is_some_and(may_succeed)) {

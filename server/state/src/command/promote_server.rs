@@ -25,7 +25,7 @@ impl PromoteServer {
             ServerStanding::Learner => {}
         }
         if state.servers_that_are(ServerStanding::Voter).count() >= limits::VOTERS_MAX {
-            return Err(Refusal::Full { what: "voters".into(), limit: limits::VOTERS_MAX as u64 });
+            return Err(Refusal::full("voters", limits::VOTERS_MAX));
         }
         state.set_standing(id, ServerStanding::Voter, context);
         let text = format!("server {id} is to vote; it gets the data keys and its vote once it has kept up");

@@ -46,9 +46,7 @@ pub struct RecordHello {
 impl RecordHello {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let node = state.node(&self.node)?;
-        if let Some(reason) = &node.locked {
-            return Err(Refusal::Locked(reason.clone()));
-        }
+        node.check_unlocked()?;
         if node.placement().is_none() {
             return Err(Refusal::WrongPhase { phase: node.phase, problem: "it has not been admitted".into() });
         }

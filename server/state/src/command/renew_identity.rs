@@ -27,9 +27,7 @@ pub struct RenewIdentity {
 impl RenewIdentity {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<u64, Refusal> {
         let node = state.node(&self.node)?;
-        if let Some(reason) = &node.locked {
-            return Err(Refusal::Locked(reason.clone()));
-        }
+        node.check_unlocked()?;
         if node.placement().is_none() {
             return Err(Refusal::WrongPhase { phase: node.phase, problem: "it has not been admitted".into() });
         }

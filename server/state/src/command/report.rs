@@ -77,9 +77,7 @@ impl Report {
 
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let node = state.node(&self.node)?;
-        if let Some(reason) = &node.locked {
-            return Err(Refusal::Locked(reason.clone()));
-        }
+        node.check_unlocked()?;
         let Some(job) = node.job(&self.job).filter(|job| self.is_news(node, job)) else { return Ok(()) };
         // A job that was begun under a permit may end without it: what happened on the machine has
         // happened.

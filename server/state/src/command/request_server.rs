@@ -99,7 +99,7 @@ impl RequestServer {
         }
         let living = state.servers.values().filter(|server| !server.standing.is_removed()).count();
         if living >= limits::SERVERS_MAX {
-            return Err(Refusal::Full { what: "servers".into(), limit: limits::SERVERS_MAX as u64 });
+            return Err(Refusal::full("servers", limits::SERVERS_MAX));
         }
         let id = state.unused_server_id();
         if let Some(token) = state.server_tokens.get_mut(&token) {

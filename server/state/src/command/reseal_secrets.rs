@@ -33,7 +33,7 @@ impl ResealSecrets {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<u32, Refusal> {
         let Some(fleet) = &state.fleet else { return Err(Refusal::Fleet("the fleet is not founded yet".into())) };
         if self.secrets.len() > limits::RESEALED_MAX {
-            return Err(Refusal::Full { what: "secrets of one command".into(), limit: limits::RESEALED_MAX as u64 });
+            return Err(Refusal::full("secrets of one command", limits::RESEALED_MAX));
         }
         let epoch = fleet.epoch;
         if let Some(late) = self.secrets.iter().find(|resealed| resealed.secret.sealed.epoch != epoch) {

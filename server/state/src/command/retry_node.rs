@@ -20,9 +20,7 @@ pub struct RetryNode {
 impl RetryNode {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let node = state.node(&self.node)?;
-        if let Some(reason) = &node.locked {
-            return Err(Refusal::Locked(reason.clone()));
-        }
+        node.check_unlocked()?;
         let Some(failure) = node.failure.as_ref().filter(|_| node.has_stopped()) else {
             let problem = format!("it has not failed, and goes on by itself: {}", node.message);
             return Err(Refusal::WrongPhase { phase: node.phase, problem });

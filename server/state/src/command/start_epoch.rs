@@ -36,7 +36,7 @@ impl StartEpoch {
         }
         keys.values().try_for_each(check_copy)?;
         if fleet.epochs.len() >= limits::EPOCHS_MAX {
-            return Err(Refusal::Full { what: "data key epochs".into(), limit: limits::EPOCHS_MAX as u64 });
+            return Err(Refusal::full("data key epochs", limits::EPOCHS_MAX));
         }
         for id in &holders {
             if let Some(server) = state.servers.get_mut(id) {

@@ -175,7 +175,7 @@ pub(super) fn check_roles(spec: &ClusterSpec, workers_only: &str) -> Result<(), 
 /// Checks what can be checked without knowing kubeadm.
 pub(super) fn check_spec(spec: &ClusterSpec) -> Result<(), Refusal> {
     if spec.pools.len() > limits::POOLS_MAX {
-        return Err(Refusal::Full { what: "spec.pools".into(), limit: limits::POOLS_MAX as u64 });
+        return Err(Refusal::full("spec.pools", limits::POOLS_MAX));
     }
     if let Some(at) = spec.pools.iter().position(|pool| pool.nodes.len() > limits::NAMED_NODES_MAX) {
         return Err(Refusal::Full { what: format!("spec.pools[{at}].nodes"), limit: limits::NAMED_NODES_MAX as u64 });

@@ -9,7 +9,8 @@ use super::{DetachedRequests, EtcdView, LinkStatus, RequestsTold, SealedSecret};
 use crate::{ClusterId, NodeId, TokenId};
 
 /// Where a cluster's PKI comes from.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
+#[strum(serialize_all = "lowercase")]
 pub enum Origin {
     /// Muster made it.
     Created,

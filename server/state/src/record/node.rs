@@ -318,6 +318,11 @@ impl Node {
         self.placement().is_some_and(|place| place.role == Role::ControlPlane)
     }
 
+    /// Refuses a node that is locked.
+    pub(crate) fn check_unlocked(&self) -> Result<(), crate::Refusal> {
+        self.locked.clone().map_or(Ok(()), |reason| Err(crate::Refusal::Locked(reason)))
+    }
+
     /// Its name, or its id where it has none yet.
     pub fn label(&self) -> String {
         self.placement().map_or_else(|| self.id.to_string(), |placement| placement.name.to_string())

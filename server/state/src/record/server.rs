@@ -1,15 +1,14 @@
 //! Muster's own servers: who asked to become one, who was let in, and what each is to be in the
 //! Raft group.
 
-use std::fmt;
-
 use serde::{Deserialize, Serialize};
 
 use super::Certificate;
 use crate::{Bytes, Digest, TokenId, version::Version};
 
 /// A server's desired role. The leader changes the Raft membership to match it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
+#[strum(serialize_all = "lowercase")]
 #[serde(deny_unknown_fields)]
 pub enum ServerStanding {
     /// It has asked, and waits for an operator.
@@ -40,17 +39,6 @@ impl ServerStanding {
             Self::Removed { .. } => true,
             Self::Pending | Self::Learner | Self::Voter => false,
         }
-    }
-}
-
-impl fmt::Display for ServerStanding {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Pending => "pending",
-            Self::Learner => "learner",
-            Self::Voter => "voter",
-            Self::Removed { .. } => "removed",
-        })
     }
 }
 

@@ -4,7 +4,7 @@
 use muster_kubeadm::{
     group::GroupError,
     link_rbac::{self, Subject},
-    rbac::{CsrApproval, rights},
+    rbac::rights,
     version::KubernetesVersion,
 };
 use muster_proto::admin::v1::Cluster;
@@ -28,7 +28,7 @@ pub(super) async fn run(
 /// One List, in JSON, which kubectl reads too.
 fn manifests(cluster: &Cluster, link: Option<&Subject>) -> Result<String, Failure> {
     let spec = show::spec(cluster);
-    let approval = if spec.csr_approval().is_musters() { CsrApproval::Explicit } else { CsrApproval::Automatic };
+    let approval = spec.csr_approval();
     let invalid = |error: GroupError| Failure::new(Exit::Invalid, error.to_string());
     let mut items = rights(&spec.name, cluster.workers_only.is_empty(), approval).map_err(invalid)?;
     if let Some(subject) = link {

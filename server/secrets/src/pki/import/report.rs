@@ -1,7 +1,5 @@
 //! What an import tells: what was found, what is missing, what is wrong.
 
-use std::fmt;
-
 use muster_trust::Pin;
 
 use crate::pki::cluster::Authority;
@@ -58,23 +56,12 @@ pub enum KeyReport {
 }
 
 /// Everything that is wrong with a PKI; nothing of it was kept.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{}", .problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
 pub struct ImportError {
     /// File by file, at least one.
     pub problems: Vec<FileProblem>,
 }
-
-impl fmt::Display for ImportError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (i, problem) in self.problems.iter().enumerate() {
-            let separator = if i == 0 { "" } else { "; " };
-            write!(f, "{separator}{problem}")?;
-        }
-        Ok(())
-    }
-}
-
-impl std::error::Error for ImportError {}
 
 /// What is wrong with one file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

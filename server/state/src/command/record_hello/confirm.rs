@@ -10,9 +10,7 @@ pub(in crate::command) const PREVIOUS_KEPT: usize = 8;
 /// That key of the node was used.
 pub(in crate::command) fn confirm(state: &mut State, id: &NodeId, key: &Digest) -> Result<(), Refusal> {
     let node = state.node(id)?;
-    if let Some(reason) = &node.locked {
-        return Err(Refusal::Locked(reason.clone()));
-    }
+    node.check_unlocked()?;
     if !node.is_proven() {
         return Err(Refusal::SeenDiffers { what: "the identity key".into() });
     }
