@@ -11,7 +11,7 @@ use crate::host::SharedHost;
 use crate::instruction::{JobKind, Key, Payload, RequestsTask};
 use crate::kubeadm::Kubeadm;
 use crate::phase::{Evidence, Mode};
-use crate::preflight::{Preflight, Standing};
+use crate::preflight::{KUBELET_DOWN, Preflight, Standing};
 use crate::rehearsal::Rehearsal;
 use crate::report::{Ended, Progress};
 
@@ -144,6 +144,15 @@ impl Executor {
         match self {
             Self::Kubeadm(kubeadm) => kubeadm.is_member(),
             Self::Rehearsal(_) => true,
+        }
+    }
+
+    /// Whether the kubelet of a machine that has joined does not run. Cheap enough for every few
+    /// seconds.
+    pub async fn lacks_kubelet(&self) -> bool {
+        match self {
+            Self::Kubeadm(kubeadm) => kubeadm.lacks_kubelet().await,
+            Self::Rehearsal(rehearsal) => rehearsal.has_fault(KUBELET_DOWN),
         }
     }
 

@@ -86,7 +86,7 @@ pub trait Host: Send + Sync + 'static {
     fn files(&self, dir: &str) -> io::Result<Vec<String>>;
 
     /// Whether somebody listens on the Unix socket `path`.
-    fn answers(&self, path: &str) -> bool;
+    async fn answers(&self, path: &str) -> bool;
 
     /// Replaces a file by `content`; it is whole or absent after a power cut. Parents are made with
     /// mode 0755.

@@ -1,7 +1,13 @@
 //! What the machine looks like before anything is done to it. No secret leaves a server before this
 //! has passed.
 
-pub use muster_cluster::facts::{Finding, Preflight};
+pub use muster_cluster::facts::{Finding, KUBELET_DOWN, Preflight};
+
+/// The finding of a member whose kubelet does not run.
+pub(crate) fn kubelet_down() -> Finding {
+    let message = "its kubelet does not run: journalctl -u kubelet -n 50 says why".to_owned();
+    Finding { check: KUBELET_DOWN.to_owned(), message, fatal: false }
+}
 
 /// How far this machine's join has come, according to its journal.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

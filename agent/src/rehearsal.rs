@@ -5,10 +5,13 @@
 //! `<attempt> <step>` for a step, and `<attempt> <step> reset` for a reset before it. So a test can
 //! check that nothing was done twice. `reset` alone means that the machine was cleaned, as an
 //! operator must clean a real one before it can become another node.
+//!
+//! The words `KubeadmMissing` and `KubeletDown` in the file [`Options::faults`] give the machine
+//! that fault, for as long as they stand there.
 
 use std::fs::OpenOptions;
 use std::io::{self, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,7 +22,7 @@ use crate::executor::{Feed, Job};
 use crate::instruction::{JobKind, Key};
 use crate::kubeadm::Cause;
 use crate::phase::{Evidence, Membership, Mode, Tristate};
-use crate::preflight::Preflight;
+use crate::preflight::{Finding, KUBELET_DOWN, Preflight, kubelet_down};
 use crate::report::{Ended, EtcdMember, EtcdMembers, Failure, NodeObservation, Progress, Seen};
 
 /// The machine was made clean: what was done before does not count.
@@ -49,6 +52,8 @@ pub struct Options {
     pub seed: String,
     /// The failures to simulate.
     pub failures: Vec<Injection>,
+    /// A file that names faults of the machine. It need not exist.
+    pub faults: Option<PathBuf>,
 }
 
 impl Default for Options {
@@ -58,6 +63,7 @@ impl Default for Options {
             phase: (Duration::from_millis(100), Duration::from_millis(400)),
             seed: String::new(),
             failures: Vec::new(),
+            faults: None,
         }
     }
 }
@@ -74,11 +80,16 @@ impl Rehearsal {
         Self { options: Arc::new(options) }
     }
 
-    /// A machine without fault, with the programs of the cluster's version.
+    pub(crate) fn has_fault(&self, check: &str) -> bool {
+        let text = self.options.faults.as_ref().and_then(|file| std::fs::read_to_string(file).ok());
+        text.is_some_and(|text| text.split_whitespace().any(|word| word == check))
+    }
+
+    /// A machine with the programs of the cluster's version.
     pub(crate) fn preflight(&self, joined: bool, kubernetes_version: Option<&str>) -> Preflight {
         let known = kubernetes_version.filter(|version| !version.is_empty());
         let version = known.unwrap_or(&self.options.kubernetes_version).to_owned();
-        Preflight {
+        let mut report = Preflight {
             kubeadm_version: version.clone(),
             kubelet_version: version.clone(),
             kubectl_version: version,
@@ -89,7 +100,17 @@ impl Rehearsal {
             joined,
             join_phases: vec!["etcd-join".to_owned()],
             ..Preflight::default()
+        };
+        let check = Cause::KubeadmMissing.to_string();
+        if self.has_fault(&check) {
+            report.kubeadm_version.clear();
+            let message = "kubeadm is not on this machine: install it".to_owned();
+            report.findings.push(Finding { check, message, fatal: true });
         }
+        if joined && self.has_fault(KUBELET_DOWN) {
+            report.findings.push(kubelet_down());
+        }
+        report
     }
 
     /// What the log says of an interrupted step, in the terms of a real machine.

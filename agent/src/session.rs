@@ -4,6 +4,7 @@
 mod act;
 mod backoff;
 mod enrol;
+mod kubelet;
 mod learn;
 mod life;
 mod link;
@@ -46,6 +47,8 @@ const LOOK_WITHIN: Duration = Duration::from_secs(20);
 /// Something that a task of the session found out.
 enum Event {
     Preflight(Preflight),
+    /// Whether the kubelet of this member is down.
+    KubeletDown(bool),
     Renewed(Result<Identity, String>),
 }
 
@@ -77,6 +80,7 @@ struct Session {
     opened: Option<(Key, Payload)>,
     lines: link::Lines,
     clocks: Clocks,
+    kubelet: kubelet::KubeletWatch,
 }
 
 /// Moments that the session waits for or counts from.
@@ -109,6 +113,7 @@ impl Session {
             stops: BTreeMap::new(),
             opened: None,
             lines: link::Lines::default(),
+            kubelet: kubelet::KubeletWatch::default(),
             clocks: Clocks {
                 unreachable_since: Some(Instant::now()),
                 last_error: String::new(),
@@ -161,6 +166,7 @@ impl Session {
             if self.agent.settings.once && self.phase.is_complete() {
                 let node_name = self.node_name();
                 self.end_tasks().await;
+                self.say_goodbye(true).await;
                 return Ok(End::Of(Outcome::Ready { node_name }));
             }
         }
@@ -301,6 +307,10 @@ impl Session {
                 {
                     self.preflight = report;
                 }
+                Ok(())
+            }
+            Event::KubeletDown(is_down) => {
+                self.on_kubelet(is_down);
                 Ok(())
             }
             Event::Renewed(Ok(identity)) => {

@@ -46,6 +46,7 @@ tests:
             exp_annotations:
               summary: "The next server that muster loses stops it"
               action: "Bring back a server that is down, or replace it: muster server list."
+              runbook: "docs/operations.md#musternoservertospare"
       - eval_time: 20m
         alertname: MusterServerDown
         exp_alerts:
@@ -53,6 +54,7 @@ tests:
             exp_annotations:
               summary: "c does not answer"
               action: 'Look at its log: journalctl -u muster. If the host is lost, give its place to a new server: docs/servers.md.'
+              runbook: "docs/operations.md#musterserverdown"
 
   - name: one server of five is down, and another one may go
     interval: 1m
@@ -78,6 +80,7 @@ tests:
             exp_annotations:
               summary: "muster has no leader: nothing changes, and no machine joins"
               action: 'Bring back servers until more than half of them run. If they are lost for good: docs/servers.md, "Lose the majority".'
+              runbook: "docs/operations.md#musternoleader"
 
   - name: leaders change again and again, a server is sealed, another one falls behind, its disk is slow
     interval: 1m
@@ -97,6 +100,7 @@ tests:
             exp_annotations:
               summary: "muster had 15 changes of leader in 15 minutes"
               action: 'Look for a slow disk or network between the servers: muster_storage_flush_duration_seconds, muster_peer_round_trip_seconds.'
+              runbook: "docs/operations.md#musterleaderchangesoften"
       - eval_time: 30m
         alertname: MusterSealed
         exp_alerts:
@@ -104,6 +108,7 @@ tests:
             exp_annotations:
               summary: "b waits for its seal key and serves nobody"
               action: "Its log says where it looks for the key: deploy/README.md."
+              runbook: "docs/operations.md#mustersealed"
       - eval_time: 30m
         alertname: MusterServerBehind
         exp_alerts:
@@ -111,6 +116,7 @@ tests:
             exp_annotations:
               summary: "Server 3 of muster is 5000 entries behind"
               action: "Look at its disk, its network and its log."
+              runbook: "docs/operations.md#musterserverbehind"
       - eval_time: 30m
         alertname: MusterDiskSlow
         exp_alerts:
@@ -118,6 +124,7 @@ tests:
             exp_annotations:
               summary: "One durable write in a hundred takes 495ms on c"
               action: "Give /var/lib/muster a disk of its own, or a faster one."
+              runbook: "docs/operations.md#musterdiskslow"
       - eval_time: 30m
         alertname: MusterCommandsFail
         exp_alerts:
@@ -125,6 +132,7 @@ tests:
             exp_annotations:
               summary: "Commands of muster are not committed"
               action: "muster server list shows which server does not answer."
+              runbook: "docs/operations.md#mustercommandsfail"
 
   - name: machines fail, hang and wait for a person, and each counts once although all servers know it
     interval: 1m
@@ -142,6 +150,7 @@ tests:
             exp_annotations:
               summary: "3 machines of muster have failed and do not get on by themselves"
               action: "muster get nodes shows why. Then muster node retry."
+              runbook: "docs/operations.md#mustermachinefailed"
       - {eval_time: 15m, alertname: MusterMachineStuck}
       - eval_time: 20m
         alertname: MusterMachineStuck
@@ -150,6 +159,7 @@ tests:
             exp_annotations:
               summary: "A machine of muster has been in Joining for 20m 0s"
               action: "muster get nodes names it and what it waits for."
+              runbook: "docs/operations.md#mustermachinestuck"
       - {eval_time: 30m, alertname: MusterMachineWaitsForApproval}
       - eval_time: 40m
         alertname: MusterMachineWaitsForApproval
@@ -158,6 +168,7 @@ tests:
             exp_annotations:
               summary: "A machine waits for a person since 40m 0s"
               action: "muster get nodes, then muster node approve or muster node deny."
+              runbook: "docs/operations.md#mustermachinewaitsforapproval"
 
   - name: a certificate ends, somebody guesses tokens, files run out
     interval: 1m
@@ -174,6 +185,7 @@ tests:
             exp_annotations:
               summary: "The certificate front-proxy-ca.crt of muster ends in 10d 0h 0m 0s"
               action: "muster cluster describe names the cluster. Authorities of clusters are renewed in Kubernetes' own way."
+              runbook: "docs/operations.md#mustercertificateends"
       - eval_time: 2h
         alertname: MusterStrangers
         exp_alerts:
@@ -181,6 +193,7 @@ tests:
             exp_annotations:
               summary: "30 identities were refused in 15 minutes: token"
               action: "muster get events names them. Somebody guesses, or an image holds an old token."
+              runbook: "docs/operations.md#musterstrangers"
       - eval_time: 2h
         alertname: MusterFewFilesLeft
         exp_alerts:
@@ -188,3 +201,128 @@ tests:
             exp_annotations:
               summary: "a has used 90% of the files that it may open"
               action: "Raise LimitNOFILE in its unit: each agent takes one."
+              runbook: "docs/operations.md#musterfewfilesleft"
+
+  - name: all servers are down
+    interval: 1m
+    input_series:
+      - {series: 'up{job="muster", instance="a"}', values: '0x30'}
+      - {series: 'up{job="muster", instance="b"}', values: '0x30'}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: MusterAllServersDown
+        exp_alerts:
+          - exp_labels: {job: muster, severity: critical}
+            exp_annotations:
+              summary: "No server of muster answers"
+              action: "On each server's host: systemctl start muster."
+              runbook: "docs/operations.md#musterallserversdown"
+
+  - name: a leader is left alone, and still calls itself the leader
+    interval: 1m
+    input_series:
+      - {series: 'muster_raft_has_leader{job="muster", instance="a"}', values: '1x30'}
+      - {series: 'muster_raft_has_majority{job="muster", instance="a"}', values: '0x30'}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: MusterNoMajority
+        exp_alerts:
+          - exp_labels: {job: muster, severity: critical}
+            exp_annotations:
+              summary: "No majority of the servers of muster answers: nothing changes, and no machine joins"
+              action: "muster server list --stale names the servers. Start those that are down."
+              runbook: "docs/operations.md#musternomajority"
+
+  - name: a rack is dark, and other machines are in trouble
+    interval: 1m
+    input_series:
+      - {series: 'muster_pool_away_ratio{job="muster", instance="a"}', values: '0.25x30'}
+      - {series: 'muster_node_away_since_timestamp_seconds{job="muster", instance="a"}', values: '60x30'}
+      - {series: 'muster_nodes_in_trouble{job="muster", instance="a", trouble="KubeletDown"}', values: '2x30'}
+      - {series: 'muster_nodes_in_trouble{job="muster", instance="a", trouble="NotReady"}', values: '3x30'}
+      - {series: 'muster_nodes_in_trouble{job="muster", instance="a", trouble="Unfit"}', values: '4x30'}
+      - {series: 'muster_nodes_in_trouble{job="muster", instance="a", trouble="NoCustodian"}', values: '5x30'}
+      - {series: 'muster_nodes{job="muster", instance="a", role="worker", phase="Locked"}', values: '6x30'}
+      - {series: 'muster_nodes{job="muster", instance="b", role="worker", phase="Locked"}', values: '6x30'}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: MusterManyMachinesAway
+        exp_alerts:
+          - exp_labels: {job: muster, severity: critical}
+            exp_annotations:
+              summary: "25% of a pool of muster is away"
+              action: "muster status names the pool. Look at what its machines share: a switch, a power supply."
+              runbook: "docs/operations.md#mustermanymachinesaway"
+      - eval_time: 20m
+        alertname: MusterMachineAway
+        exp_alerts:
+          - exp_labels: {job: muster, severity: warning}
+            exp_annotations:
+              summary: "A machine of muster has been away for 19m 0s"
+              action: "muster status names it, and says whether it fell silent or its agent ended."
+              runbook: "docs/operations.md#mustermachineaway"
+      - eval_time: 20m
+        alertname: MusterKubeletDown
+        exp_alerts:
+          - exp_labels: {job: muster, severity: warning}
+            exp_annotations:
+              summary: "The kubelet does not run on 2 machines of muster"
+              action: "muster status names them. On each: systemctl restart kubelet."
+              runbook: "docs/operations.md#musterkubeletdown"
+      - eval_time: 20m
+        alertname: MusterMachineNotReady
+        exp_alerts:
+          - exp_labels: {job: muster, severity: warning}
+            exp_annotations:
+              summary: "3 machines of muster are not Ready any more"
+              action: "muster status names them and says why."
+              runbook: "docs/operations.md#mustermachinenotready"
+      - eval_time: 20m
+        alertname: MusterMachineUnfit
+        exp_alerts:
+          - exp_labels: {job: muster, severity: warning}
+            exp_annotations:
+              summary: "4 machines of muster are not fit to join"
+              action: "muster status says what they lack. On each: muster-agent preflight."
+              runbook: "docs/operations.md#mustermachineunfit"
+      - eval_time: 20m
+        alertname: MusterNoCustodian
+        exp_alerts:
+          - exp_labels: {job: muster, severity: warning}
+            exp_annotations:
+              summary: "5 machines of muster can't join, because no control plane's agent is connected"
+              action: "muster get nodes --role control-plane. Bring one of them back."
+              runbook: "docs/operations.md#musternocustodian"
+      - eval_time: 20m
+        alertname: MusterMachineLocked
+        exp_alerts:
+          - exp_labels: {job: muster, severity: warning}
+            exp_annotations:
+              summary: "6 machines of muster are locked"
+              action: "muster status says why. If all is right: muster node unlock."
+              runbook: "docs/operations.md#mustermachinelocked"
+
+  - name: one server is cut off, and all machines are away for the minute after a restart
+    interval: 1m
+    input_series:
+      - {series: 'up{job="muster", instance="a"}', values: '1x30'}
+      - {series: 'up{job="muster", instance="b"}', values: '0x30'}
+      - {series: 'muster_raft_has_majority{job="muster", instance="a"}', values: '1x30'}
+      - {series: 'muster_raft_has_majority{job="muster", instance="b"}', values: '0x30'}
+      - {series: 'muster_pool_away_ratio{job="muster", instance="a"}', values: '0x9 1 1 0x10'}
+      - {series: 'muster_node_away_since_timestamp_seconds{job="muster", instance="a"}', values: '0x9 600 600 0x10'}
+      - {series: 'muster_nodes_in_trouble{job="muster", instance="a", trouble="KubeletDown"}', values: '0x30'}
+      - {series: 'muster_nodes_in_trouble{job="muster", instance="a", trouble="NotReady"}', values: '0x30'}
+      - {series: 'muster_nodes_in_trouble{job="muster", instance="a", trouble="Unfit"}', values: '0x30'}
+      - {series: 'muster_nodes_in_trouble{job="muster", instance="a", trouble="NoCustodian"}', values: '0x9 1 1 0x10'}
+      - {series: 'muster_nodes{job="muster", instance="a", role="worker", phase="Locked"}', values: '0x30'}
+    alert_rule_test:
+      - {eval_time: 11m, alertname: MusterAllServersDown}
+      - {eval_time: 11m, alertname: MusterNoMajority}
+      - {eval_time: 11m, alertname: MusterManyMachinesAway}
+      - {eval_time: 11m, alertname: MusterMachineAway}
+      - {eval_time: 11m, alertname: MusterKubeletDown}
+      - {eval_time: 11m, alertname: MusterMachineNotReady}
+      - {eval_time: 11m, alertname: MusterMachineUnfit}
+      - {eval_time: 11m, alertname: MusterNoCustodian}
+      - {eval_time: 11m, alertname: MusterMachineLocked}

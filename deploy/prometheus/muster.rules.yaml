@@ -10,6 +10,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           action: "Look at its log: journalctl -u muster. If the host is lost, give its place to a new server: docs/servers.md."
+          runbook: "docs/operations.md#musterserverdown"
 
       - alert: MusterNoLeader
         expr: max by (job) (muster_raft_has_leader) == 0
@@ -18,6 +19,25 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has no leader: nothing changes, and no machine joins"
           action: "Bring back servers until more than half of them run. If they are lost for good: docs/servers.md, \"Lose the majority\"."
+          runbook: "docs/operations.md#musternoleader"
+
+      - alert: MusterAllServersDown
+        expr: max by (job) (up{job=~"muster.*"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No server of {{ $labels.job }} answers"
+          action: "On each server's host: systemctl start muster."
+          runbook: "docs/operations.md#musterallserversdown"
+
+      - alert: MusterNoMajority
+        expr: max by (job) (muster_raft_has_majority) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No majority of the servers of {{ $labels.job }} answers: nothing changes, and no machine joins"
+          action: "muster server list --stale names the servers. Start those that are down."
+          runbook: "docs/operations.md#musternomajority"
 
       - alert: MusterNoServerToSpare
         expr: >-
@@ -28,6 +48,7 @@ groups:
         annotations:
           summary: "The next server that {{ $labels.job }} loses stops it"
           action: "Bring back a server that is down, or replace it: muster server list."
+          runbook: "docs/operations.md#musternoservertospare"
 
       - alert: MusterLeaderChangesOften
         expr: max by (job) (increase(muster_raft_leader_changes_total[15m])) > 3
@@ -35,6 +56,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} had {{ $value | printf \"%.0f\" }} changes of leader in 15 minutes"
           action: "Look for a slow disk or network between the servers: muster_storage_flush_duration_seconds, muster_peer_round_trip_seconds."
+          runbook: "docs/operations.md#musterleaderchangesoften"
 
       - alert: MusterSealed
         expr: muster_sealed == 1
@@ -43,6 +65,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} waits for its seal key and serves nobody"
           action: "Its log says where it looks for the key: deploy/README.md."
+          runbook: "docs/operations.md#mustersealed"
 
       - alert: MusterServerBehind
         expr: max by (job, peer) (muster_raft_peer_lag_entries) > 1000
@@ -51,6 +74,7 @@ groups:
         annotations:
           summary: "Server {{ $labels.peer }} of {{ $labels.job }} is {{ $value }} entries behind"
           action: "Look at its disk, its network and its log."
+          runbook: "docs/operations.md#musterserverbehind"
 
       - alert: MusterDiskSlow
         expr: >-
@@ -60,6 +84,7 @@ groups:
         annotations:
           summary: "One durable write in a hundred takes {{ $value | humanizeDuration }} on {{ $labels.instance }}"
           action: "Give /var/lib/muster a disk of its own, or a faster one."
+          runbook: "docs/operations.md#musterdiskslow"
 
       - alert: MusterCommandsFail
         expr: sum by (job) (rate(muster_raft_proposals_total{result="failed"}[5m])) > 0
@@ -68,6 +93,71 @@ groups:
         annotations:
           summary: "Commands of {{ $labels.job }} are not committed"
           action: "muster server list shows which server does not answer."
+          runbook: "docs/operations.md#mustercommandsfail"
+
+      # Two minutes are longer than agents need to come back after a restart of all servers.
+      - alert: MusterManyMachinesAway
+        expr: max by (job) (muster_pool_away_ratio) >= 0.1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of a pool of {{ $labels.job }} is away"
+          action: "muster status names the pool. Look at what its machines share: a switch, a power supply."
+          runbook: "docs/operations.md#mustermanymachinesaway"
+
+      - alert: MusterMachineAway
+        expr: time() - min by (job) (muster_node_away_since_timestamp_seconds > 0) > 300
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "A machine of {{ $labels.job }} has been away for {{ $value | humanizeDuration }}"
+          action: "muster status names it, and says whether it fell silent or its agent ended."
+          runbook: "docs/operations.md#mustermachineaway"
+
+      - alert: MusterKubeletDown
+        expr: max by (job) (muster_nodes_in_trouble{trouble="KubeletDown"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The kubelet does not run on {{ $value }} machines of {{ $labels.job }}"
+          action: "muster status names them. On each: systemctl restart kubelet."
+          runbook: "docs/operations.md#musterkubeletdown"
+
+      - alert: MusterMachineNotReady
+        expr: max by (job) (muster_nodes_in_trouble{trouble="NotReady"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} machines of {{ $labels.job }} are not Ready any more"
+          action: "muster status names them and says why."
+          runbook: "docs/operations.md#mustermachinenotready"
+
+      - alert: MusterMachineUnfit
+        expr: max by (job) (muster_nodes_in_trouble{trouble="Unfit"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} machines of {{ $labels.job }} are not fit to join"
+          action: "muster status says what they lack. On each: muster-agent preflight."
+          runbook: "docs/operations.md#mustermachineunfit"
+
+      - alert: MusterNoCustodian
+        expr: max by (job) (muster_nodes_in_trouble{trouble="NoCustodian"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} machines of {{ $labels.job }} can't join, because no control plane's agent is connected"
+          action: "muster get nodes --role control-plane. Bring one of them back."
+          runbook: "docs/operations.md#musternocustodian"
+
+      - alert: MusterMachineLocked
+        expr: sum by (job) (max by (job, role) (muster_nodes{phase="Locked"})) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} machines of {{ $labels.job }} are locked"
+          action: "muster status says why. If all is right: muster node unlock."
+          runbook: "docs/operations.md#mustermachinelocked"
 
       - alert: MusterMachineFailed
         expr: sum by (job) (max by (job, role) (muster_nodes{phase="Failed"})) > 0
@@ -76,6 +166,7 @@ groups:
         annotations:
           summary: "{{ $value }} machines of {{ $labels.job }} have failed and do not get on by themselves"
           action: "muster get nodes shows why. Then muster node retry."
+          runbook: "docs/operations.md#mustermachinefailed"
 
       - alert: MusterMachineStuck
         expr: >-
@@ -84,6 +175,7 @@ groups:
         annotations:
           summary: "A machine of {{ $labels.job }} has been in {{ $labels.phase }} for {{ $value | humanizeDuration }}"
           action: "muster get nodes names it and what it waits for."
+          runbook: "docs/operations.md#mustermachinestuck"
 
       - alert: MusterMachineWaitsForApproval
         expr: max by (job) (muster_node_phase_age_seconds{phase="PendingApproval"}) > 1800
@@ -91,6 +183,7 @@ groups:
         annotations:
           summary: "A machine waits for a person since {{ $value | humanizeDuration }}"
           action: "muster get nodes, then muster node approve or muster node deny."
+          runbook: "docs/operations.md#mustermachinewaitsforapproval"
 
       # Web certificates are renewed by others, often 30 days before their end; the rest is changed by people.
       - alert: MusterCertificateEnds
@@ -102,6 +195,7 @@ groups:
         annotations:
           summary: "The certificate {{ $labels.name }} of {{ $labels.job }} ends in {{ $value | humanizeDuration }}"
           action: "muster cluster describe names the cluster. Authorities of clusters are renewed in Kubernetes' own way."
+          runbook: "docs/operations.md#mustercertificateends"
 
       - alert: MusterStrangers
         expr: sum by (job, reason) (increase(muster_authentication_failures_total{reason!="handshake"}[15m])) > 20
@@ -109,6 +203,7 @@ groups:
         annotations:
           summary: "{{ $value | printf \"%.0f\" }} identities were refused in 15 minutes: {{ $labels.reason }}"
           action: "muster get events names them. Somebody guesses, or an image holds an old token."
+          runbook: "docs/operations.md#musterstrangers"
 
       - alert: MusterFewFilesLeft
         expr: process_open_fds{job=~"muster.*"} / process_max_fds{job=~"muster.*"} > 0.8
@@ -117,3 +212,4 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of the files that it may open"
           action: "Raise LimitNOFILE in its unit: each agent takes one."
+          runbook: "docs/operations.md#musterfewfilesleft"

@@ -1,6 +1,7 @@
 //! A rehearsed machine: the real agent with a directory of its own and invented hardware.
 
 use std::fs;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -9,6 +10,7 @@ use anyhow::{Context as _, Result};
 use muster_agent::identity::Keyring;
 use rustix::process::{Pid, Signal, kill_process};
 
+use crate::network::{NetworkHost, command_in};
 use crate::process::{Process, command, tail};
 use crate::{Clock, EnrolmentEndpoint, SOON, binaries, eventually};
 
@@ -21,6 +23,8 @@ pub struct Machine {
     clock: Option<Clock>,
     /// Another revision's program, if it has one.
     agent: Option<PathBuf>,
+    /// Its network namespace, if it has one.
+    namespace: Option<String>,
     process: Option<Process>,
     left_alone: Option<LeftAlone>,
 }
@@ -45,6 +49,7 @@ impl Machine {
             hardware: name.to_owned(),
             clock: None,
             agent: None,
+            namespace: None,
             process: None,
             left_alone: None,
         })
@@ -66,6 +71,28 @@ impl Machine {
     /// Has it run the agent of another revision, from the next start on.
     pub fn install(&mut self, agent: &Path) {
         self.agent = Some(agent.to_owned());
+    }
+
+    /// Puts it on a host of a network, from its agent's next start on.
+    pub fn place_at(&mut self, host: NetworkHost) {
+        self.namespace = Some(host.namespace);
+    }
+
+    /// Gives it a fault that a rehearsal knows, such as `KubeletDown`; an empty word mends it.
+    ///
+    /// # Errors
+    /// If that can't be written.
+    pub fn set_fault(&self, fault: &str) -> Result<()> {
+        fs::DirBuilder::new().recursive(true).mode(0o700).create(self.state_dir())?;
+        Ok(fs::write(self.state_dir().join("rehearsal.faults"), fault)?)
+    }
+
+    /// SIGTERM, as at a shutdown.
+    ///
+    /// # Errors
+    /// If it was not started.
+    pub fn stop(&mut self) -> Result<()> {
+        self.process.as_mut().context("the agent was not started")?.signal(Signal::TERM)
     }
 
     /// Its name in this scenario.
@@ -167,7 +194,10 @@ impl Machine {
     }
 
     fn command(&self, program: &Path) -> Result<Command> {
-        let mut command = command(program, &self.home);
+        let mut command = match &self.namespace {
+            Some(namespace) => command_in(namespace, program, &self.home)?,
+            None => command(program, &self.home),
+        };
         command.env("MUSTER_AGENT_STATE_DIR", self.state_dir()).env("MUSTER_LOG", "info");
         if let Some(clock) = &self.clock {
             clock.rule(&mut command);

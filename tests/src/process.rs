@@ -27,6 +27,14 @@ pub struct Output {
     pub stderr: String,
 }
 
+impl Output {
+    /// Whether `muster` with these arguments did what it was asked. `status` did so also when it
+    /// says that something needs a person.
+    pub fn is_done(&self, args: &[&str]) -> bool {
+        self.code == 0 || (self.code == 9 && args.first() == Some(&"status"))
+    }
+}
+
 /// Where a program of this machine is; those of root are often not on the path.
 pub(crate) fn tool(name: &str) -> Option<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();

@@ -329,10 +329,10 @@ impl Server {
     /// Runs the operator's command line, which must end well; gives its standard output.
     ///
     /// # Errors
-    /// If it does not end with 0.
+    /// Unless [`Output::is_done`].
     pub fn done(&self, args: &[&str]) -> Result<String> {
         let output = self.muster(args)?;
-        ensure!(output.code == 0, "muster {args:?} ended with {}: {}", output.code, output.stderr);
+        ensure!(output.is_done(args), "muster {args:?} ended with {}: {}", output.code, output.stderr);
         Ok(output.stdout)
     }
 

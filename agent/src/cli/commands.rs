@@ -68,7 +68,8 @@ fn read(args: &RunArgs) -> Result<Settings, ExitCode> {
 fn executor(args: &RunArgs) -> Executor {
     if args.rehearse {
         let seed = args.rehearse_as.clone().unwrap_or_default();
-        return Executor::Rehearsal(Rehearsal::new(Options { seed, ..Options::default() }));
+        let faults = Some(args.place.state_dir.join("rehearsal.faults"));
+        return Executor::Rehearsal(Rehearsal::new(Options { seed, faults, ..Options::default() }));
     }
     // The agent tags its child processes with its state directory, which no other agent uses. So
     // after a restart it can find those that it left running.

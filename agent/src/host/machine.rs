@@ -3,10 +3,10 @@
 use std::fs;
 use std::io;
 use std::os::unix::fs::PermissionsExt;
-use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
 use async_trait::async_trait;
+use tokio::net::UnixStream;
 
 use crate::etcd::{self, EtcdError};
 use crate::host::{Call, Host, OnLine, Output, process};
@@ -95,8 +95,9 @@ impl Host for Machine {
         Ok(names)
     }
 
-    fn answers(&self, path: &str) -> bool {
-        UnixStream::connect(self.at(path)).is_ok()
+    async fn answers(&self, path: &str) -> bool {
+        // This does not wait for a program that hangs: a full queue is an error.
+        UnixStream::connect(self.at(path)).await.is_ok()
     }
 
     fn lay(&self, path: &str, mode: u32, content: &[u8]) -> io::Result<()> {

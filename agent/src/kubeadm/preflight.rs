@@ -6,7 +6,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::host::{Call, Host};
 use crate::kubeadm::{Kubeadm, kubelet_certificate, manifests};
-use crate::preflight::{Finding, Preflight, Standing};
+use crate::preflight::{Finding, Preflight, Standing, kubelet_down};
 
 /// Ports of a control plane and a kubelet.
 const PORTS: &[u16] = &[2379, 2380, 6443, 10250, 10257, 10259];
@@ -18,6 +18,12 @@ const SOCKETS: &[(&str, &str)] = &[
     ("cri-dockerd", "/run/cri-dockerd.sock"),
 ];
 
+/// Where a kubelet takes device plugins. No setting moves it (`KubeletSocket` in
+/// k8s.io/kubelet/pkg/apis/deviceplugin/v1beta1).
+const KUBELET_SOCKET: &str = "/var/lib/kubelet/device-plugins/kubelet.sock";
+/// The usual port of a kubelet's API.
+const KUBELET_PORT: u16 = 10250;
+
 /// Programs that print their version do so at once.
 const LIMIT: Duration = Duration::from_secs(20);
 
@@ -25,6 +31,12 @@ impl Kubeadm {
     /// Whether anything is left of a join, for a machine that has joined.
     pub fn is_member(&self) -> bool {
         !self.traces().is_empty()
+    }
+
+    /// Whether this is a member whose kubelet does not run. It starts no program, and asks for the
+    /// port only if the socket does not answer.
+    pub async fn lacks_kubelet(&self) -> bool {
+        !self.host.answers(KUBELET_SOCKET).await && self.is_member() && !self.host.port_in_use(KUBELET_PORT)
     }
 
     /// Inspects the machine.
@@ -44,12 +56,18 @@ impl Kubeadm {
             join_phases: join_phases(&output(host, "kubeadm", &["join", "--help"]).await),
             ..Preflight::default()
         };
-        if let Some((name, socket)) = SOCKETS.iter().find(|(_, socket)| host.answers(socket)) {
-            report.cri_socket = (*socket).to_owned();
-            report.container_runtime = runtime_version(host, name).await;
+        for (name, socket) in SOCKETS {
+            if host.answers(socket).await {
+                report.cri_socket = (*socket).to_owned();
+                report.container_runtime = runtime_version(host, name).await;
+                break;
+            }
         }
         report.findings = findings(&report, standing, |program| host.has_program(program), holds_etcd(host));
         report.findings.extend(of_member(host, &report));
+        if report.joined && self.lacks_kubelet().await {
+            report.findings.push(kubelet_down());
+        }
         report
     }
 }

@@ -135,6 +135,10 @@ impl Link {
         self.say(Said::Preflight(report.clone().into()))
     }
 
+    pub(super) fn tell_goodbye(&self, finished: bool) -> bool {
+        self.say(Said::Goodbye(proto::Goodbye { finished }))
+    }
+
     fn say(&self, message: Said) -> bool {
         self.say.try_send(proto::AgentMessage { message: Some(message) }).is_ok()
     }

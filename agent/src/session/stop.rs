@@ -10,6 +10,8 @@ use crate::session::Session;
 
 /// How long tasks may take to end once they were told to.
 const TASKS_LIMIT: Duration = Duration::from_secs(15);
+/// How long the server may take to end the stream after a goodbye.
+const GOODBYE_LIMIT: Duration = Duration::from_secs(1);
 
 impl Session {
     /// Gives a running call the grace period to finish, then cancels it. Its journal entry makes
@@ -25,7 +27,15 @@ impl Session {
             }
         }
         self.end_tasks().await;
+        self.say_goodbye(false).await;
         Ok(Outcome::Stopped)
+    }
+
+    /// Tells the server that this end is meant, and waits until it has ended the stream.
+    pub(super) async fn say_goodbye(&mut self, finished: bool) {
+        let Some(mut link) = self.link.take().filter(|link| link.tell_goodbye(finished)) else { return };
+        // A server that does not answer, or does not know the message, must not delay a shutdown.
+        let _ = timeout(GOODBYE_LIMIT, async { while link.next().await.is_ok() {} }).await;
     }
 
     pub(super) async fn end_tasks(&mut self) {

@@ -47,6 +47,7 @@ impl Session {
             self.clocks.preflight_at = now + PREFLIGHT_AGAIN;
             self.look_over();
         }
+        self.look_at_kubelet(now);
         if self.clocks.renew.is_due()
             && let Some(link) = &self.link
         {
@@ -67,7 +68,7 @@ impl Session {
         Ok(())
     }
 
-    fn look_over(&self) {
+    pub(super) fn look_over(&self) {
         let (executor, events) = (self.agent.executor.clone(), self.events.0.clone());
         let standing = self.phase.journal().standing();
         let version = self.phase.instruction().map(|instruction| instruction.kubernetes_version.clone());

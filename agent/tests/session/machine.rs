@@ -45,8 +45,8 @@ impl Host for MachineInMemory {
     fn files(&self, _: &str) -> io::Result<Vec<String>> {
         Ok(Vec::new())
     }
-    fn answers(&self, path: &str) -> bool {
-        path.contains("containerd")
+    async fn answers(&self, path: &str) -> bool {
+        path.contains("containerd") || path.contains("kubelet")
     }
     fn lay(&self, path: &str, _: u32, content: &[u8]) -> io::Result<()> {
         self.files.lock().unwrap().insert(path.to_owned(), content.to_vec());

@@ -25,6 +25,9 @@ pub const STORED_LIST_MAX: usize = 512;
 /// machines must fit into the state.
 pub const FACTS_MAX: u64 = 16 * 1024;
 
+/// The [`Finding::check`] of a machine that has joined, and whose kubelet does not run.
+pub const KUBELET_DOWN: &str = "KubeletDown";
+
 fields! {
     /// What a machine claims to be. A fact that it does not know is empty.
     pub struct Facts {
@@ -206,6 +209,12 @@ impl Preflight {
     #[must_use]
     pub fn passes(&self) -> bool {
         !self.findings.iter().any(|finding| finding.fatal)
+    }
+
+    /// The finding of that check, if it did not pass.
+    #[must_use]
+    pub fn finding(&self, check: &str) -> Option<&Finding> {
+        self.findings.iter().find(|finding| finding.check == check)
     }
 
     /// Whether the reports differ in anything but the clock.

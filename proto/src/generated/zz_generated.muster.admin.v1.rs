@@ -196,6 +196,9 @@ pub struct PhaseCount {
     pub phase: i32,
     #[prost(uint32, tag = "3")]
     pub count: u32,
+    /// These nodes are away: Node.away. The others of that role and phase have a line of their own.
+    #[prost(bool, tag = "4")]
+    pub away: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CertificateExpiry {
@@ -378,6 +381,12 @@ pub struct Cluster {
     /// The first control plane has been initialised.
     #[prost(bool, tag = "11")]
     pub initialised: bool,
+    /// How many of its nodes are away: Node.away.
+    #[prost(uint32, tag = "60")]
+    pub control_planes_away: u32,
+    #[prost(uint32, tag = "61")]
+    pub workers_away: u32,
+    /// Nodes that are away do not count as ready.
     #[prost(uint32, tag = "12")]
     pub control_planes_ready: u32,
     #[prost(uint32, tag = "13")]
@@ -546,6 +555,65 @@ pub struct NodeList {
     #[prost(message, repeated, tag = "1")]
     pub items: ::prost::alloc::vec::Vec<Node>,
 }
+/// A node whose agent should be connected, and is not.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Away {
+    #[prost(enumeration = "away::How", tag = "1")]
+    pub how: i32,
+    /// When that was noticed: at most half a minute after it happened, if a server ran.
+    #[prost(message, optional, tag = "2")]
+    pub since: ::core::option::Option<crate::Timestamp>,
+}
+/// Nested message and enum types in `Away`.
+pub mod away {
+    /// What its server saw.
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum How {
+        /// Nothing: the server itself stopped or was lost, or it is of an earlier version.
+        Unseen = 0,
+        /// Nothing came any more. A machine without power and a cut network both look like this.
+        Silent = 1,
+        /// The connection was closed without a word: the agent was killed, or crashed.
+        Closed = 2,
+        /// The agent said that it was told to stop, as at a shutdown.
+        Stopped = 3,
+    }
+    impl How {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Unseen => "Unseen",
+                Self::Silent => "Silent",
+                Self::Closed => "Closed",
+                Self::Stopped => "Stopped",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "Unseen" => Some(Self::Unseen),
+                "Silent" => Some(Self::Silent),
+                "Closed" => Some(Self::Closed),
+                "Stopped" => Some(Self::Stopped),
+                _ => None,
+            }
+        }
+    }
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Node {
     #[prost(string, tag = "1")]
@@ -580,6 +648,12 @@ pub struct Node {
     pub preflight: ::core::option::Option<crate::PreflightJson>,
     #[prost(bool, tag = "14")]
     pub connected: bool,
+    /// Set while its agent is missed. Its phase is then the last one that was known. Not set before
+    /// its agent first attached, while it is locked, or after an agent with --once has finished.
+    #[prost(message, optional, tag = "60")]
+    pub away: ::core::option::Option<Away>,
+    #[prost(enumeration = "node::Trouble", tag = "61")]
+    pub trouble: i32,
     #[prost(bool, tag = "15")]
     pub rehearsed: bool,
     #[prost(bool, tag = "16")]
@@ -657,6 +731,59 @@ pub struct Node {
     /// removed or denied.
     #[prost(bool, tag = "41")]
     pub like_removed: bool,
+}
+/// Nested message and enum types in `Node`.
+pub mod node {
+    /// Something that no phase tells, and that does not end by itself.
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Trouble {
+        NoTrouble = 0,
+        /// A finding of its preflight report, or a Node of its name, holds its join back.
+        Unfit = 1,
+        /// It needs a custodian, and the agent of no joined control plane is connected.
+        NoCustodian = 2,
+        /// It has joined, and its agent says that its kubelet does not run.
+        KubeletDown = 3,
+        /// It had been Ready and is not any more, for another reason.
+        NotReady = 4,
+    }
+    impl Trouble {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::NoTrouble => "NoTrouble",
+                Self::Unfit => "Unfit",
+                Self::NoCustodian => "NoCustodian",
+                Self::KubeletDown => "KubeletDown",
+                Self::NotReady => "NotReady",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "NoTrouble" => Some(Self::NoTrouble),
+                "Unfit" => Some(Self::Unfit),
+                "NoCustodian" => Some(Self::NoCustodian),
+                "KubeletDown" => Some(Self::KubeletDown),
+                "NotReady" => Some(Self::NotReady),
+                _ => None,
+            }
+        }
+    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct JudgedRequest {

@@ -1188,6 +1188,193 @@ impl<'de> serde::Deserialize<'de> for Authorities {
         deserializer.deserialize_struct("muster.admin.v1.Authorities", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for Away {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.how != 0 {
+            len += 1;
+        }
+        if self.since.is_some() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Away", len)?;
+        if self.how != 0 {
+            let v = away::How::try_from(self.how)
+                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.how)))?;
+            struct_ser.serialize_field("how", &v)?;
+        }
+        if let Some(v) = self.since.as_ref() {
+            struct_ser.serialize_field("since", v)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Away {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "how",
+            "since",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            How,
+            Since,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "how" => Ok(GeneratedField::How),
+                            "since" => Ok(GeneratedField::Since),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Away;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.Away")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Away, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut how__ = None;
+                let mut since__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::How => {
+                            if how__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("how"));
+                            }
+                            how__ = Some(map_.next_value::<away::How>()? as i32);
+                        }
+                        GeneratedField::Since => {
+                            if since__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("since"));
+                            }
+                            since__ = map_.next_value()?;
+                        }
+                    }
+                }
+                Ok(Away {
+                    how: how__.unwrap_or_default(),
+                    since: since__,
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.Away", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for away::How {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        let variant = match self {
+            Self::Unseen => "Unseen",
+            Self::Silent => "Silent",
+            Self::Closed => "Closed",
+            Self::Stopped => "Stopped",
+        };
+        serializer.serialize_str(variant)
+    }
+}
+impl<'de> serde::Deserialize<'de> for away::How {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "Unseen",
+            "Silent",
+            "Closed",
+            "Stopped",
+        ];
+
+        struct GeneratedVisitor;
+
+        impl serde::de::Visitor<'_> for GeneratedVisitor {
+            type Value = away::How;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                write!(formatter, "expected one of: {:?}", &FIELDS)
+            }
+
+            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
+                    })
+            }
+
+            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
+                    })
+            }
+
+            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                match value {
+                    "Unseen" => Ok(away::How::Unseen),
+                    "Silent" => Ok(away::How::Silent),
+                    "Closed" => Ok(away::How::Closed),
+                    "Stopped" => Ok(away::How::Stopped),
+                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
+                }
+            }
+        }
+        deserializer.deserialize_any(GeneratedVisitor)
+    }
+}
 impl serde::Serialize for BackupPart {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -1774,6 +1961,12 @@ impl serde::Serialize for Cluster {
         if self.initialised {
             len += 1;
         }
+        if self.control_planes_away != 0 {
+            len += 1;
+        }
+        if self.workers_away != 0 {
+            len += 1;
+        }
         if self.control_planes_ready != 0 {
             len += 1;
         }
@@ -1852,6 +2045,12 @@ impl serde::Serialize for Cluster {
         if self.initialised {
             struct_ser.serialize_field("initialised", &self.initialised)?;
         }
+        if self.control_planes_away != 0 {
+            struct_ser.serialize_field("controlPlanesAway", &self.control_planes_away)?;
+        }
+        if self.workers_away != 0 {
+            struct_ser.serialize_field("workersAway", &self.workers_away)?;
+        }
         if self.control_planes_ready != 0 {
             struct_ser.serialize_field("controlPlanesReady", &self.control_planes_ready)?;
         }
@@ -1919,6 +2118,10 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             "mode",
             "custodian",
             "initialised",
+            "control_planes_away",
+            "controlPlanesAway",
+            "workers_away",
+            "workersAway",
             "control_planes_ready",
             "controlPlanesReady",
             "control_planes_wanted",
@@ -1958,6 +2161,8 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             Mode,
             Custodian,
             Initialised,
+            ControlPlanesAway,
+            WorkersAway,
             ControlPlanesReady,
             ControlPlanesWanted,
             WorkersReady,
@@ -2004,6 +2209,8 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             "mode" => Ok(GeneratedField::Mode),
                             "custodian" => Ok(GeneratedField::Custodian),
                             "initialised" => Ok(GeneratedField::Initialised),
+                            "controlPlanesAway" | "control_planes_away" => Ok(GeneratedField::ControlPlanesAway),
+                            "workersAway" | "workers_away" => Ok(GeneratedField::WorkersAway),
                             "controlPlanesReady" | "control_planes_ready" => Ok(GeneratedField::ControlPlanesReady),
                             "controlPlanesWanted" | "control_planes_wanted" => Ok(GeneratedField::ControlPlanesWanted),
                             "workersReady" | "workers_ready" => Ok(GeneratedField::WorkersReady),
@@ -2048,6 +2255,8 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                 let mut mode__ = None;
                 let mut custodian__ = None;
                 let mut initialised__ = None;
+                let mut control_planes_away__ = None;
+                let mut workers_away__ = None;
                 let mut control_planes_ready__ = None;
                 let mut control_planes_wanted__ = None;
                 let mut workers_ready__ = None;
@@ -2131,6 +2340,22 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                                 return Err(serde::de::Error::duplicate_field("initialised"));
                             }
                             initialised__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::ControlPlanesAway => {
+                            if control_planes_away__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("controlPlanesAway"));
+                            }
+                            control_planes_away__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::WorkersAway => {
+                            if workers_away__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("workersAway"));
+                            }
+                            workers_away__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
                         }
                         GeneratedField::ControlPlanesReady => {
                             if control_planes_ready__.is_some() {
@@ -2238,6 +2463,8 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                     mode: mode__.unwrap_or_default(),
                     custodian: custodian__.unwrap_or_default(),
                     initialised: initialised__.unwrap_or_default(),
+                    control_planes_away: control_planes_away__.unwrap_or_default(),
+                    workers_away: workers_away__.unwrap_or_default(),
                     control_planes_ready: control_planes_ready__.unwrap_or_default(),
                     control_planes_wanted: control_planes_wanted__.unwrap_or_default(),
                     workers_ready: workers_ready__.unwrap_or_default(),
@@ -8277,6 +8504,12 @@ impl serde::Serialize for Node {
         if self.connected {
             len += 1;
         }
+        if self.away.is_some() {
+            len += 1;
+        }
+        if self.trouble != 0 {
+            len += 1;
+        }
         if self.rehearsed {
             len += 1;
         }
@@ -8405,6 +8638,14 @@ impl serde::Serialize for Node {
         if self.connected {
             struct_ser.serialize_field("connected", &self.connected)?;
         }
+        if let Some(v) = self.away.as_ref() {
+            struct_ser.serialize_field("away", v)?;
+        }
+        if self.trouble != 0 {
+            let v = node::Trouble::try_from(self.trouble)
+                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.trouble)))?;
+            struct_ser.serialize_field("trouble", &v)?;
+        }
         if self.rehearsed {
             struct_ser.serialize_field("rehearsed", &self.rehearsed)?;
         }
@@ -8515,6 +8756,8 @@ impl<'de> serde::Deserialize<'de> for Node {
             "facts",
             "preflight",
             "connected",
+            "away",
+            "trouble",
             "rehearsed",
             "locked",
             "attempt",
@@ -8575,6 +8818,8 @@ impl<'de> serde::Deserialize<'de> for Node {
             Facts,
             Preflight,
             Connected,
+            Away,
+            Trouble,
             Rehearsed,
             Locked,
             Attempt,
@@ -8637,6 +8882,8 @@ impl<'de> serde::Deserialize<'de> for Node {
                             "facts" => Ok(GeneratedField::Facts),
                             "preflight" => Ok(GeneratedField::Preflight),
                             "connected" => Ok(GeneratedField::Connected),
+                            "away" => Ok(GeneratedField::Away),
+                            "trouble" => Ok(GeneratedField::Trouble),
                             "rehearsed" => Ok(GeneratedField::Rehearsed),
                             "locked" => Ok(GeneratedField::Locked),
                             "attempt" => Ok(GeneratedField::Attempt),
@@ -8697,6 +8944,8 @@ impl<'de> serde::Deserialize<'de> for Node {
                 let mut facts__ = None;
                 let mut preflight__ = None;
                 let mut connected__ = None;
+                let mut away__ = None;
+                let mut trouble__ = None;
                 let mut rehearsed__ = None;
                 let mut locked__ = None;
                 let mut attempt__ = None;
@@ -8811,6 +9060,18 @@ impl<'de> serde::Deserialize<'de> for Node {
                                 return Err(serde::de::Error::duplicate_field("connected"));
                             }
                             connected__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Away => {
+                            if away__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("away"));
+                            }
+                            away__ = map_.next_value()?;
+                        }
+                        GeneratedField::Trouble => {
+                            if trouble__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("trouble"));
+                            }
+                            trouble__ = Some(map_.next_value::<node::Trouble>()? as i32);
                         }
                         GeneratedField::Rehearsed => {
                             if rehearsed__.is_some() {
@@ -8995,6 +9256,8 @@ impl<'de> serde::Deserialize<'de> for Node {
                     facts: facts__,
                     preflight: preflight__,
                     connected: connected__.unwrap_or_default(),
+                    away: away__,
+                    trouble: trouble__.unwrap_or_default(),
                     rehearsed: rehearsed__.unwrap_or_default(),
                     locked: locked__.unwrap_or_default(),
                     attempt: attempt__.unwrap_or_default(),
@@ -9026,6 +9289,86 @@ impl<'de> serde::Deserialize<'de> for Node {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.Node", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for node::Trouble {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        let variant = match self {
+            Self::NoTrouble => "NoTrouble",
+            Self::Unfit => "Unfit",
+            Self::NoCustodian => "NoCustodian",
+            Self::KubeletDown => "KubeletDown",
+            Self::NotReady => "NotReady",
+        };
+        serializer.serialize_str(variant)
+    }
+}
+impl<'de> serde::Deserialize<'de> for node::Trouble {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "NoTrouble",
+            "Unfit",
+            "NoCustodian",
+            "KubeletDown",
+            "NotReady",
+        ];
+
+        struct GeneratedVisitor;
+
+        impl serde::de::Visitor<'_> for GeneratedVisitor {
+            type Value = node::Trouble;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                write!(formatter, "expected one of: {:?}", &FIELDS)
+            }
+
+            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
+                    })
+            }
+
+            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
+                    })
+            }
+
+            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                match value {
+                    "NoTrouble" => Ok(node::Trouble::NoTrouble),
+                    "Unfit" => Ok(node::Trouble::Unfit),
+                    "NoCustodian" => Ok(node::Trouble::NoCustodian),
+                    "KubeletDown" => Ok(node::Trouble::KubeletDown),
+                    "NotReady" => Ok(node::Trouble::NotReady),
+                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
+                }
+            }
+        }
+        deserializer.deserialize_any(GeneratedVisitor)
     }
 }
 impl serde::Serialize for NodeList {
@@ -10318,6 +10661,9 @@ impl serde::Serialize for PhaseCount {
         if self.count != 0 {
             len += 1;
         }
+        if self.away {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.PhaseCount", len)?;
         if !self.role.is_empty() {
             struct_ser.serialize_field("role", &self.role)?;
@@ -10329,6 +10675,9 @@ impl serde::Serialize for PhaseCount {
         }
         if self.count != 0 {
             struct_ser.serialize_field("count", &self.count)?;
+        }
+        if self.away {
+            struct_ser.serialize_field("away", &self.away)?;
         }
         struct_ser.end()
     }
@@ -10343,6 +10692,7 @@ impl<'de> serde::Deserialize<'de> for PhaseCount {
             "role",
             "phase",
             "count",
+            "away",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -10350,6 +10700,7 @@ impl<'de> serde::Deserialize<'de> for PhaseCount {
             Role,
             Phase,
             Count,
+            Away,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -10374,6 +10725,7 @@ impl<'de> serde::Deserialize<'de> for PhaseCount {
                             "role" => Ok(GeneratedField::Role),
                             "phase" => Ok(GeneratedField::Phase),
                             "count" => Ok(GeneratedField::Count),
+                            "away" => Ok(GeneratedField::Away),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -10396,6 +10748,7 @@ impl<'de> serde::Deserialize<'de> for PhaseCount {
                 let mut role__ = None;
                 let mut phase__ = None;
                 let mut count__ = None;
+                let mut away__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Role => {
@@ -10418,12 +10771,19 @@ impl<'de> serde::Deserialize<'de> for PhaseCount {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
+                        GeneratedField::Away => {
+                            if away__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("away"));
+                            }
+                            away__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(PhaseCount {
                     role: role__.unwrap_or_default(),
                     phase: phase__.unwrap_or_default(),
                     count: count__.unwrap_or_default(),
+                    away: away__.unwrap_or_default(),
                 })
             }
         }

@@ -27,6 +27,9 @@ impl serde::Serialize for AgentMessage {
                 agent_message::Message::Probe(v) => {
                     struct_ser.serialize_field("probe", v)?;
                 }
+                agent_message::Message::Goodbye(v) => {
+                    struct_ser.serialize_field("goodbye", v)?;
+                }
             }
         }
         struct_ser.end()
@@ -44,6 +47,7 @@ impl<'de> serde::Deserialize<'de> for AgentMessage {
             "log",
             "preflight",
             "probe",
+            "goodbye",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -53,6 +57,7 @@ impl<'de> serde::Deserialize<'de> for AgentMessage {
             Log,
             Preflight,
             Probe,
+            Goodbye,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -79,6 +84,7 @@ impl<'de> serde::Deserialize<'de> for AgentMessage {
                             "log" => Ok(GeneratedField::Log),
                             "preflight" => Ok(GeneratedField::Preflight),
                             "probe" => Ok(GeneratedField::Probe),
+                            "goodbye" => Ok(GeneratedField::Goodbye),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -134,6 +140,13 @@ impl<'de> serde::Deserialize<'de> for AgentMessage {
                                 return Err(serde::de::Error::duplicate_field("probe"));
                             }
                             message__ = map_.next_value::<::std::option::Option<_>>()?.map(agent_message::Message::Probe)
+;
+                        }
+                        GeneratedField::Goodbye => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("goodbye"));
+                            }
+                            message__ = map_.next_value::<::std::option::Option<_>>()?.map(agent_message::Message::Goodbye)
 ;
                         }
                     }
@@ -896,6 +909,97 @@ impl<'de> serde::Deserialize<'de> for File {
             }
         }
         deserializer.deserialize_struct("muster.join.v1.File", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for Goodbye {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.finished {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.join.v1.Goodbye", len)?;
+        if self.finished {
+            struct_ser.serialize_field("finished", &self.finished)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Goodbye {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "finished",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Finished,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "finished" => Ok(GeneratedField::Finished),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Goodbye;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.join.v1.Goodbye")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Goodbye, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut finished__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Finished => {
+                            if finished__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("finished"));
+                            }
+                            finished__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(Goodbye {
+                    finished: finished__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.join.v1.Goodbye", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for Hello {

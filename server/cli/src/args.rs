@@ -182,7 +182,7 @@ pub enum Command {
     /// The fleet in this terminal, a browser or a telephone: who is how far, who needs you, and the
     /// actions that help
     Dashboard(DashboardArgs),
-    /// One screen: seal, leader, nodes per phase, tokens, certificates; the exit code tells
+    /// Whether all is well, and one screen of the fleet; ends with 9 if something needs a person
     Status,
     /// What is wrong on this host and in its fleet, why it matters, and what mends it
     Doctor(DoctorArgs),

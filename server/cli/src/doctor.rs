@@ -2,7 +2,8 @@
 //!
 //! Reading order: [`Diagnosis`]; [`host`], the measurements of this host and their findings;
 //! `fleet`, the same for servers, machines and clusters; `ask`, which queries the servers. `host`
-//! and `fleet` only decide and do no I/O.
+//! and `fleet` only decide and do no I/O. What needs a person in the fleet is decided by
+//! [`crate::verdict`]; here is added what only this command measures.
 //!
 //! Absent on purpose: fixing anything, and checking machines, whose agents have their own
 //! preflight.
@@ -70,6 +71,9 @@ pub(crate) struct Unseen {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Diagnosis {
     pub(crate) this_host: HostRole,
+    /// The sentence that `status` and the dashboards show. Empty if the fleet was not asked.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(crate) sentence: String,
     /// Problems first.
     pub(crate) findings: Vec<Finding>,
     pub(crate) looked_at: Vec<&'static str>,
@@ -137,6 +141,7 @@ impl Diagnosis {
     /// terminal.
     pub(crate) fn render(&self) -> String {
         let mut lines = vec![format!("This host: {}.\n", self.this_host)];
+        lines.extend((!self.sentence.is_empty()).then(|| format!("The fleet: {}\n", self.sentence)));
         for Finding { severity, about, what, why, fix } in &self.findings {
             let severity = if *severity == Severity::Problem { "PROBLEM" } else { "WARNING" };
             lines.push(format!("{severity}  {about}: {}", plain(what)));

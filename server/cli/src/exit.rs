@@ -35,6 +35,8 @@ pub enum Exit {
     TimedOut,
     /// Not allowed.
     NotAllowed,
+    /// `status` only: the fleet answers, and something in it needs a person.
+    NeedsPerson,
 }
 
 impl Exit {
@@ -55,6 +57,7 @@ impl Exit {
             Exit::Sealed => "the server is sealed",
             Exit::TimedOut => "timed out waiting",
             Exit::NotAllowed => "not allowed",
+            Exit::NeedsPerson => "status: the fleet answers, and something in it needs a person",
         }
     }
 }
@@ -205,7 +208,7 @@ mod tests {
     #[test]
     fn codes_are_the_documented_ones_and_in_order() {
         let codes: Vec<u8> = Exit::VARIANTS.iter().map(|exit| exit.code()).collect();
-        assert_eq!(codes, [0, 1, 2, 3, 4, 5, 6, 7, 8]);
+        assert_eq!(codes, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
     }
 
     #[test]

@@ -22,6 +22,7 @@ mod new_file;
 mod show;
 mod support;
 pub mod time_limit;
+mod verdict;
 
 use std::future::Future;
 use std::io::Write as _;

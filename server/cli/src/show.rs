@@ -21,7 +21,7 @@ pub(super) use job::job_table;
 pub(super) use node::{claims, label, node_fields, node_name, node_table, shown_phase};
 pub(super) use pool::{PoolItem, permit_table, pool_table};
 pub(super) use server::{server_fields, server_name, server_table};
-pub(super) use status::{status_exit, status_fields};
+pub(super) use status::{status_exit, status_fields, verdict_text};
 pub(super) use token::{token_table, uses};
 pub(super) use voters::Voters;
 

@@ -17,7 +17,11 @@ use tokio::{
 use tokio_stream::{Stream, StreamExt as _, wrappers::ReceiverStream};
 use tonic::{Request, Response, Status, Streaming};
 
-use super::{caller, status};
+use super::{
+    caller,
+    listener::{Connection, LastHeard},
+    status,
+};
 use crate::{
     operations::{Server, signing},
     peers::backend::{CertificateAsk, Renewal, SignError},
@@ -41,6 +45,7 @@ impl JoinService for Join {
 
     async fn attach(&self, request: Request<Streaming<AgentMessage>>) -> Result<Response<Self::AttachStream>, Status> {
         let node = caller::node(&request)?;
+        let heard = request.extensions().get::<Connection>().map_or_else(LastHeard::now, |it| it.heard.clone());
         let mut from_agent = request.into_inner();
         let first = tokio::select! {
             () = self.server.stopping.cancelled() => return Err(Status::unavailable("the server is stopping")),
@@ -54,7 +59,7 @@ impl JoinService for Join {
         let (to_agent, stream) = mpsc::channel(TO_AGENT);
         let session = self.server.sessions.open(&node.id);
         let (server, instance) = (self.server.clone(), hello.instance);
-        let line = stream::NodeStream { server, node, session, out: to_agent, instance };
+        let line = stream::NodeStream { server, node, session, out: to_agent, instance, heard };
         let (began, begun) = oneshot::channel();
         // In its own task, because this call is cancelled when the caller leaves. An attachment
         // that was recorded must also be recorded as ended.

@@ -8,6 +8,7 @@
 //! listener's slots. It keeps the slot as long as it has active calls.
 
 mod accepted;
+mod heard;
 mod idle;
 
 use std::{
@@ -35,6 +36,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 pub use self::accepted::Accepted;
+pub(crate) use self::heard::LastHeard;
 pub(crate) use self::idle::Call;
 use self::idle::{Calls, Patience};
 use crate::web::{
@@ -105,12 +107,15 @@ pub struct Connection {
     /// Cancelled when the connection is gone, or must go.
     over: CancellationToken,
     is_watched: Arc<AtomicBool>,
+    /// When the other end was heard last.
+    pub(crate) heard: LastHeard,
 }
 
 impl Connection {
     /// A connection that begins now.
     pub(crate) fn new(remote: SocketAddr, peer: Option<Peer>) -> Self {
-        Self { remote, peer, calls: Calls::none_yet(), over: CancellationToken::new(), is_watched: Arc::default() }
+        let (over, heard) = (CancellationToken::new(), LastHeard::now());
+        Self { remote, peer, calls: Calls::none_yet(), over, is_watched: Arc::default(), heard }
     }
 
     /// Closes the connection and all its streams at most about a second after `reason` completes.

@@ -82,6 +82,7 @@ pub(super) async fn run(stage: Stage, sessions: Sessions, reporter: HealthReport
         metrics::sealed(sealed.is_some());
         let status = ledger.as_ref().map(|ledger| ledger.status());
         let silence = ledger.as_ref().and_then(Ledger::unconfirmed_for).filter(|_| serves);
+        metrics::has_majority(serves && silence.is_none());
         let mut checks = checks(status.as_ref(), sealed, serves, silence);
         if let (Some(ledger), Some(status), Some(shown)) = (&ledger, &status, shown) {
             checks.extend([certificate(&shown.peer(), ledger.clock_ms()), clock(status, now_ms())]);
@@ -91,7 +92,8 @@ pub(super) async fn run(stage: Stage, sessions: Sessions, reporter: HealthReport
             let now = figures(&status);
             metrics::raft(&before, &now);
             before = now;
-            ledger.read(|state| sampler.sample(state));
+            let fleet_ms = ledger.now_ms();
+            ledger.read(|state| sampler.sample(state, fleet_ms));
             connected(&ledger, &sessions);
         }
     }

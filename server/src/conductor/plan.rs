@@ -13,8 +13,8 @@ use std::collections::BTreeSet;
 use muster_cluster::Cause;
 use muster_state::{
     ClusterId, Command, NodeId, State,
-    command::{JobOutcome, Report, RetryNode, Sweep},
-    record::Job,
+    command::{JobOutcome, RecordDetached, Report, RetryNode, Sweep},
+    record::{Job, StreamEnd},
 };
 
 /// One thing to do.
@@ -76,6 +76,16 @@ pub fn plan(view: View<'_>) -> Vec<Planned> {
         planned.extend(tasks::out_of_date(view, cluster));
     }
     planned
+}
+
+/// Ends the streams of servers that are `lost`. An agent that lives has gone to another server by
+/// then. Without this, a machine that died together with its server would count as attached.
+pub fn streams_of_lost(state: &State, lost: &BTreeSet<u64>) -> Vec<Planned> {
+    let ended = state.nodes.values().filter_map(|node| {
+        let stream = node.attached.filter(|at| lost.contains(&at.server))?;
+        Some(Planned::propose(RecordDetached { node: node.id.clone(), stream, how: StreamEnd::Unseen }))
+    });
+    ended.collect()
 }
 
 fn retries(view: View<'_>) -> impl Iterator<Item = Planned> {

@@ -1,7 +1,7 @@
 //! Runs the planner, on the leader only: after every change, and every second for timers.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     time::{Duration, Instant},
 };
 
@@ -11,7 +11,7 @@ use muster_state::{
 };
 use tokio::task::JoinSet;
 
-use super::plan::{Planned, View, plan};
+use super::plan::{Planned, View, plan, streams_of_lost};
 use crate::{
     ledger::{Ledger, ProposeError},
     operations::{OperationError, Server, mint_token},
@@ -21,6 +21,9 @@ use crate::{
 const TICK: Duration = Duration::from_secs(1);
 /// A server that has not answered for this long may be gone, and its streams with it.
 const SILENCE_MAX_MS: u64 = 5_000;
+/// A server that has been silent for this much longer is lost, and so are its streams. Together it
+/// is the time in which an agent notices a silent server.
+const LOST_AFTER: Duration = Duration::from_secs(25);
 /// The least pause between two plans. Changes come in bursts (a thousand hellos), and one plan
 /// covers them.
 const SETTLE: Duration = Duration::from_millis(5);
@@ -36,12 +39,13 @@ pub async fn run(server: Server) {
 async fn conduct_term(server: Server) {
     let mut watch = server.ledger.watch(|change| !matches!(change, Change::Event(_)));
     let mut swept: Option<Instant> = None;
+    let mut silent = BTreeMap::new();
     loop {
         let sweeps = swept.is_none_or(|swept| swept.elapsed() >= TICK);
         if sweeps {
             swept = Some(Instant::now());
         }
-        let settle = SETTLE.max(conduct(&server, sweeps).await * LOOKS_SHARE);
+        let settle = SETTLE.max(conduct(&server, sweeps, &mut silent).await * LOOKS_SHARE);
         tokio::select! {
             () = tokio::time::sleep(TICK) => {}
             changed = watch.changed() => if changed.is_err() { return },
@@ -50,13 +54,21 @@ async fn conduct_term(server: Server) {
     }
 }
 
-/// Makes and carries out one plan. Returns how long the planning took.
-async fn conduct(server: &Server, sweeps: bool) -> Duration {
+/// Makes and carries out one plan. Returns how long the planning took. `silent` keeps since
+/// when this leader has missed each server.
+async fn conduct(server: &Server, sweeps: bool, silent: &mut BTreeMap<u64, Instant>) -> Duration {
     let live = live(&server.ledger);
     let (began, now_ms) = (Instant::now(), server.ledger.now_ms());
     let planned = server.ledger.read(|state| {
         let attached = attached(state, &live);
-        plan(View { state, now_ms, attached: &attached, sweeps })
+        let mut planned = plan(View { state, now_ms, attached: &attached, sweeps });
+        let missed = state.servers.keys().filter(|id| !live.contains(id));
+        *silent = missed.map(|id| (*id, silent.get(id).copied().unwrap_or(began))).collect();
+        if sweeps && !silent.is_empty() {
+            let lost = silent.iter().filter(|(_, since)| since.elapsed() >= LOST_AFTER);
+            planned.extend(streams_of_lost(state, &lost.map(|(id, _)| *id).collect()));
+        }
+        planned
     });
     let looked = began.elapsed();
     // Proposed concurrently, so that the batcher puts them into one log entry. Each command makes

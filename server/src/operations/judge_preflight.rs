@@ -10,6 +10,9 @@ use super::cluster_version::FIELD;
 /// the machine.
 const CLOCK_OFFSET_MAX_MS: i64 = 4 * 60 * 1000;
 
+/// The findings by which an agent says why it knows no version of kubeadm or the kubelet.
+const NO_VERSION: [&str; 3] = ["KubeadmMissing", "KubeletMissing", "VersionUnknown"];
+
 /// The problem that holds a machine back, or an empty text.
 pub fn problem(spec: &ClusterSpec, report: &Preflight) -> String {
     if report.clock_offset_ms.abs() > CLOCK_OFFSET_MAX_MS {
@@ -17,6 +20,10 @@ pub fn problem(spec: &ClusterSpec, report: &Preflight) -> String {
         return format!(
             "its clock is {seconds} s off the server's: certificates would not be valid; set up time synchronisation"
         );
+    }
+    // The agent's own finding holds the machine back, and says better why.
+    if NO_VERSION.iter().any(|check| report.finding(check).is_some_and(|finding| finding.fatal)) {
+        return String::new();
     }
     match skew(spec, report) {
         Ok(()) => String::new(),
@@ -38,4 +45,22 @@ fn skew(spec: &ClusterSpec, report: &Preflight) -> Result<(), String> {
         ),
         SkewError::KubeletTooOld { .. } => err.to_string(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use muster_state::facts::Finding;
+
+    use super::*;
+
+    #[test]
+    fn a_missing_version_is_left_to_the_agents_finding_and_holds_a_machine_back_without_one() {
+        let mut spec = ClusterSpec::default();
+        spec.kubernetes.version = "v1.36.2".into();
+        let mut report = Preflight { kubelet_version: "v1.36.2".into(), ..Preflight::default() };
+        report.findings.push(Finding { check: "KubeadmMissing".into(), message: String::new(), fatal: false });
+        assert!(problem(&spec, &report).starts_with("kubeadm version"));
+        report.findings[0].fatal = true;
+        assert_eq!(problem(&spec, &report), "");
+    }
 }

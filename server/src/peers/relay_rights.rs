@@ -47,7 +47,7 @@ pub fn may_forward(from: ServerId, votes: bool, command: &Command) -> Right {
 mod tests {
     use muster_state::command::{Enrol, LockNode, RecordDetached, RecordServer, RenewIdentity};
     use muster_state::fixture::mk_hello;
-    use muster_state::record::{Attachment, ServerUrls};
+    use muster_state::record::{Attachment, ServerUrls, StreamEnd};
     use muster_state::{Bytes, Digest};
 
     use super::*;
@@ -55,7 +55,11 @@ mod tests {
     #[test]
     fn a_relay_speaks_for_machines_that_are_attached_to_it_and_for_nobody_else() {
         let node = NodeId::from("n");
-        let ended = |server| RecordDetached { node: "n".into(), stream: Attachment { server, start: 1, stream: 1 } };
+        let ended = |server| RecordDetached {
+            node: "n".into(),
+            stream: Attachment { server, start: 1, stream: 1 },
+            how: StreamEnd::Unseen,
+        };
         let (key, csr) = (Digest([0; 32]), Bytes::default());
         let renewal =
             RenewIdentity { node: node.clone(), key, generation: 1, new_key: Digest([1; 32]), csr: csr.clone() };

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use metrics::{counter, gauge, histogram};
 use muster_state::record::{BootstrapTokenState, Node, PermitKind, Role, TokenStanding};
-use muster_state::{NodeId, Phase, State};
+use muster_state::{NodeId, Phase, State, Trouble};
 use strum::VariantArray as _;
 
 use super::metrics as names;
@@ -37,8 +37,10 @@ struct Last {
 
 impl FleetSampler {
     /// Takes one sample. It visits all nodes and tokens while the caller holds the state's lock.
-    pub fn sample(&mut self, state: &State) {
-        nodes(state);
+    /// `now_ms` is the fleet's time: the state's own stands still while nothing changes.
+    pub fn sample(&mut self, state: &State, now_ms: u64) {
+        nodes(state, now_ms.max(state.now_ms));
+        health(state);
         permits(state);
         tokens(state);
         certificates(state);
@@ -57,14 +59,14 @@ fn role_of(node: &Node) -> Option<Role> {
 
 /// Sets every combination, so that a phase which has emptied goes to 0 instead of staying at its
 /// last figure.
-fn nodes(state: &State) {
+fn nodes(state: &State, now_ms: u64) {
     let mut counts: BTreeMap<(Option<Role>, Phase), usize> = BTreeMap::new();
     let mut ages: BTreeMap<Phase, u64> = BTreeMap::new();
     for node in state.nodes.values() {
         *counts.entry((role_of(node), node.phase)).or_default() += 1;
-        let since = node.timeline.last().map_or(state.now_ms, |entry| entry.at_ms);
+        let since = node.timeline.last().map_or(now_ms, |entry| entry.at_ms);
         let age = ages.entry(node.phase).or_default();
-        *age = state.now_ms.saturating_sub(since).max(*age);
+        *age = now_ms.saturating_sub(since).max(*age);
     }
     for role in ROLES {
         for phase in Phase::VARIANTS.iter().copied() {
@@ -75,6 +77,31 @@ fn nodes(state: &State) {
     for phase in Phase::VARIANTS {
         let age = ages.get(phase).copied().unwrap_or_default();
         gauge!(names::NODE_PHASE_AGE, "phase" => phase.to_string()).set(seconds(age));
+    }
+}
+
+/// Machines that are away, and those that are there and in trouble.
+fn health(state: &State) {
+    let (mut away_since_ms, mut troubles) = (Vec::new(), Vec::new());
+    // How many of each pool are away, and how many it has.
+    let mut pools: BTreeMap<_, (usize, usize)> = BTreeMap::new();
+    for (node, place) in state.nodes.values().filter_map(|node| Some((node, node.placement()?))) {
+        let pool = pools.entry((&place.cluster, &place.pool)).or_default();
+        pool.1 += 1;
+        if let Some(departure) = node.away() {
+            pool.0 += 1;
+            away_since_ms.push(departure.at_ms);
+        } else {
+            troubles.extend(state.trouble(node));
+        }
+    }
+    gauge!(names::NODES_AWAY).set(count_figure(away_since_ms.len()));
+    gauge!(names::NODE_AWAY_SINCE).set(seconds(away_since_ms.into_iter().min().unwrap_or_default()));
+    let shares = pools.into_values().map(|(away, all)| count_figure(away) / count_figure(all));
+    gauge!(names::POOL_AWAY_RATIO).set(shares.fold(0.0, f64::max));
+    for trouble in Trouble::VARIANTS {
+        let count = troubles.iter().filter(|has| *has == trouble).count();
+        gauge!(names::NODES_IN_TROUBLE, "trouble" => <&str>::from(trouble)).set(count_figure(count));
     }
 }
 

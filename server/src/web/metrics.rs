@@ -13,6 +13,7 @@ use std::time::Duration;
 use metrics::{Unit, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram};
 use metrics_exporter_prometheus::{BuildError, Matcher, PrometheusBuilder, PrometheusHandle};
 use muster_state::record::Role;
+use strum::{IntoStaticStr, VariantArray};
 
 mod peers;
 
@@ -24,6 +25,8 @@ pub const BUILD_INFO: &str = "muster_build_info";
 pub const SEALED: &str = "muster_sealed";
 /// 1 while a leader is known.
 pub const RAFT_HAS_LEADER: &str = "muster_raft_has_leader";
+/// 1 while a majority of the voters has answered within the last seconds.
+pub const RAFT_HAS_MAJORITY: &str = "muster_raft_has_majority";
 /// 1 while this server leads.
 pub const RAFT_IS_LEADER: &str = "muster_raft_is_leader";
 /// 1 while this server does not vote.
@@ -59,6 +62,14 @@ pub const AGENTS_CONNECTED: &str = "muster_agents_connected";
 pub const NODES: &str = "muster_nodes";
 /// The longest time that a machine has been in that phase by now.
 pub const NODE_PHASE_AGE: &str = "muster_node_phase_age_seconds";
+/// Machines whose agent is away.
+pub const NODES_AWAY: &str = "muster_nodes_away";
+/// Since when the machine that left first is away; 0 while none is.
+pub const NODE_AWAY_SINCE: &str = "muster_node_away_since_timestamp_seconds";
+/// The largest share of any pool that is away, from 0 to 1.
+pub const POOL_AWAY_RATIO: &str = "muster_pool_away_ratio";
+/// Machines whose agent is there, by what is wrong with them.
+pub const NODES_IN_TROUBLE: &str = "muster_nodes_in_trouble";
 /// Joins that ended, by how.
 pub const JOINS: &str = "muster_joins_total";
 /// From admission to Ready.
@@ -115,6 +126,7 @@ pub fn recorder() -> Result<PrometheusHandle, BuildError> {
     describe();
     metrics_process::Collector::default().describe();
     build_info();
+    start_counters();
     Ok(INSTALLED.get_or_init(|| handle).clone())
 }
 
@@ -134,6 +146,7 @@ fn describe() {
         (BUILD_INFO, Unit::Count, "Version and revision of this program, always 1."),
         (SEALED, Unit::Count, "1 while the data keys are not at hand."),
         (RAFT_HAS_LEADER, Unit::Count, "1 while a leader is known."),
+        (RAFT_HAS_MAJORITY, Unit::Count, "1 while a majority of the voters has answered within the last seconds."),
         (RAFT_IS_LEADER, Unit::Count, "1 while this server leads."),
         (RAFT_IS_LEARNER, Unit::Count, "1 while this server does not vote."),
         (RAFT_TERM, Unit::Count, "The Raft term."),
@@ -146,6 +159,10 @@ fn describe() {
         (AGENTS_CONNECTED, Unit::Count, "Agents whose stream this server holds."),
         (NODES, Unit::Count, "Machines by role and phase."),
         (NODE_PHASE_AGE, Unit::Seconds, "The longest time that a machine has been in that phase by now."),
+        (NODES_AWAY, Unit::Count, "Machines whose agent is away."),
+        (NODE_AWAY_SINCE, Unit::Seconds, "Since when the machine that left first is away; 0 while none is."),
+        (POOL_AWAY_RATIO, Unit::Count, "The largest share of any pool that is away, from 0 to 1."),
+        (NODES_IN_TROUBLE, Unit::Count, "Machines whose agent is there, by what is wrong with them."),
         (PERMITS_IN_USE, Unit::Count, "Permits held."),
         (PERMITS_WAITING, Unit::Count, "Nodes that wait for a permit."),
         (BOOTSTRAP_TOKENS, Unit::Count, "Bootstrap tokens by state."),
@@ -184,6 +201,26 @@ fn build_info() {
     // Set by whoever builds a release; a build from a work tree does not know what it was made of.
     let revision = option_env!("MUSTER_REVISION").unwrap_or("unknown");
     gauge!(BUILD_INFO, "version" => env!("CARGO_PKG_VERSION"), "revision" => revision).set(1.0);
+}
+
+/// Starts counters of failures at 0. Prometheus sees no increase in the first value of a series, so
+/// it would miss the first burst.
+fn start_counters() {
+    for reason in AuthenticationFailure::VARIANTS {
+        counter!(AUTHENTICATION_FAILURES, "reason" => <&str>::from(reason)).increment(0);
+    }
+    for result in Proposal::VARIANTS {
+        counter!(RAFT_PROPOSALS, "result" => <&str>::from(result)).increment(0);
+    }
+    for (role, result) in [Role::ControlPlane, Role::Worker].into_iter().flat_map(|it| [(it, "ready"), (it, "failed")])
+    {
+        counter!(JOINS, "role" => role_word(Some(role)), "result" => result).increment(0);
+    }
+}
+
+/// Whether a majority of the voters has answered lately.
+pub fn has_majority(has: bool) {
+    gauge!(RAFT_HAS_MAJORITY).set(truth(has));
 }
 
 /// Whether the data keys are missing.
@@ -242,7 +279,7 @@ pub fn raft(before: &Raft, now: &Raft) {
 }
 
 /// What became of a command.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr, VariantArray)]
 #[strum(serialize_all = "lowercase")]
 pub enum Proposal {
     /// Committed and done.
@@ -255,8 +292,7 @@ pub enum Proposal {
 
 /// Records a command and how long its reply took.
 pub fn proposal(result: Proposal, took: Duration) {
-    let result: &'static str = result.into();
-    counter!(RAFT_PROPOSALS, "result" => result).increment(1);
+    counter!(RAFT_PROPOSALS, "result" => <&str>::from(result)).increment(1);
     histogram!(RAFT_PROPOSAL_DURATION).record(took.as_secs_f64());
 }
 
@@ -266,7 +302,7 @@ pub fn agents_connected(role: Option<Role>, count: usize) {
 }
 
 /// Why an identity was refused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr, VariantArray)]
 #[strum(serialize_all = "lowercase")]
 pub enum AuthenticationFailure {
     /// The TLS handshake failed; a certificate of another role than the listener serves is one
@@ -290,8 +326,7 @@ pub fn web_certificate_ends(section: &'static str, not_after_ms: u64) {
 
 /// Records a refused identity.
 pub fn authentication_failed(reason: AuthenticationFailure) {
-    let reason: &'static str = reason.into();
-    counter!(AUTHENTICATION_FAILURES, "reason" => reason).increment(1);
+    counter!(AUTHENTICATION_FAILURES, "reason" => <&str>::from(reason)).increment(1);
 }
 
 pub(super) fn role_word(role: Option<Role>) -> &'static str {

@@ -23,6 +23,7 @@ pub mod failure;
 #[allow(missing_docs, clippy::missing_panics_doc, clippy::must_use_candidate, reason = "its readers are tests")]
 pub mod fixture;
 mod hash;
+mod health;
 pub mod id;
 mod index;
 mod jobs;
@@ -50,6 +51,7 @@ mod weight;
 
 pub use bytes::{Bytes, Digest, Sealed};
 pub use command::{Command, CommandEnvelope, Reply, Request, TypedCommand};
+pub use health::Trouble;
 pub use id::{ClusterId, FleetId, JobId, NodeId, TokenId};
 pub use muster_cluster::NodeName;
 pub use node_tokens::{NodeToken, NodeTokens};

@@ -8,6 +8,7 @@ use crate::{
     command::JUDGED,
     limits,
     record::{Cluster, Job, JobKind, JobState, LinkCondition, Node, Origin, PermitKind, Standing},
+    version::HEALTH,
 };
 
 /// The findings by which an agent reports that a joined machine is no longer a member: it was
@@ -70,9 +71,15 @@ impl State {
             return self.before_instruction(node, &place.cluster);
         }
         match node.current_step() {
-            None => is_no_member(node).unwrap_or_else(|| seen_by_api(node)),
+            None => is_no_member(node).or_else(|| self.without_kubelet(node)).unwrap_or_else(|| seen_by_api(node)),
             Some(step) => self.at_step(node, &place.cluster, step),
         }
+    }
+
+    /// The phase of a node that joined, if its agent reports that its kubelet does not run.
+    fn without_kubelet(&self, node: &Node) -> Option<(Phase, String)> {
+        let is_down = self.version >= HEALTH && node.lacks_kubelet();
+        is_down.then(|| (Phase::WaitingForNodeReady, "its agent runs, and its kubelet does not answer".into()))
     }
 
     fn at_step(&self, node: &Node, cluster: &ClusterId, step: &Job) -> (Phase, String) {

@@ -30,14 +30,19 @@ pub const FIRST: Version = Version(5);
 /// The oldest that this program applies, from which a fleet is upgraded.
 pub const OLDEST: Version = Version(5);
 /// The newest that it applies, with which a fleet is founded.
-const NEWEST: Version = Version(5);
+const NEWEST: Version = Version(6);
+
+/// From this version on the state keeps how an agent's stream ended, and a node whose kubelet does
+/// not run is not Ready.
+pub const HEALTH: Version = Version(6);
 
 /// Does a command use what belongs to a version?
 type Uses = fn(&Command) -> bool;
 
 /// What each version introduced, oldest first. A line is never removed: it determines which version
 /// a log entry requires of its reader.
-const CAME_WITH: &[(Version, Uses)] = &[];
+const CAME_WITH: &[(Version, Uses)] =
+    &[(HEALTH, |command| matches!(command, Command::RecordDetached(ended) if !crate::is_default(&ended.how)))];
 
 /// Empties the fields of facts and of a preflight report that belong to a version.
 type Clears = fn(&mut Facts, &mut Preflight);

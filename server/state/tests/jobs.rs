@@ -7,7 +7,7 @@ use muster_state::{
         UpdateCluster,
     },
     limits,
-    record::{Attachment, JobKind, JobState, Labelling, PermitKind, Relabel, Task},
+    record::{Attachment, JobKind, JobState, Labelling, PermitKind, Relabel, StreamEnd, Task},
 };
 
 use crate::world::friendly::{done, failed};
@@ -161,7 +161,7 @@ fn an_order_that_runs_is_cancelled_only_while_its_machine_is_away_and_a_late_end
     let number = world.done(inspect(&worker));
     report(&mut world, number, running());
     assert_eq!(world.apply(cancel(number)).unwrap_err().word(), "WrongPhase");
-    world.done(RecordDetached { node: worker.clone(), stream: STREAM });
+    world.done(RecordDetached { node: worker.clone(), stream: STREAM, how: StreamEnd::Unseen });
     world.done(cancel(number));
     report(&mut world, number, running());
     assert_eq!(world.job(number).state, JobState::Cancelled);
@@ -177,7 +177,7 @@ fn an_order_waits_an_hour_for_a_machine_that_is_away_and_one_that_runs_waits_for
     report(&mut world, begun, running());
     let mut sweep_after = |ms, detaches| {
         if detaches {
-            world.done(RecordDetached { node: worker.clone(), stream: STREAM });
+            world.done(RecordDetached { node: worker.clone(), stream: STREAM, how: StreamEnd::Unseen });
         }
         world.now_ms += ms;
         world.done(Sweep {});
@@ -213,7 +213,7 @@ fn a_permit_is_not_freed_while_its_holder_is_attached() {
     let free =
         FreePermit { cluster: "c1".into(), kind: PermitKind::Init, holder: holder.clone(), reason: String::new() };
     assert!(world.apply(free.clone()).unwrap_err().to_string().contains("is attached"));
-    world.done(RecordDetached { node: holder, stream: STREAM });
+    world.done(RecordDetached { node: holder, stream: STREAM, how: StreamEnd::Unseen });
     world.done(free);
     assert_eq!(world.state.audit.latest.back().map(|record| record.action.as_str()), Some("FreePermit"));
 }

@@ -6,7 +6,7 @@ use muster_state::{
     command::Report,
     command::{ApproveNode, Enrol, LockNode, OpenTask, RecordDetached, RecordHello, RemoveNode, RevokeToken, Sweep},
     limits,
-    record::{Attachment, EtcdMember, JobKind, Node, PermitKind, Task},
+    record::{Attachment, EtcdMember, JobKind, Node, PermitKind, StreamEnd, Task},
 };
 
 use crate::world::friendly::done;
@@ -122,7 +122,7 @@ fn who_is_back_before_its_old_stream_was_missed_is_let_in_once_its_node_has_been
 fn a_copy_that_waits_does_not_take_the_place_of_a_node_that_changes_servers() {
     let (mut world, node, machine) = mk_back_early();
     world.now_ms += limits::NODE_AWAY_MS;
-    world.done(RecordDetached { node: node.clone(), stream: STREAM });
+    world.done(RecordDetached { node: node.clone(), stream: STREAM, how: StreamEnd::Unseen });
     world.now_ms += limits::NODE_AWAY_MS / 2;
     attach(&mut world, &node);
     world.now_ms += limits::NODE_AWAY_MS;
@@ -136,7 +136,7 @@ fn a_copy_that_enrols_while_the_node_changes_servers_waits_and_is_not_let_in_whe
     let token = world.token("t-diskless", "workers", Some("w-9"), 3);
     let node = world.done(back(9, 1, Some(token.clone()))).node;
     attach(&mut world, &node);
-    world.done(RecordDetached { node: node.clone(), stream: STREAM });
+    world.done(RecordDetached { node: node.clone(), stream: STREAM, how: StreamEnd::Unseen });
     let copy = world.done(back(9, 2, Some(token)));
     assert!(!copy.admitted, "its node was there a moment ago");
     attach(&mut world, &node);
@@ -149,7 +149,7 @@ fn a_copy_that_enrols_while_the_node_changes_servers_waits_and_is_not_let_in_whe
 fn who_waits_with_a_token_that_is_revoked_goes_on_waiting() {
     let (mut world, node, _) = mk_back_early();
     world.done(RevokeToken { id: "t-diskless".into() });
-    world.done(RecordDetached { node, stream: STREAM });
+    world.done(RecordDetached { node, stream: STREAM, how: StreamEnd::Unseen });
     world.now_ms += limits::NODE_AWAY_MS;
     assert!(!Sweep::is_due(&world.state, world.now_ms));
 }

@@ -5,7 +5,7 @@ use muster_state::{
     Phase, Reason,
     command::{Enrol, RecordDetached, RecordHello, RemoveNode, UnlockNode},
     facts::{Facts, Finding},
-    record::Attachment,
+    record::{Attachment, StreamEnd},
 };
 
 use crate::{
@@ -55,7 +55,11 @@ fn a_key_on_other_hardware_is_refused_while_its_machine_is_attached_and_locks_it
     world.done(changed);
     assert!(world.node(&node).locked.is_none());
 
-    let detached = RecordDetached { node: node.clone(), stream: Attachment { server: 1, start: 1, stream: 3 } };
+    let detached = RecordDetached {
+        node: node.clone(),
+        stream: Attachment { server: 1, start: 1, stream: 3 },
+        how: StreamEnd::Unseen,
+    };
     world.done(detached);
     world.done(shown(3, 3, 4));
     let reason = world.node(&node).locked.clone().expect("locked");

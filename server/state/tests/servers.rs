@@ -9,7 +9,7 @@ use muster_state::{
         RecordHello, RecordServer, RecordTokenMisuse, RemoveServer, RequestServer, RevokeToken, StartEpoch, Sweep,
     },
     limits,
-    record::{Attachment, Certificate, ServerStanding},
+    record::{Attachment, Certificate, ServerStanding, StreamEnd},
 };
 
 use crate::world::{
@@ -357,9 +357,9 @@ fn a_servers_next_start_forgets_the_streams_of_the_last_and_its_removal_all() {
     attach(&mut world, &second, 2, at(1, 2, 1));
     world.done(RecordServer { generation: 2, ..record_server(1) });
     assert_eq!((world.node(&first).attached, world.node(&second).attached), (None, Some(at(1, 2, 1))));
-    world.done(RecordDetached { node: second.clone(), stream: at(1, 2, 9) });
+    world.done(RecordDetached { node: second.clone(), stream: at(1, 2, 9), how: StreamEnd::Unseen });
     assert_eq!(world.node(&second).attached, Some(at(1, 2, 1)), "another stream's end");
-    world.done(RecordDetached { node: second.clone(), stream: at(1, 2, 1) });
+    world.done(RecordDetached { node: second.clone(), stream: at(1, 2, 1), how: StreamEnd::Unseen });
     assert_eq!(world.node(&second).attached, None);
 
     world.learner(2);

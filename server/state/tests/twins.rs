@@ -5,7 +5,7 @@ use muster_state::{
     command::{ApproveNode, Enrol, ObserveNodes, RecordDetached, RecordHello, RecordLink, RemoveNode, Sweep},
     facts::Facts,
     limits,
-    record::{ApiNode, Attachment, LinkCondition},
+    record::{ApiNode, Attachment, LinkCondition, StreamEnd},
 };
 
 use crate::world::{World, enrol, facts, hello, name};
@@ -43,7 +43,7 @@ fn silence_means_that_the_machine_has_come_back() {
     assert_eq!(likeness(&world, &machine), Some(Likeness::Probed));
     wait_for_probes(&mut world);
     assert_eq!(likeness(&world, &machine), Some(Likeness::Probed), "it may be its server that is silent");
-    world.done(RecordDetached { node, stream: STREAM });
+    world.done(RecordDetached { node, stream: STREAM, how: StreamEnd::Unseen });
     assert_eq!(likeness(&world, &machine), Some(Likeness::Same));
 }
 
@@ -57,7 +57,7 @@ fn an_answer_means_two_machines_also_later_and_the_node_still_returns_as_itself(
     speak(&mut world, &node);
     wait_for_probes(&mut world);
     assert!(world.node(&node).attached.is_some());
-    world.done(RecordDetached { node, stream: STREAM });
+    world.done(RecordDetached { node, stream: STREAM, how: StreamEnd::Unseen });
     assert_eq!(likeness(&world, &twin), Some(Likeness::Another));
     let (rebooted_twin, itself) = (come(&mut world, 3, other), come(&mut world, 4, facts(1)));
     assert_eq!(likeness(&world, &rebooted_twin), Some(Likeness::Another));

@@ -58,8 +58,9 @@ impl Site {
 
     /// Types a command that must succeed; gives all that it said.
     fn run(&self, line: &str) -> Result<String> {
-        let said = self.muster(&words(line.trim_start_matches("muster ")))?;
-        ensure!(said.code == 0, "{line}: {said:?}");
+        let args = words(line.trim_start_matches("muster "));
+        let said = self.muster(&args)?;
+        ensure!(said.is_done(&args), "{line}: {said:?}");
         Ok(said.stdout + &said.stderr)
     }
 

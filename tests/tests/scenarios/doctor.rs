@@ -92,8 +92,8 @@ fn the_stopped_server_is_named(fleet: &Fleet) -> Result<()> {
         }
     })?;
     let text = |key: &str| found[key].as_str().unwrap_or_default().to_owned();
-    let name = format!("server {} ({}:9446) does not run", fleet.id(1), fleet.servers[1].address());
-    assert!(text("what").starts_with(&name), "{found}");
+    let name = format!("server {} ({}:9446) does not answer", fleet.id(1), fleet.servers[1].address());
+    assert!(text("what").starts_with(&name) && text("why").contains("nothing listens there"), "{found}");
     assert!(text("fix").contains("systemctl start muster"), "{found}");
     Ok(())
 }

@@ -44,6 +44,13 @@ fn every_documented_exit_code_comes_when_the_table_says() -> Result<()> {
     ends(&server, 7, &["wait", "node/n1", "--for", "phase=Ready", "--timeout", "1s"], "timed out")?;
     ends(&server, 8, &["status", "--config", &stranger], "the operator certificate is of fleet")?;
 
+    let mut machine = other.machine("new")?;
+    machine.run(&other.endpoint()?, None, &[])?;
+    eventually("a machine waits", SOON, || {
+        other.nodes().ok().filter(|nodes| nodes.len() == 1).ok_or_else(String::new)
+    })?;
+    ends(&other, 9, &["status"], "")?;
+
     server.kill()?;
     ends(&server, 5, &["status"], "--server https://HOST:9445")?;
 

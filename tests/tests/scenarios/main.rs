@@ -21,6 +21,7 @@ mod machine_life;
 mod machines_move_on;
 mod membership;
 mod monitoring;
+mod night;
 mod operations;
 mod operators;
 mod packages;

@@ -52,11 +52,30 @@ fn every_graph_shows_something_and_every_alert_is_about_a_metric_that_exists() -
     })?;
 
     let rules = std::fs::read_to_string(Path::new(DEPLOY).join("prometheus/muster.rules.yaml"))?;
-    // Nobody is refused here: the series begins with the first one.
-    for metric in metrics(&rules).filter(|name| *name != "muster_authentication_failures_total") {
+    // Nobody is refused here, and nothing is away: those series exist all the same.
+    for metric in metrics(&rules) {
         // A histogram has series with longer names only.
         let series = format!("count({{__name__=~\"{metric}.*\"}})");
         ensure!(!prometheus.query(&series)?.is_empty(), "{metric} does not exist");
+    }
+    Ok(())
+}
+
+#[test]
+fn each_alert_leads_to_its_section_of_the_page_for_whoever_is_on_call() -> Result<()> {
+    let rules = std::fs::read_to_string(Path::new(DEPLOY).join("prometheus/muster.rules.yaml"))?;
+    let page = std::fs::read_to_string(Path::new(DEPLOY).join("../docs/operations.md"))?;
+    let alerts: Vec<&str> = rules.split("- alert: ").skip(1).collect();
+    ensure!(alerts.len() > 20 && alerts.len() == page.matches("\n### Muster").count(), "{} alerts", alerts.len());
+    for alert in alerts {
+        let name = alert.lines().next().unwrap_or_default();
+        ensure!(alert.contains(&format!("docs/operations.md#{}\"", name.to_lowercase())), "{name} names no runbook");
+        let (_, rest) =
+            page.split_once(&format!("\n### {name}\n")).with_context(|| format!("{name} has no section"))?;
+        let section = rest.split("\n#").next().unwrap_or_default();
+        for part in ["- Means: ", "- Look: ", "- Do: "] {
+            ensure!(section.contains(part), "the section of {name} lacks {part:?}");
+        }
     }
     Ok(())
 }

@@ -69,7 +69,7 @@ impl Host for FakeHost {
         let names = files.keys().filter_map(|path| path.strip_prefix(dir)?.strip_prefix('/'));
         Ok(names.filter(|name| !name.contains('/')).map(str::to_owned).collect())
     }
-    fn answers(&self, _: &str) -> bool {
+    async fn answers(&self, _: &str) -> bool {
         false
     }
     fn lay(&self, path: &str, _: u32, content: &[u8]) -> io::Result<()> {

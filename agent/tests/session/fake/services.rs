@@ -247,6 +247,7 @@ impl Service {
     async fn take(&self, id: &str, message: join::AgentMessage, say: &Speak) -> Result<(), Status> {
         match message.message {
             Some(Told::Probe(_)) => Err(Status::invalid_argument("nobody has asked")),
+            Some(Told::Goodbye(_)) => Err(Status::cancelled("it has said goodbye")),
             Some(Told::Report(report)) => {
                 let sequence = report.sequence;
                 let forget = self.shared.change(|world| record(world, id, report));

@@ -68,7 +68,8 @@ mod tests {
              5      no leader, no quorum, or no server reached\n\
              6      the server is sealed\n\
              7      timed out waiting\n\
-             8      not allowed\n"
+             8      not allowed\n\
+             9      status: the fleet answers, and something in it needs a person\n"
         );
     }
 

@@ -1,22 +1,40 @@
 //! `muster status`: one screen, and an exit code that tells. `muster version`.
 
-use muster_proto::admin::v1::GetStatusRequest;
+use muster_proto::admin::v1::{GetStatusRequest, ListClustersRequest, ListNodesRequest, Status};
 use serde::Serialize;
 
 use crate::client::Session;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;
+use crate::verdict::{Contact, Known, Verdict, fleet_time};
+
+/// What `status` prints for programs: the server's answer if there is one, and the verdict.
+#[derive(Serialize)]
+struct Answer<'a> {
+    #[serde(flatten)]
+    status: Option<&'a Status>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    verdict: Option<&'a Verdict>,
+}
 
 pub(super) async fn run(session: &Session, console: &mut Console) -> Result<Exit, Failure> {
-    let ask = async |confirmed| {
-        let request = GetStatusRequest { confirmed, ..GetStatusRequest::default() };
-        session.call(async |mut client| client.get_status(request.clone()).await).await
+    let mut status = match Box::pin(ask(session)).await {
+        Ok(status) => status,
+        // A server that hangs gives `Failed`.
+        Err(failure) if matches!(failure.exit, Exit::Unreachable | Exit::Failed) => {
+            // The error that follows has the details.
+            let verdict = Verdict::of(&Known { contact: Contact::Silent(String::new()), ..Known::default() });
+            let answer = Answer { status: None, verdict: Some(&verdict) };
+            console.answer("Status", &answer, "", &show::verdict_text(&verdict))?;
+            return Err(Failure { exit: Exit::Unreachable, ..failure });
+        }
+        Err(failure) => return Err(failure),
     };
-    // Prefer a server with a majority: a partitioned server does not represent the fleet.
-    let mut status = match ask(true).await {
-        Err(failure) if failure.exit == Exit::Unreachable => ask(false).await.map_err(|_| failure)?,
-        asked => asked?,
+    // A relay may lie, so no command is made of what it says.
+    let verdict = match session.has_met_relay() {
+        true => None,
+        false => Some(Box::pin(judge(session, &status, console.now())).await?),
     };
     if session.has_met_relay() {
         // Drop these values from a relay's response: people and scripts copy them to machines.
@@ -25,9 +43,33 @@ pub(super) async fn run(session: &Session, console: &mut Console) -> Result<Exit
         status.boot_urls.clear();
         status.boot = None;
     }
-    let screen = show::status_fields(&status, console.now()).render();
-    console.answer("Status", &status, &format!("server/{}", status.server_id), &screen)?;
-    Ok(show::status_exit(&status))
+    let top = verdict.as_ref().map(|verdict| show::verdict_text(verdict) + "\n").unwrap_or_default();
+    let screen = top + &show::status_fields(&status, console.now()).render();
+    let answer = Answer { status: Some(&status), verdict: verdict.as_ref() };
+    console.answer("Status", &answer, &format!("server/{}", status.server_id), &screen)?;
+    Ok(show::status_exit(&status, &verdict.unwrap_or_default()))
+}
+
+async fn ask(session: &Session) -> Result<Status, Failure> {
+    let ask = async |confirmed| {
+        let request = GetStatusRequest { confirmed, ..GetStatusRequest::default() };
+        session.call(async |mut client| client.get_status(request.clone()).await).await
+    };
+    // Prefer a server with a majority: a partitioned server does not represent the fleet.
+    match ask(true).await {
+        Err(failure) if failure.exit == Exit::Unreachable => ask(false).await.map_err(|_| failure),
+        asked => asked,
+    }
+}
+
+async fn judge(session: &Session, status: &Status, now: jiff::Timestamp) -> Result<Verdict, Failure> {
+    let known = Known { status: Some(status), now: fleet_time(status).unwrap_or(now), ..Known::default() };
+    if status.stale || status.sealed {
+        return Ok(Verdict::of(&known));
+    }
+    let nodes = session.call(async |mut client| client.list_nodes(ListNodesRequest::default()).await).await?;
+    let clusters = session.call(async |mut client| client.list_clusters(ListClustersRequest::default()).await).await?;
+    Ok(Verdict::of(&Known { nodes: nodes.items.iter().collect(), clusters: clusters.items.iter().collect(), ..known }))
 }
 
 #[derive(Serialize)]

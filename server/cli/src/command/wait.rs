@@ -12,6 +12,7 @@ use crate::client::{Patience, Session, Update, Watch, one_node};
 use crate::console::{Console, plain, span};
 use crate::exit::{Exit, Failure};
 use crate::show;
+use crate::verdict::away_reason;
 
 /// How long is waited if `--timeout` does not say: a fleet that boots from the network takes
 /// minutes.
@@ -95,7 +96,8 @@ async fn node(
             }
             Update::Synced => {
                 let node = one_node(id, found.values().cloned().collect())?;
-                if node.phase() == phase {
+                // The last phase of a machine that is away may long be untrue.
+                if node.phase() == phase && (phase != Phase::Ready || node.away.is_none()) {
                     let name = plain(&show::node_name(&node));
                     return console.answer("Node", &node, &name, &format!("{name} is {}", show::shown_phase(&node)));
                 }
@@ -112,7 +114,8 @@ async fn node(
 /// `n1: JoiningEtcd (why)`.
 fn progress_of(node: &Node) -> String {
     let text = format!("{}: {}", plain(show::label(node)), plain(&show::shown_phase(node)));
-    if node.message.is_empty() { text } else { format!("{text} ({})", plain(&node.message)) }
+    let why = away_reason(node).unwrap_or(&node.message);
+    if why.is_empty() { text } else { format!("{text} ({})", plain(why)) }
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -156,7 +159,8 @@ async fn cluster(
                 Update::Put(id, item) => match *item {
                     Item::Node(node) => {
                         rehearsed = if node.rehearsed { " (rehearsed)" } else { rehearsed };
-                        if phases.insert(id, node.phase) != Some(node.phase) {
+                        let now = (node.phase, node.away.is_some());
+                        if phases.insert(id, now) != Some(now) {
                             bar.suspend(|| console.say(&progress_of(&node)));
                         }
                     }

@@ -6,10 +6,10 @@ use std::rc::Rc;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use muster_proto::admin::v1::{
     Cluster, Event, GetStatusRequest, Kind, ListEventsRequest, Node, OperatorRole, Permit, Status, Token, WatchRequest,
-    put::Item, server::State as ServerState, token::State as TokenState,
+    put::Item, token::State as TokenState,
 };
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -19,11 +19,19 @@ use super::actions::in_one_line;
 use super::gate::Role;
 use crate::client::{Update, Watch};
 use crate::exit::{Exit, Failure};
+use crate::verdict::{Contact, Known, Verdict, fleet_time};
 
 /// What is watched. The servers are in the status.
 const KINDS: [Kind; 5] = [Kind::Node, Kind::Cluster, Kind::Token, Kind::Permit, Kind::Status];
 /// Between two tries to reach the fleet.
 const AGAIN: Duration = Duration::from_secs(1);
+/// Between leaving a server and asking the next.
+const MOVE: Duration = Duration::from_millis(200);
+/// The watch waits no longer for a question beside it.
+const ASK_WITHIN: Duration = Duration::from_secs(3);
+/// Without an answer for this long, no server answers. It is enough to leave one that hangs for
+/// another one, and less than it takes to try several that hang.
+const SILENT_AFTER: SignedDuration = SignedDuration::from_secs(28);
 /// Events that are kept, the latest.
 const EVENTS_KEPT: usize = 500;
 /// How far back the first of them are.
@@ -56,6 +64,10 @@ pub(super) struct Records {
     is_refused: bool,
     /// When a server has said last that this is all.
     answered: Option<Timestamp>,
+    /// When a majority of the servers last confirmed these records.
+    pub(super) confirmed: Option<Timestamp>,
+    /// By how much the fleet's clock is ahead of this machine's.
+    clock_ahead: SignedDuration,
 }
 
 impl Board {
@@ -105,38 +117,66 @@ pub(super) fn now() -> Timestamp {
 /// Keeps the records up to date until it is dropped.
 pub async fn follow(fleet: Rc<Fleet>, board: Board) {
     let mut watch = Watch::new(&KINDS, WatchRequest::default());
-    let records = again(&board, async || follow_records(&fleet, &board, &mut watch).await);
-    let events = again(&board, async || follow_events(&fleet, &board).await);
-    tokio::join!(records, events);
+    let records = async {
+        loop {
+            if let Err(failure) = follow_records(&fleet, &board, &mut watch).await {
+                board.is_silent(failure);
+                sleep(AGAIN).await;
+            }
+            sleep(MOVE).await;
+        }
+    };
+    let events = async {
+        loop {
+            // Whether a server answers is told by the records.
+            let _ = follow_events(&fleet, &board).await;
+            sleep(AGAIN).await;
+        }
+    };
+    tokio::join!(records, events, notice_silence(&board));
 }
 
-/// Reopens a stream whenever it fails. Meanwhile the pages say that no server answers.
-async fn again(board: &Board, mut follow: impl AsyncFnMut() -> Result<(), Failure>) {
+/// Says that no server answers while the tries to reach one still go on.
+async fn notice_silence(board: &Board) {
     loop {
-        if let Err(failure) = follow().await {
-            board.is_silent(failure);
-        }
         sleep(AGAIN).await;
+        let is_late = |at: Timestamp| now().duration_since(at) > SILENT_AFTER;
+        if Some(board.look()).is_some_and(|it| it.silent.is_none() && it.answered.is_some_and(is_late)) {
+            board.is_silent(Failure::new(Exit::Unreachable, "nothing comes from any server"));
+        }
     }
 }
 
+/// Follows one server. It ends well if that one has answered and another should be tried now: one
+/// server that is lost is no reason to say that none answers.
 async fn follow_records(fleet: &Fleet, board: &Board, watch: &mut Watch) -> Result<(), Failure> {
     let session = fleet.open()?;
     // The server that was left, perhaps because it hangs, is asked last.
     watch.avoid_last_server(&session);
-    let mut learned = None;
+    let (mut learned, mut has_answered) = (None, false);
     loop {
-        let update = watch.try_next(&session).await?;
+        let update = match watch.try_next(&session).await {
+            Err(failure) if has_answered && failure.exit == Exit::Unreachable => return Ok(()),
+            update => update?,
+        };
         let is_synced = update == Update::Synced;
+        has_answered |= is_synced;
         board.change(|records| records.update(update));
         let group = is_synced.then(|| board.look().group());
         if is_synced && group != learned {
             // The voters' addresses come in the headers of an answer, and those of the watch may be
             // old.
-            let asking = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await);
-            if Box::pin(asking).await.is_ok() {
-                fleet.learn(&session);
-                learned = group;
+            let confirmed = board.look().status.stale;
+            let request = GetStatusRequest { confirmed, ..GetStatusRequest::default() };
+            let asking = session.call(async |mut client| client.get_status(request.clone()).await);
+            match timeout(ASK_WITHIN, Box::pin(asking)).await {
+                // The watched server is cut off, and another one has a majority.
+                Ok(Ok(_)) if confirmed => return Ok(()),
+                Ok(Ok(_)) => {
+                    fleet.learn(&session);
+                    learned = group;
+                }
+                Ok(Err(_)) | Err(_) => {}
             }
         }
     }
@@ -178,11 +218,20 @@ impl Records {
         (self.status.stale, servers.collect())
     }
 
-    /// How many servers answer, and which one leads.
-    pub(super) fn servers(&self) -> String {
-        let Status { servers, leader_id, .. } = &self.status;
-        let answering = servers.iter().filter(|server| server.state() != ServerState::Unreachable).count();
-        format!("{answering} of {} servers, server {leader_id} leads", servers.len())
+    /// Whether all is well, and what needs a person. It looks at every machine.
+    pub(super) fn verdict(&self) -> Verdict {
+        Verdict::of(&Known {
+            nodes: self.nodes.values().collect(),
+            clusters: self.clusters.values().collect(),
+            status: Some(&self.status).filter(|status| status.stale || !status.servers.is_empty()),
+            contact: match &self.silent {
+                None => Contact::Answers,
+                Some((_, why)) if self.is_refused => Contact::Refused(why.clone()),
+                Some((_, why)) => Contact::Silent(why.clone()),
+            },
+            confirmed: self.confirmed,
+            now: now().checked_add(self.clock_ahead).unwrap_or_else(|_| now()),
+        })
     }
 
     /// A warning that the records may be stale, and the last error. The text is stable while
@@ -221,7 +270,10 @@ impl Records {
                 Item::Cluster(cluster) => drop(self.clusters.insert(id, cluster)),
                 Item::Token(token) => drop(self.tokens.insert(id, token)),
                 Item::Permit(permit) => drop(self.permits.insert(id, permit)),
-                Item::Status(status) => self.status = status,
+                Item::Status(status) => {
+                    self.clock_ahead = fleet_time(&status).map(|at| at.duration_since(now())).unwrap_or_default();
+                    self.status = status;
+                }
                 Item::Server(_) | Item::Operator(_) => {}
             },
             Update::Removed(Kind::Node, id) => drop(self.nodes.remove(&id)),
@@ -229,7 +281,10 @@ impl Records {
             Update::Removed(Kind::Token, id) => drop(self.tokens.remove(&id)),
             Update::Removed(Kind::Permit, id) => drop(self.permits.remove(&id)),
             Update::Removed(..) => {}
-            Update::Synced => (self.silent, self.answered) = (None, Some(now())),
+            Update::Synced => {
+                (self.silent, self.answered) = (None, Some(now()));
+                self.confirmed = if self.status.stale { self.confirmed } else { self.answered };
+            }
         }
     }
 

@@ -1,20 +1,19 @@
 //! Counts, groups and estimates about machines. The pages and the terminal only draw them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use muster_cluster::Role;
-use muster_proto::admin::v1::{Cluster, Node, Permit, Token};
+use muster_proto::admin::v1::{Cluster, Node, Permit, Token, node::Trouble};
 use muster_proto::enrolment::v1::Phase;
 use serde::{Deserialize, Serialize};
 
 use super::board::{Records, now};
 use crate::console::{age_since, plain, span};
 use crate::show;
+use crate::verdict::{MachineState, Severity, Verdict, away_reason};
 
 /// This many equal machines of a pool, or more, are shown as one row.
 const EQUAL_MIN: usize = 8;
-/// A joining machine that stays in one phase for longer than this needs a person, too.
-const STUCK_S: i64 = 15 * 60;
 /// A cluster's pace is measured on the machines that became ready within this time.
 const PACE_MS: u64 = 15 * 60 * 1000;
 /// No pace is estimated from fewer machines than this.
@@ -57,6 +56,20 @@ impl Kind {
         }
     }
 
+    /// As its phase says, unless it is away or in trouble.
+    pub(super) fn of_node(node: &Node) -> Self {
+        if node.away.is_some() || node.trouble() != Trouble::NoTrouble { Self::Bad } else { Self::of(node.phase()) }
+    }
+
+    /// The colour of a problem, or of the sentence. `None`: all is well.
+    pub(super) fn of_severity(severity: Option<Severity>) -> Self {
+        match severity {
+            Some(Severity::Broken) => Self::Bad,
+            Some(Severity::Decide | Severity::Notice) => Self::Ask,
+            None => Self::Good,
+        }
+    }
+
     /// A sign that stands beside the phase, for people who can't tell the colours apart.
     pub(super) fn mark(self) -> &'static str {
         match self {
@@ -75,9 +88,10 @@ pub(super) fn called(node: &Node) -> String {
     plain(name.unwrap_or_default())
 }
 
-/// When it entered its phase, in Unix seconds.
+/// When it went away, or else when it entered its phase, in Unix seconds.
 pub(super) fn since(node: &Node) -> i64 {
-    node.phase_since.as_ref().or(node.created.as_ref()).map_or(0, |at| at.seconds)
+    let away = node.away.as_ref().and_then(|away| away.since.as_ref());
+    away.or(node.phase_since.as_ref()).or(node.created.as_ref()).map_or(0, |at| at.seconds)
 }
 
 /// What the fleet knows of who it is, line by line.
@@ -106,10 +120,9 @@ pub(super) fn printable(rows: impl IntoIterator<Item = (&'static str, String)>) 
     rows.into_iter().filter(|(_, value)| !value.trim().is_empty()).map(|(name, value)| (name, plain(&value))).collect()
 }
 
-/// Why a machine is in its phase, in the server's words, and whether its agent is away.
+/// Why a machine is away, or else why it is in its phase.
 pub(super) fn waits_for(node: &Node) -> String {
-    let away = if !node.connected && node.phase() == Phase::Ready { " – its agent is not attached" } else { "" };
-    plain(&node.message) + away
+    plain(away_reason(node).unwrap_or(&node.message))
 }
 
 /// Who holds a permit, since when, and who waits for it.
@@ -149,7 +162,7 @@ pub(super) fn outlook(records: &Records, cluster: &Cluster) -> String {
     let (mut moving, mut asking, mut ready) = (0_u64, 0_u64, Vec::new());
     let now = now_ms();
     for node in own {
-        match Kind::of(node.phase()) {
+        match Kind::of_node(node) {
             Kind::Moving => moving += 1,
             Kind::Ask | Kind::Bad => asking += 1,
             Kind::Good => ready.extend(node.timeline.last().map(|last| last.entered_unix_ms)),
@@ -173,23 +186,14 @@ pub(super) fn outlook(records: &Records, cluster: &Cluster) -> String {
     if words.is_empty() { "Nothing is under way.".to_owned() } else { words.join("; ") }
 }
 
-/// Whether it waits for a person.
-fn needs_person(node: &Node, now: i64) -> bool {
-    match Kind::of(node.phase()) {
-        Kind::Ask | Kind::Bad => true,
-        Kind::Moving => now - since(node) > STUCK_S,
-        Kind::Good => false,
-    }
-}
-
-/// The machines that wait for a person, longest wait first.
-pub(super) fn needs(records: &Records) -> Vec<&Node> {
-    let now = now().as_second();
-    sorted(records.nodes.values().filter(|node| needs_person(node, now)).collect())
+/// Tells the machines that wait for a person.
+fn needs_person(verdict: &Verdict) -> impl Fn(&Node) -> bool {
+    let named: BTreeSet<&String> = verdict.needs().flat_map(|problem| &problem.nodes).collect();
+    move |node| verdict.state(node) == MachineState::NeedsPerson || named.contains(&node.id)
 }
 
 fn sorted(mut asking: Vec<&Node>) -> Vec<&Node> {
-    asking.sort_by_key(|node| (Kind::of(node.phase()), since(node)));
+    asking.sort_by_key(|node| (Kind::of_node(node), since(node)));
     asking
 }
 
@@ -260,8 +264,9 @@ pub(super) type Row<'a> = Vec<&'a Node>;
 /// wait for a person, one per row and longest wait first; then the joining ones; then the ready
 /// ones. Equal machines share a row, unless the search has a text or a pool, or `apart` is set.
 pub(super) fn table<'a>(records: &'a Records, search: &Search, apart: bool) -> Vec<(&'static str, Row<'a>)> {
-    let now = now().as_second();
-    let (asking, others): (Vec<_>, Vec<_>) = search.found(records).partition(|node| needs_person(node, now));
+    let verdict = records.verdict();
+    let needs_person = needs_person(&verdict);
+    let (asking, others): (Vec<_>, Vec<_>) = search.found(records).partition(|node| needs_person(node));
     let apart = apart || !search.text.is_empty() || search.pool.is_some();
     let mut equal: BTreeMap<(&str, &str, Phase, String), Vec<&Node>> = BTreeMap::new();
     let mut rows: Vec<Row<'_>> = Vec::new();
@@ -275,9 +280,11 @@ pub(super) fn table<'a>(records: &'a Records, search: &Search, apart: bool) -> V
     for nodes in equal.into_values() {
         if nodes.len() >= EQUAL_MIN { rows.push(nodes) } else { rows.extend(nodes.into_iter().map(|node| vec![node])) }
     }
-    rows.sort_by_cached_key(|row| row.first().map(|node| (Kind::of(node.phase()), node.name.clone(), node.id.clone())));
-    let part = |row: &Row<'_>| match row.first().map(|node| Kind::of(node.phase())) {
-        Some(Kind::Good) => "Ready",
+    rows.sort_by_cached_key(|row| row.first().map(|node| (Kind::of_node(node), node.name.clone(), node.id.clone())));
+    let part = |row: &Row<'_>| match row.first().map(|node| verdict.state(node)) {
+        Some(MachineState::Ready) => "Ready",
+        Some(MachineState::Away) => "Away",
+        Some(MachineState::Denied) => "Denied",
         _ => "On their way",
     };
     let asking = sorted(asking).into_iter().map(|node| ("Needs you", vec![node]));

@@ -39,6 +39,7 @@ use super::gate::{self, Gate, NotIn, Operator, Role, Viewer};
 use crate::client::request_id;
 use crate::console::plain;
 use crate::exit::{Exit, Failure};
+use crate::verdict::Verdict;
 use parts::page;
 
 /// The least time between two change notifications to a page. Nobody would see faster updates.
@@ -56,12 +57,14 @@ const LOG_WITHIN: Duration = Duration::from_secs(2);
 /// What a viewer sees. It holds a lock, so do not keep it across an await.
 struct View<'a> {
     records: RwLockReadGuard<'a, Records>,
+    verdict: Verdict,
     operator: Option<&'a Operator>,
 }
 
 impl Viewer {
     fn view(&self) -> View<'_> {
-        View { records: self.board.look(), operator: self.operator.as_ref() }
+        let records = self.board.look();
+        View { verdict: records.verdict(), records, operator: self.operator.as_ref() }
     }
 }
 

@@ -12,6 +12,7 @@ mod help;
 mod known;
 mod list;
 mod machine;
+mod needs;
 mod screen;
 mod text;
 mod time;

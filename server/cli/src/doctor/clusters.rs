@@ -1,8 +1,8 @@
-//! Clusters: their endpoints, links, etcd members, and certificate expiry.
+//! Clusters: their endpoints, whether their etcd can be seen, and certificate expiry.
 
 use std::net::IpAddr;
 
-use muster_proto::admin::v1::{CertificateExpiry, Cluster, Status, cluster::Link};
+use muster_proto::admin::v1::{CertificateExpiry, Cluster, Status};
 
 use super::fleet::{Endpoint, Fleet};
 use super::{Finding, Severity};
@@ -23,10 +23,8 @@ impl Fleet {
     pub(super) fn clusters(&self) -> Vec<Finding> {
         let mut findings: Vec<Finding> = self.endpoints.iter().filter_map(endpoint).collect();
         for cluster in &self.clusters {
-            findings.extend(link(cluster));
             findings.extend(self.credentials(cluster));
             findings.extend(etcd_unseen(cluster));
-            findings.extend(etcd(cluster));
         }
         findings
     }
@@ -95,30 +93,6 @@ fn endpoint(endpoint: &Endpoint) -> Option<Finding> {
     }
 }
 
-fn link(cluster: &Cluster) -> Option<Finding> {
-    let name = cluster_name(cluster);
-    if matches!(cluster.link(), Link::Unspecified | Link::Connected) {
-        return None;
-    }
-    let what = format!(
-        "the leader can't work with the API of {name}: {} ({})",
-        cluster.link_message,
-        cluster.link().as_str_name()
-    );
-    let fix = match cluster.link() {
-        Link::Unreachable => {
-            format!("open the API's port to all servers; muster cluster describe {name} shows the endpoint")
-        }
-        Link::Unauthorized | Link::Forbidden => {
-            format!(
-                "muster cluster rbac {name} --link prints the rights that it needs; muster cluster credentials {name} --kubeconfig FILE exchanges who it is"
-            )
-        }
-        _ => format!("muster cluster describe {name}"),
-    };
-    Some(Finding::problem("clusters", what, "joins there wait until it can, and go on by themselves", fix))
-}
-
 /// Warns if etcd's members can't be listed: a member that fails now would not be noticed.
 fn etcd_unseen(cluster: &Cluster) -> Option<Finding> {
     let problem = etcd_problem(cluster.etcd.as_ref()?)?;
@@ -126,25 +100,4 @@ fn etcd_unseen(cluster: &Cluster) -> Option<Finding> {
     let why = "a member that is lost now is not noticed, and none can be taken out";
     let fix = "see that its control planes run, and open their port 2379 to all servers";
     Some(Finding::warning("clusters", format!("{name}: {problem}"), why, fix))
-}
-
-fn etcd(cluster: &Cluster) -> Vec<Finding> {
-    let name = cluster_name(cluster);
-    let members =
-        cluster.etcd.iter().flat_map(|etcd| &etcd.members).filter(|member| !member.healthy && !member.removing);
-    let finding = |member: &muster_proto::admin::v1::EtcdMember| {
-        let called = if member.name.is_empty() { &member.id } else { &member.name };
-        let what = format!("etcd of {name}: member {called} does not answer");
-        let fix = format!(
-            "start its machine; if that is gone for good: muster etcd remove {name} {}, and let another control plane join",
-            member.id
-        );
-        Finding::problem(
-            "clusters",
-            what,
-            "etcd stops, and the cluster's API with it, when no majority of members is left",
-            fix,
-        )
-    };
-    members.map(finding).collect()
 }

@@ -5,7 +5,6 @@ use std::path::PathBuf;
 
 use jiff::Timestamp;
 use muster_proto::admin::v1::{Cluster, Event, Node, Server, Status, event::Reason, server::State as ServerState};
-use muster_proto::enrolment::v1::Phase;
 
 use super::ask::{ServerProbe, is_same};
 use super::{Diagnosis, Finding, Severity, Unseen, some_of};
@@ -13,16 +12,13 @@ use crate::client::reach::{Connection, Reachability};
 use crate::console::span;
 use crate::exit::{Exit, Failure};
 use crate::show::{Voters, label};
+use crate::verdict::{self, Contact, Kind, Known, Problem, Verdict, fleet_time};
 
 const DAY_S: i64 = 86_400;
 /// The command line renews an operator's certificate four months before its end.
 const OPERATOR_SOON_S: i64 = 60 * DAY_S;
 /// A clock offset above this is reported. People may not notice it, but certificate checks do.
 const CLOCK_OFF_S: i64 = 60;
-/// A restarted agent reconnects in much less time than this.
-const AWAY_S: i64 = 600;
-/// A healthy machine passes preflight in much less time than this.
-const UNFIT_S: i64 = 60;
 /// A backup should not be older than this.
 const BACKUP_S: i64 = 30 * DAY_S;
 
@@ -66,6 +62,7 @@ pub(crate) struct Endpoint {
 impl Fleet {
     pub(super) fn judge(&self, diagnosis: &mut Diagnosis) {
         diagnosis.saw("context", self.operator());
+        self.ask_verdict(diagnosis);
         let Some(status) = &self.status else {
             diagnosis.saw("servers", self.asked.iter().map(silent));
             return diagnosis.not_seen("clusters and machines", "no server answers");
@@ -74,20 +71,64 @@ impl Fleet {
         diagnosis.saw("servers", self.unknown_addresses(&status.servers));
         diagnosis.saw("quorum", quorum(status));
         diagnosis.saw("the fleet's time", self.clock(status));
-        diagnosis.saw("servers", rollback(status));
         diagnosis.saw("versions", self.versions(status));
         diagnosis.saw("certificates", self.authorities(status));
         if self.has("clusters") {
             diagnosis.saw("clusters", self.clusters());
         }
         if self.has("machines") {
-            diagnosis.saw("machines", self.machines());
             diagnosis.saw("machines", full_queue(status));
         }
         if self.has("clusters") && self.has("events") {
             self.backup(diagnosis);
         }
         diagnosis.not_looked_at.extend(self.unseen.iter().cloned());
+    }
+
+    /// Takes the sentence and the problems that all screens show.
+    fn ask_verdict(&self, diagnosis: &mut Diagnosis) {
+        let status = self.status.as_ref();
+        let refusal =
+            self.asked.iter().filter_map(|it| it.answer.as_ref().err()).find(|it| it.exit == Exit::NotAllowed);
+        let verdict = Verdict::of(&Known {
+            nodes: self.nodes.iter().collect(),
+            clusters: self.clusters.iter().collect(),
+            status,
+            contact: match (status, refusal) {
+                (Some(_), _) => Contact::Answers,
+                (None, Some(refusal)) => Contact::Refused(refusal.message.clone()),
+                // Each server gets a finding of its own.
+                (None, None) => Contact::Silent(String::new()),
+            },
+            confirmed: None,
+            now: status.and_then(fleet_time).unwrap_or(self.now),
+        });
+        diagnosis.findings.extend(verdict.problems.iter().map(|problem| self.finding(problem)));
+        // Without the lists nobody can say that all is well.
+        if !verdict.problems.is_empty() || (self.has("machines") && self.has("clusters")) {
+            diagnosis.sentence = verdict.sentence;
+        }
+    }
+
+    /// A problem as a finding. For a server, with what was seen of it from here.
+    fn finding(&self, problem: &Problem) -> Finding {
+        let about = match problem.kind {
+            _ if !problem.nodes.is_empty() => "machines",
+            Kind::NoMajority => "quorum",
+            Kind::LinkDown | Kind::EtcdMemberDown => "clusters",
+            _ => "servers",
+        };
+        let mut servers = self.status.iter().flat_map(|status| &status.servers);
+        let server =
+            servers.find(|it| problem.kind == Kind::ServerDown && problem.subject == format!("server {}", it.id));
+        let why = match server.and_then(|server| self.asked_of(server)).map(|asked| &asked.reached.connection) {
+            Some(Connection::Accepted) => format!("{}. From here it can be reached", problem.reason),
+            Some(connection) => format!("{}. From here: {connection}", problem.reason),
+            None => problem.reason.clone(),
+        };
+        let severity =
+            if problem.severity == verdict::Severity::Broken { Severity::Problem } else { Severity::Warning };
+        Finding { severity, about, what: problem.what.clone(), why, fix: problem.next.clone() }
     }
 
     /// Whether that list was fetched: clusters, machines or events.
@@ -117,13 +158,12 @@ impl Fleet {
         self.asked.iter().find(|asked| server.operator_urls.iter().any(|url| is_same(url, &asked.url)))
     }
 
-    /// What is wrong with one server, according to the leader and to the server itself.
+    /// What is wrong with one server, beyond what the verdict says.
     fn server(&self, server: &Server) -> Option<Finding> {
         let (id, asked) = (server.id, self.asked_of(server));
         let name = format!("server {id} ({})", server.address);
         if server.state() == ServerState::Pending {
-            let why = "it waits for an operator who compares its fingerprint";
-            return Some(Finding::warning("servers", format!("{name} asks to join"), why, server.next.clone()));
+            return None;
         }
         if server.state() == ServerState::Approved {
             let why = "until it has started it takes nothing off the others";
@@ -144,12 +184,13 @@ impl Fleet {
             return Some(Finding::problem("servers", format!("{name} refuses: {}", failure.message), matters, fix));
         }
         let connection = asked.map(|asked| &asked.reached.connection);
-        // A follower that answers instead of the leader does not know the state of the others.
-        let is_lost = server.state() == ServerState::Unreachable
-            || (server.state() == ServerState::Unknown && connection != Some(&Connection::Accepted));
-        if is_lost {
-            let (what, fix) = lost(server, connection);
-            return Some(Finding::problem("servers", format!("{name} {what}"), matters, fix));
+        if server.state() == ServerState::Unreachable {
+            return None;
+        }
+        // Without a leader only this look tells which servers are lost.
+        if server.state() == ServerState::Unknown {
+            let connection = connection.filter(|connection| **connection != Connection::Accepted)?;
+            return Some(Finding::problem("servers", format!("{name}: {connection}"), matters, start(connection)));
         }
         if let Some(connection) = connection.filter(|connection| !is_relay && **connection != Connection::Accepted) {
             let what = format!("{name} works, and this machine does not reach it: {connection}");
@@ -219,56 +260,6 @@ impl Fleet {
         findings
     }
 
-    /// For how long a machine has been in its phase, seconds.
-    fn in_phase_s(&self, node: &Node) -> i64 {
-        let entered_ms = node.timeline.last().map_or(0, |last| last.entered_unix_ms);
-        self.now.as_second().saturating_sub_unsigned(entered_ms / 1000)
-    }
-
-    fn machines(&self) -> Vec<Finding> {
-        let names = |nodes: &[&Node]| some_of(&nodes.iter().map(|node| label(node).to_owned()).collect::<Vec<_>>());
-        let mut findings = Vec::new();
-        let failed: Vec<&Node> = self.nodes.iter().filter(|node| node.phase() == Phase::Failed).collect();
-        if let Some(first) = failed.first() {
-            let what = format!("failed to join: {}", names(&failed));
-            let why = format!("{}: {}", label(first), first.message);
-            let describe = format!("muster describe node {}", label(first));
-            let fix = if first.next.is_empty() { describe } else { first.next.clone() };
-            findings.push(Finding::warning("machines", what, why, fix));
-        }
-        let pending: Vec<&Node> = self.nodes.iter().filter(|node| node.phase() == Phase::PendingApproval).collect();
-        if let Some(first) = pending.first() {
-            let what = format!("waiting for your approval: {}", names(&pending));
-            let fix = if first.next.is_empty() { "muster get nodes".to_owned() } else { first.next.clone() };
-            let had_token = |node: &&&Node| node.facts.as_ref().is_some_and(|facts| !facts.refused_token.is_empty());
-            let why = pending.iter().find(had_token).map(|node| format!("{}: {}", label(node), node.message));
-            findings.push(Finding::warning(
-                "machines",
-                what,
-                why.as_deref().unwrap_or("they join nothing before"),
-                fix,
-            ));
-        }
-        let is_unfit = |node: &&Node| node.phase() == Phase::Preflight && self.in_phase_s(node) > UNFIT_S;
-        let unfit: Vec<&Node> = self.nodes.iter().filter(is_unfit).collect();
-        if let Some(first) = unfit.first() {
-            let what = format!("not fit to join: {}", names(&unfit));
-            let why = format!("{}: {}", label(first), first.message);
-            let fix = "mend it on the machine: its agent looks again within half a minute";
-            findings.push(Finding::warning("machines", what, why, fix));
-        }
-        let silent_s = |node: &Node| node.last_seen.as_ref().map_or(0, |seen| self.now.as_second() - seen.seconds);
-        let is_away = |node: &&Node| node.phase() == Phase::Ready && !node.connected && silent_s(node) > AWAY_S;
-        let away: Vec<&Node> = self.nodes.iter().filter(is_away).collect();
-        if !away.is_empty() {
-            let what = format!("no agent answers for: {}", names(&away));
-            let why = "what is shown of them may be old, and nothing can be done there";
-            let fix = "on the machine: systemctl restart muster-agent; journalctl -u muster-agent -n 50";
-            findings.push(Finding::warning("machines", what, why, fix));
-        }
-        findings
-    }
-
     /// Warns of a missing backup, but only if there are clusters to lose.
     fn backup(&self, diagnosis: &mut Diagnosis) {
         let age = |event: &Event| event.at.as_ref().map_or(0, |at| self.now.as_second() - at.seconds);
@@ -290,25 +281,14 @@ const LOST: &str = "the fleet stops when no majority of its voters is left";
 /// Why a lost learner matters.
 const LOST_LEARNER: &str = "the machines that it served burden the others";
 
-/// Describes a server that does not answer the leader, and how to bring it back.
-fn lost(server: &Server, connection: Option<&Connection>) -> (String, String) {
-    let id = server.id;
-    let replace = format!("if it is lost for good: muster server remove {id}, and let another one join");
+/// What brings back a server that can't be used from here.
+fn start(connection: &Connection) -> &'static str {
     match connection {
-        Some(Connection::Refused) => (
-            "does not run: its host answers, and nothing listens there".to_owned(),
-            format!("on its host: systemctl start muster; journalctl -u muster -n 50 says why it ended; {replace}"),
-        ),
-        Some(Connection::Accepted) => (
-            format!("answers here, and not the leader: {}", server.message),
-            "open port 9446 between the servers, in both directions".to_owned(),
-        ),
-        Some(connection @ (Connection::NoAnswer | Connection::NoAddress(_))) => (
-            format!("does not answer: {connection}"),
-            format!("start its host, and see that no firewall drops ports 9445 and 9446; {replace}"),
-        ),
-        None => {
-            (format!("does not answer: {}", server.message), format!("on its host: systemctl status muster; {replace}"))
+        Connection::Accepted | Connection::Refused => {
+            "on its host: systemctl start muster; journalctl -u muster -n 50 says why it ended"
+        }
+        Connection::NoAnswer | Connection::NoAddress(_) => {
+            "start its host, and see that no firewall drops port 9445; or its address is old: --server URL"
         }
     }
 }
@@ -316,16 +296,10 @@ fn lost(server: &Server, connection: Option<&Connection>) -> (String, String) {
 /// The finding for one server, when no server answers.
 fn silent(asked: &ServerProbe) -> Finding {
     let ServerProbe { url, reached, answer } = asked;
-    let start = "on its host: systemctl start muster; journalctl -u muster -n 50 says why it ended";
+    let start = start(&reached.connection).to_owned();
     let (what, fix) = match (&reached.connection, answer) {
-        (Connection::Accepted, Err(failure)) => {
-            (failure.message.clone(), failure.next.clone().unwrap_or_else(|| start.to_owned()))
-        }
-        (Connection::Refused, _) => (reached.connection.to_string(), start.to_owned()),
-        (connection, _) => (
-            connection.to_string(),
-            "start its host, and see that no firewall drops port 9445; or its address is old: --server URL".to_owned(),
-        ),
+        (Connection::Accepted, Err(failure)) => (failure.message.clone(), failure.next.clone().unwrap_or(start)),
+        (connection, _) => (connection.to_string(), start),
     };
     let about = if answer.as_ref().is_err_and(|failure| failure.exit == Exit::Sealed) { "seal key" } else { "servers" };
     Finding::problem(
@@ -345,23 +319,10 @@ pub(crate) fn unanswered(asked: &ServerProbe, failure: &Failure) -> String {
     }
 }
 
+/// Warns if the fleet can lose no more voters, or has an unwise number of them.
 fn quorum(status: &Status) -> Option<Finding> {
-    let has_leader = status.leader_id != 0 && !status.stale;
-    let advice = Voters::of(&status.servers).advice();
-    if !has_leader {
-        let what = "no majority of the voters answers".to_owned();
-        let fix = "start the servers that do not run; if most are lost for good, on one that is left: muster storage lead-alone";
-        let why = "nothing can be changed, and no machine joins; clusters that run go on";
-        return Some(Finding::problem("quorum", what, why, fix));
-    }
-    let (what, fix) = advice?;
-    Some(Finding { severity: Severity::Warning, ..Finding::problem("quorum", what, LOST, fix) })
-}
-
-fn rollback(status: &Status) -> Option<Finding> {
-    let fix = "lock, remove and revoke again what was since then: \"The data went back in time\" in docs/operations.md";
-    (!status.rollback.is_empty())
-        .then(|| Finding::problem("servers", "a snapshot or an old copy of the data is in use", &status.rollback, fix))
+    let (what, fix) = Voters::of(&status.servers).advice().filter(|_| !status.stale)?;
+    Some(Finding::warning("quorum", what, LOST, fix))
 }
 
 fn full_queue(status: &Status) -> Option<Finding> {

@@ -102,16 +102,11 @@ fn a_server_that_is_away_is_named_with_what_brings_it_back() {
         lost(Connection::Refused),
         "servers",
         Problem,
-        &format!("{name} does not run: its host answers"),
-        "systemctl start muster; journalctl -u muster -n 50 says why it ended; if it is lost for good: muster server remove 2",
+        &format!("{name} does not answer"),
+        "systemctl start muster; journalctl -u muster -n 50 says why it ended; if it runs, open port 9446 between the servers; if it is lost for good: muster server remove 2",
     );
-    check(
-        lost(Connection::NoAnswer),
-        "servers",
-        Problem,
-        &format!("{name} does not answer: the host is down"),
-        "firewall",
-    );
+    assert!(found(lost(Connection::Refused))[0].why.contains("From here: its host answers, and nothing listens"));
+    assert!(found(lost(Connection::NoAnswer))[0].why.contains("From here: the host is down"));
     check(
         lost(Connection::Refused),
         "quorum",
@@ -120,7 +115,8 @@ fn a_server_that_is_away_is_named_with_what_brings_it_back() {
         "bring the lost ones back",
     );
     let cut_off = |fleet: &mut Fleet| servers(fleet)[1].set_state(ServerState::Unreachable);
-    check(cut_off, "servers", Problem, &format!("{name} answers here, and not the leader"), "port 9446");
+    check(cut_off, "servers", Problem, &format!("{name} does not answer"), "port 9446");
+    assert!(found(cut_off)[0].why.ends_with("From here it can be reached"));
     let behind_a_firewall = |fleet: &mut Fleet| ask_in_vain(fleet, 1, Connection::NoAnswer);
     check(
         behind_a_firewall,
@@ -140,7 +136,8 @@ fn a_server_that_says_why_it_serves_nobody_is_quoted() {
     check(wrong_clock, "servers", Warning, "server 3 (192.0.2.3:9446): its clock is", "muster describe server 3");
     let asks = |fleet: &mut Fleet| {
         let next = "muster server approve 4 --fingerprint sha256:aa".into();
-        servers(fleet).push(Server { next, role: String::new(), ..mk_server(4, "Pending") });
+        let message = "compare its key".into();
+        servers(fleet).push(Server { next, message, role: String::new(), ..mk_server(4, "Pending") });
     };
     check(asks, "servers", Warning, "server 4 (192.0.2.4:9446) asks to join", "muster server approve 4");
     let let_in = |fleet: &mut Fleet| servers(fleet).push(mk_server(4, "Approved"));
@@ -150,19 +147,14 @@ fn a_server_that_says_why_it_serves_nobody_is_quoted() {
 #[test]
 fn without_a_majority_or_any_answer_that_comes_first() {
     let cut_off = |fleet: &mut Fleet| fleet.status.as_mut().unwrap().stale = true;
-    check(cut_off, "quorum", Problem, "no majority of the voters answers", "muster storage lead-alone");
+    check(cut_off, "quorum", Problem, "no majority of the servers answers", "muster storage lead-alone");
     let all_off = |fleet: &mut Fleet| {
         fleet.status = None;
         (0..3).for_each(|at| ask_in_vain(fleet, at, Connection::Refused));
     };
-    check(
-        all_off,
-        "servers",
-        Problem,
-        "https://192.0.2.1:9445: its host answers, and nothing listens",
-        "systemctl start",
-    );
-    assert_eq!(found(all_off).len(), 3);
+    check(all_off, "servers", Problem, "no server answers", "systemctl start");
+    let each = found(all_off);
+    assert!(each.len() == 4 && each[1].what.starts_with("https://192.0.2.1:9445: its host answers, and nothing"));
 }
 
 #[test]
@@ -250,7 +242,7 @@ fn links_members_of_etcd_and_machines_that_need_somebody_are_named() {
         }
     };
     let link = cluster(|cluster| (cluster.link, cluster.link_message) = (Link::Unreachable.into(), "timed out".into()));
-    check(link, "clusters", Problem, "the leader can't work with the API of c1: timed out", "open the API's port");
+    check(link, "clusters", Problem, "the leader can't work with the API of c1", "open the API's port");
     let etcd = cluster(|cluster| {
         let member = EtcdMember { id: "8e9e".into(), name: "cp-1".into(), ..EtcdMember::default() };
         cluster.etcd = Some(Etcd { members: vec![member], ..Etcd::default() });
@@ -259,32 +251,27 @@ fn links_members_of_etcd_and_machines_that_need_somebody_are_named() {
         cluster.etcd = Some(Etcd { problem: "timed out".into(), ..Etcd::default() });
     });
     check(unseen, "clusters", Warning, "c1: etcd's members can't be seen since", "2379");
-    check(etcd, "clusters", Problem, "etcd of c1: member cp-1 does not answer", "muster etcd remove c1 8e9e");
+    check(etcd, "clusters", Problem, "member cp-1 of the etcd of c1 does not answer", "muster etcd remove c1 8e9e");
     let node = |phase: &str| Node {
         name: "w1".into(),
         phase: Phase::from_str_name(phase).unwrap().into(),
-        last_seen: in_days(-2),
+        message: "why".into(),
         ..Node::default()
     };
-    let (failed, away) = (node("Failed"), node("Ready"));
+    let away = Node { away: Some(Away { how: away::How::Closed.into(), since: in_days(-2) }), ..node("Ready") };
     let pending = Node { next: "muster node approve n1".into(), ..node("PendingApproval") };
-    let unfit = Node { message: "Swap: swap is on".into(), ..node("Preflight") };
-    check(|fleet| fleet.nodes = vec![failed], "machines", Warning, "failed to join: w1", "muster describe node w1");
-    check(
-        |fleet| fleet.nodes = vec![pending],
-        "machines",
-        Warning,
-        "waiting for your approval: w1",
-        "muster node approve n1",
-    );
-    check(|fleet| fleet.nodes = vec![unfit], "machines", Warning, "not fit to join: w1", "mend it on the machine");
-    check(
-        |fleet| fleet.nodes = vec![away],
-        "machines",
-        Warning,
-        "no agent answers for: w1",
-        "systemctl restart muster-agent",
-    );
+    let unfit = Node { trouble: node::Trouble::Unfit.into(), ..node("Preflight") };
+    let stuck = Node { phase_since: in_days(-1), ..node("WaitingForCustodian") };
+    for (node, severity, what, fix) in [
+        (node("Failed"), Problem, "w1 has failed to join", "muster describe node w1"),
+        (node("Locked"), Problem, "w1 is locked", "muster node unlock w1"),
+        (stuck, Problem, "w1 makes no progress for 24h", "muster describe node w1"),
+        (pending, Warning, "w1 waits for approval", "muster node approve n1"),
+        (unfit, Problem, "w1 is not fit to join", "muster-agent preflight"),
+        (away, Problem, "w1 is away for 2d", "systemctl restart muster-agent"),
+    ] {
+        check(|fleet| fleet.nodes = vec![node], "machines", severity, what, fix);
+    }
 }
 
 #[test]
@@ -316,6 +303,7 @@ fn a_fleet_with_clusters_is_reminded_of_a_backup() {
 fn a_diagnosis_says_what_why_and_the_fix_with_problems_first_and_nothing_steers_the_terminal() {
     let mut diagnosis = Diagnosis {
         this_host: HostRole::NewServer,
+        sentence: String::new(),
         findings: vec![Finding::problem("disk", "full\u{1b}[2J", "it ends", "make room")],
         looked_at: vec!["disk", "clock"],
         not_looked_at: vec![Unseen { about: "fleet", why: "no context".into() }],

@@ -21,8 +21,8 @@ pub(crate) fn cluster_table(clusters: &[Cluster], wide: bool, now: Timestamp) ->
             spec.name,
             spec.kubernetes.version,
             spec.kubernetes.endpoint,
-            ready(cluster.control_planes_ready, cluster.control_planes_wanted),
-            ready(cluster.workers_ready, cluster.workers_wanted),
+            ready(cluster.control_planes_ready, cluster.control_planes_wanted) + &away(cluster.control_planes_away),
+            ready(cluster.workers_ready, cluster.workers_wanted) + &away(cluster.workers_away),
             age(cluster.created.as_ref(), now),
             cluster.id.clone(),
             cluster.origin.clone(),
@@ -39,6 +39,16 @@ pub(crate) fn cluster_table(clusters: &[Cluster], wide: bool, now: Timestamp) ->
 /// `2/3`, or `2` where nobody said how many there are to be.
 fn ready(ready: u32, wanted: u32) -> String {
     if wanted == 0 { ready.to_string() } else { format!("{ready}/{wanted}") }
+}
+
+/// ` (2 away)`, or nothing.
+fn away(away: u32) -> String {
+    if away == 0 { String::new() } else { format!(" ({away} away)") }
+}
+
+/// `1/3 ready (2 away)`.
+fn count(are_ready: u32, wanted: u32, are_away: u32) -> String {
+    format!("{} ready{}", ready(are_ready, wanted), away(are_away))
 }
 
 /// What an operator wrote about it, as far as this program knows it.
@@ -110,8 +120,11 @@ pub(crate) fn cluster_fields(cluster: &Cluster) -> Fields {
         .add("Revision", cluster.revision.to_string())
         .add("Created", stamp(cluster.created.as_ref()))
         .add("Initialised", if cluster.initialised { "yes" } else { "no" })
-        .add("Control planes", format!("{} ready", ready(cluster.control_planes_ready, cluster.control_planes_wanted)))
-        .add("Workers", format!("{} ready", ready(cluster.workers_ready, cluster.workers_wanted)));
+        .add(
+            "Control planes",
+            count(cluster.control_planes_ready, cluster.control_planes_wanted, cluster.control_planes_away),
+        )
+        .add("Workers", count(cluster.workers_ready, cluster.workers_wanted, cluster.workers_away));
     for pin in &cluster.ca_pins {
         fields.add("CA pin", pin.clone());
     }

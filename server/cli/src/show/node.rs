@@ -2,11 +2,12 @@
 
 use jiff::Timestamp;
 use muster_cluster::Facts;
-use muster_proto::admin::v1::{Node, StepStatus};
+use muster_proto::admin::v1::{Node, StepStatus, node::Trouble};
 use muster_proto::enrolment::v1::Phase;
 
 use super::{Columns, Fields};
 use crate::console::{Paint, Table, age, age_since, span, stamp};
+use crate::verdict::away_reason;
 
 const COLUMNS: Columns = Columns {
     all: "NAME ROLE PHASE AGE ATTEMPT HOSTNAME ID CLUSTER POOL FINGERPRINT UUID MAC ADDRESS AGENT",
@@ -15,11 +16,21 @@ const COLUMNS: Columns = Columns {
 
 /// The table of `get nodes`.
 pub(crate) fn node_table(nodes: &[Node], wide: bool, now: Timestamp) -> Table {
-    let mut table = COLUMNS.table(wide);
+    // The message has blanks and any length, so it is the last column of both tables.
+    let mut table = Table::new(COLUMNS.all.split(' ').take(COLUMNS.count(wide)).chain(["MESSAGE"]));
     for node in nodes {
-        table.row(COLUMNS.cut(wide, cells(node, now))).paint("PHASE", Some(paint(node)));
+        let cells = COLUMNS.cut(wide, cells(node, now)).chain([message(node, now)]);
+        table.row(cells).paint("PHASE", Some(paint(node)));
     }
     table
+}
+
+/// Why a machine is away, or else why it is in its phase.
+fn message(node: &Node, now: Timestamp) -> String {
+    match node.away.as_ref().zip(away_reason(node)) {
+        Some((away, reason)) => format!("away for {}: {reason}", age(away.since.as_ref(), now)),
+        None => node.message.clone(),
+    }
 }
 
 fn cells(node: &Node, now: Timestamp) -> [String; 14] {
@@ -54,22 +65,22 @@ pub(crate) fn node_name(node: &Node) -> String {
     format!("node/{}", node.id)
 }
 
-/// The phase, with the mark of a rehearsal where it could be taken for a real result.
+/// The phase, with the mark of a rehearsal where it could be taken for a real result. Of a machine
+/// that is away only the last phase is known.
 pub(crate) fn shown_phase(node: &Node) -> String {
+    if node.away.is_some() {
+        return format!("Away (was {})", node.phase().as_str_name());
+    }
     let result = matches!(node.phase(), Phase::Ready | Phase::WaitingForNodeReady);
     let mark = if node.rehearsed && result { " (rehearsed)" } else { "" };
     format!("{}{mark}", node.phase().as_str_name())
 }
 
-/// The phase, marked if no agent is attached, since its last report may be out of date. No mark is
-/// needed before the first attach or while the node is locked: the phase says it.
+/// The phase, with what else a list should show at once.
 fn phase_in_table(node: &Node) -> String {
-    let has_agent = !matches!(
-        node.phase(),
-        Phase::Discovered | Phase::PendingApproval | Phase::Denied | Phase::Approved | Phase::Locked
-    );
     let mark = match &node.facts {
-        _ if has_agent && !node.connected => " (agent away)",
+        // Its agent was started with --once.
+        _ if node.phase() == Phase::Ready && !node.connected && node.away.is_none() => " (no agent)",
         Some(facts) if node.phase() == Phase::PendingApproval && !facts.refused_token.is_empty() => " (token refused)",
         _ => "",
     };
@@ -78,6 +89,7 @@ fn phase_in_table(node: &Node) -> String {
 
 fn paint(node: &Node) -> Paint {
     match node.phase() {
+        _ if node.away.is_some() || node.trouble() != Trouble::NoTrouble => Paint::Bad,
         Phase::Ready => Paint::Good,
         Phase::Failed | Phase::Locked => Paint::Bad,
         _ => Paint::Pending,
@@ -88,7 +100,11 @@ fn paint(node: &Node) -> Paint {
 pub(crate) fn node_fields(node: &Node, now: Timestamp) -> Fields {
     let mut fields = Fields::default();
     let yes = |is: bool| if is { "yes" } else { "no" };
-    let in_phase = node.phase_since.as_ref().map(|_| format!(", for {}", age(node.phase_since.as_ref(), now)));
+    let in_phase = node
+        .phase_since
+        .as_ref()
+        .filter(|_| node.away.is_none())
+        .map(|_| format!(", for {}", age(node.phase_since.as_ref(), now)));
     fields
         .add("Name", node.name.clone())
         .add("Id", node.id.clone())
@@ -96,7 +112,7 @@ pub(crate) fn node_fields(node: &Node, now: Timestamp) -> Fields {
         .add("Pool", node.pool.clone())
         .add("Role", node.role.clone())
         .add("Phase", shown_phase(node) + &in_phase.unwrap_or_default())
-        .add("Message", node.message.clone())
+        .add("Message", message(node, now))
         .add("Ready source", node.ready_source.clone())
         .add("Rehearsed", if node.rehearsed { "yes: kubeadm was not run" } else { "" })
         .add("Locked", yes(node.locked))

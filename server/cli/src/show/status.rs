@@ -6,16 +6,34 @@ use muster_proto::admin::v1::{CertificateExpiry, Status};
 use super::{Fields, Voters, server_table};
 use crate::console::{Table, span};
 use crate::exit::Exit;
+use crate::verdict::Verdict;
+
+/// The most problems that `muster status` prints for people.
+const PROBLEMS_SHOWN: usize = 10;
 
 /// What the exit code of `muster status` tells.
-pub(crate) fn status_exit(status: &Status) -> Exit {
+pub(crate) fn status_exit(status: &Status, verdict: &Verdict) -> Exit {
     if status.sealed {
         Exit::Sealed
     } else if status.leader_id == 0 || status.stale {
         Exit::Unreachable
+    } else if verdict.needs().next().is_some() {
+        Exit::NeedsPerson
     } else {
         Exit::Done
     }
+}
+
+/// The sentence, and below it each problem with its reason and what to type.
+pub(crate) fn verdict_text(verdict: &Verdict) -> String {
+    let mut lines = vec![verdict.sentence.clone()];
+    for problem in verdict.problems.iter().take(PROBLEMS_SHOWN) {
+        lines.push(format!("\n* {}\n  why:  {}\n  fix:  {}", problem.what, problem.reason, problem.next));
+    }
+    if verdict.problems.len() > PROBLEMS_SHOWN {
+        lines.push(format!("\n* and {} more: muster doctor", verdict.problems.len() - PROBLEMS_SHOWN));
+    }
+    lines.join("\n") + "\n"
 }
 
 /// The screen.
@@ -59,7 +77,9 @@ pub(crate) fn status_fields(status: &Status, now: Timestamp) -> Fields {
     if !status.nodes.is_empty() {
         let mut table = Table::new(["ROLE", "PHASE", "NODES"]);
         for phase in &status.nodes {
-            table.row([phase.role.clone(), phase.phase().as_str_name().to_owned(), phase.count.to_string()]);
+            let name = phase.phase().as_str_name();
+            let name = if phase.away { format!("Away (was {name})") } else { name.to_owned() };
+            table.row([phase.role.clone(), name, phase.count.to_string()]);
         }
         fields.section("Nodes").block(&table.render(false));
     }

@@ -174,7 +174,7 @@ fn mk_status() -> Status {
         applied_index: 40,
         root_pin: "sha256:aa".into(),
         server_time: at(-30),
-        nodes: vec![PhaseCount { role: "worker".into(), phase: Phase::Ready.into(), count: 8 }],
+        nodes: vec![PhaseCount { role: "worker".into(), phase: Phase::Ready.into(), count: 8, away: false }],
         connected_agents: 8,
         tokens_live: 2,
         certificates: vec![CertificateExpiry { name: "root".into(), not_after: at(-86_400 * 30) }],
@@ -209,14 +209,20 @@ fn the_status_is_one_screen() {
 
 #[test]
 fn the_exit_code_of_status_tells_seal_and_leader() {
-    assert_eq!(status_exit(&mk_status()), Exit::Done);
-    assert_eq!(status_exit(&Status { leader_id: 0, ..mk_status() }), Exit::Unreachable);
+    assert_eq!(status_exit(&mk_status(), &crate::verdict::Verdict::default()), Exit::Done);
+    assert_eq!(
+        status_exit(&Status { leader_id: 0, ..mk_status() }, &crate::verdict::Verdict::default()),
+        Exit::Unreachable
+    );
     let alone = Status { stale: true, ..mk_status() };
-    assert_eq!(status_exit(&alone), Exit::Unreachable, "it leads in its own eyes");
+    assert_eq!(status_exit(&alone, &crate::verdict::Verdict::default()), Exit::Unreachable, "it leads in its own eyes");
     let screen = status_fields(&alone, now()).render();
     assert!(
         screen.contains("Leader:           none that a majority of the servers answers; server 2 led last"),
         "{screen}"
     );
-    assert_eq!(status_exit(&Status { sealed: true, leader_id: 0, ..mk_status() }), Exit::Sealed);
+    assert_eq!(
+        status_exit(&Status { sealed: true, leader_id: 0, ..mk_status() }, &crate::verdict::Verdict::default()),
+        Exit::Sealed
+    );
 }

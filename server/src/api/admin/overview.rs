@@ -104,14 +104,15 @@ fn nodes_by_phase(state: &State, cluster: &str) -> Vec<PhaseCount> {
     let only = state.clusters.values().find(|one| one.spec.name == cluster).map(|one| &one.id);
     let counts_here =
         |node: &&Node| cluster.is_empty() || (only.is_some() && node.placement().map(|place| &place.cluster) == only);
-    let mut counts: BTreeMap<(Option<Role>, Phase), usize> = BTreeMap::new();
+    let mut counts: BTreeMap<(Option<Role>, Phase, bool), usize> = BTreeMap::new();
     for node in state.nodes.values().filter(counts_here) {
-        *counts.entry((node.placement().map(|place| place.role), node.phase)).or_default() += 1;
+        *counts.entry((node.placement().map(|place| place.role), node.phase, node.away().is_some())).or_default() += 1;
     }
-    let line = |((role, phase), many): ((Option<Role>, Phase), usize)| PhaseCount {
+    let line = |((role, phase, away), many): ((Option<Role>, Phase, bool), usize)| PhaseCount {
         role: role.map(|role| role.to_string()).unwrap_or_default(),
         phase: node::phase(phase).into(),
         count: count(many),
+        away,
     };
     counts.into_iter().map(line).collect()
 }

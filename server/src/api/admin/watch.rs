@@ -37,6 +37,9 @@ const PACE: Duration = Duration::from_millis(100);
 /// The longest time between two rounds, and between two checks of the group of servers. No log
 /// entry says that a token has expired or that a server is silent.
 const TICK: Duration = Duration::from_millis(500);
+/// A group that takes longer to confirm the state is shown as without a majority. A fail-over takes
+/// about a second.
+const MAJORITY_WITHIN: Duration = Duration::from_secs(3);
 /// `Synced` is sent again after so long without one.
 const HEARTBEAT: Duration = Duration::from_secs(2);
 /// After a scan of a whole kind, the next one waits this many times as long as the scan took. So a
@@ -65,9 +68,9 @@ async fn feed(scope: Scope, revision: Option<Revision>, reader: Reader<WatchResp
         sleep(PACE).await;
     }
     let shows_servers = scope.kinds.contains(&Kind::Server) || scope.kinds.contains(&Kind::Status);
-    let look = async || {
-        let (seen, confirmed) = group::look(&server).await;
-        (seen, confirmed.is_err())
+    let look = async || match timeout(MAJORITY_WITHIN, group::look(&server)).await {
+        Ok((seen, confirmed)) => (seen, confirmed.is_err()),
+        Err(_) => (server.ledger.status(), true),
     };
     let group = watch::Sender::new(if shows_servers { look().await } else { (server.ledger.status(), false) });
     let gone = revision.map(|_| BTreeSet::new());

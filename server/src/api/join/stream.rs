@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use muster_proto::join::v1::{
-    AgentMessage, Hello, LogLines, Probe, Report, ReportAck, ServerMessage, SignedInstruction as WireSigned, Welcome,
-    agent_message::Message as FromAgent, server_message::Message as ToAgent,
+    AgentMessage, Goodbye, Hello, LogLines, Probe, Report, ReportAck, ServerMessage, SignedInstruction as WireSigned,
+    Welcome, agent_message::Message as FromAgent, server_message::Message as ToAgent,
 };
 use muster_state::{
     Bytes, Refusal,
     command::{JobOutcome, RecordDetached, RecordHello},
     facts::{Facts, Preflight},
     limits::{CLAIM_MAX, PROBE_MS, clip_to},
-    record::{Attachment, JobKind},
-    version::leave_out_newer,
+    record::{Attachment, JobKind, StreamEnd},
+    version::{HEALTH, leave_out_newer},
 };
 use tokio::{
     sync::{mpsc, oneshot},
@@ -22,7 +22,7 @@ use tonic::{Status, Streaming};
 
 use super::instruction;
 use crate::{
-    api::{caller::NodeCaller, status, wire},
+    api::{caller::NodeCaller, listener::LastHeard, status, wire},
     clock::now_ms,
     ledger::ProposeError,
     operations::{Server, instruction::Instruction, signing, urls::Urls},
@@ -30,6 +30,10 @@ use crate::{
     sessions::Session,
     web::metrics::{self, AuthenticationFailure},
 };
+
+/// A stream that ends after this long without a sign of the agent has ended by silence. The server
+/// waits twice as long for the answer to a ping.
+const SILENT_AFTER: Duration = Duration::from_secs(5);
 
 /// A message to the agent. Boxed, because a channel allocates room for 32 items whatever its
 /// capacity, and each of ten thousand streams has one.
@@ -43,6 +47,7 @@ pub(super) struct NodeStream {
     pub(super) out: mpsc::Sender<Down>,
     /// The id of this run of the agent.
     pub(super) instance: u64,
+    pub(super) heard: LastHeard,
 }
 
 impl NodeStream {
@@ -96,6 +101,11 @@ impl NodeStream {
         at == Some(self.attachment())
     }
 
+    /// How a stream ended that neither side has ended with a word.
+    fn broken(&self) -> StreamEnd {
+        if self.heard.silence() >= SILENT_AFTER { StreamEnd::Silent } else { StreamEnd::Closed }
+    }
+
     fn attachment(&self) -> Attachment {
         Attachment { server: self.server.id, start: self.server.start, stream: self.session.number }
     }
@@ -115,14 +125,18 @@ pub(super) async fn run(stream: NodeStream, hello: Hello, from_agent: Streaming<
     let attached = stream.attach(hello).await;
     let is_attached = attached.is_ok();
     let is_heard = began.send(attached).is_ok();
+    let mut how = StreamEnd::Unseen;
     if is_attached && is_heard {
         stream.session.take_place();
-        serve(&stream, from_agent).await;
+        how = serve(&stream, from_agent).await;
+    }
+    if stream.server.ledger.read(|state| state.version < HEALTH) {
+        how = StreamEnd::Unseen;
     }
     // A stopping server skips this. Its next start detaches all its streams, and most of its agents
     // are attached elsewhere by then.
     if stream.is_recorded() && !stream.server.stopping.is_cancelled() {
-        let ended = RecordDetached { node: stream.node.id.clone(), stream: stream.attachment() };
+        let ended = RecordDetached { node: stream.node.id.clone(), stream: stream.attachment(), how };
         if let Err(err) = stream.server.ledger.propose(ended).await {
             tracing::debug!(node = %stream.node.id, %err, "the end of a stream was not recorded");
         }
@@ -131,7 +145,7 @@ pub(super) async fn run(stream: NodeStream, hello: Hello, from_agent: Streaming<
 
 /// Serves the stream until either side ends it, a newer stream of the node takes over, or its
 /// identity is gone.
-async fn serve(stream: &NodeStream, mut from_agent: Streaming<AgentMessage>) {
+async fn serve(stream: &NodeStream, mut from_agent: Streaming<AgentMessage>) -> StreamEnd {
     let NodeStream { server, node, session, out, .. } = stream;
     let mut watch = server.ledger.watch_node(&node.id);
     let (mut told, mut sent, mut probe) = (None, None, SentProbe::default());
@@ -144,34 +158,37 @@ async fn serve(stream: &NodeStream, mut from_agent: Streaming<AgentMessage>) {
         };
         if let Err(status) = up_to_date.await {
             let _ = out.send(Box::new(Err(status))).await;
-            return;
+            return StreamEnd::Unseen;
         }
         tokio::select! {
-            () = out.closed() => return,
+            () = out.closed() => return stream.broken(),
             () = server.stopping.cancelled() => {
                 // The agent goes to the next server, or comes back to this one.
                 let _ = out.try_send(Box::new(Err(Status::unavailable("the server is stopping"))));
-                return;
+                return StreamEnd::Unseen;
             }
             () = session.replaced.cancelled() => {
                 let _ = out.send(Box::new(Err(status::taken_over("stream")))).await;
-                return;
+                return StreamEnd::Unseen;
             }
             () = probe.unanswered() => {
                 let _ = out.try_send(Box::new(Err(Status::unavailable("a probe got no answer: attach again"))));
-                return;
+                return StreamEnd::Silent;
             }
-            changed = watch.changed() => if changed.is_err() { return },
+            changed = watch.changed() => if changed.is_err() { return StreamEnd::Unseen },
             message = from_agent.message() => match message {
+                Ok(Some(AgentMessage { message: Some(FromAgent::Goodbye(Goodbye { finished })) })) => {
+                    return if finished { StreamEnd::Finished } else { StreamEnd::Stopped };
+                }
                 Ok(Some(AgentMessage { message: Some(message) })) => {
                     probe.deadline.take_if(|_| matches!(message, FromAgent::Probe(_)));
                     if let Err(status) = take(stream, message).await {
                         let _ = out.send(Box::new(Err(status))).await;
-                        return;
+                        return StreamEnd::Unseen;
                     }
                 }
                 Ok(Some(AgentMessage { message: None })) => {}
-                Ok(None) | Err(_) => return,
+                Ok(None) | Err(_) => return stream.broken(),
             },
         }
     }
@@ -268,6 +285,8 @@ async fn take(stream: &NodeStream, message: FromAgent) -> Result<(), Status> {
             Some(known) => server.ledger.propose(known).await.map_err(status::of_propose),
             None => Ok(()),
         },
+        // It has ended the stream before.
+        FromAgent::Goodbye(_) => Ok(()),
         FromAgent::Log(LogLines { step, lines, .. }) => {
             let step = clip_to(&step, CLAIM_MAX);
             server.sessions.log(&node.id, &step, wire::report::clip_lines(lines), now_ms());

@@ -4,7 +4,7 @@ use std::{
     io,
     net::{Ipv4Addr, SocketAddr},
     pin::Pin,
-    task::{Context, Poll},
+    task::{Context, Poll, ready},
 };
 
 use muster_trust::{Peer, Role};
@@ -76,7 +76,9 @@ impl<S: Unpin> Connected for Accepted<S> {
 
 impl<S: AsyncRead + Unpin> AsyncRead for Accepted<S> {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        self.live(cx)?.poll_read(cx, buf)
+        let read = ready!(self.live(cx)?.poll_read(cx, buf));
+        self.connection.heard.note(&read);
+        Poll::Ready(read)
     }
 }
 

@@ -5,7 +5,7 @@ use muster_proto::admin::v1::{
 };
 use muster_secrets::pki::file::CA_CRT;
 use muster_state::{
-    ClusterId, Phase, State,
+    ClusterId, State,
     record::{Cluster, ClusterSpec, Credentials, LinkCondition, Node, Role},
 };
 
@@ -56,9 +56,11 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
         mode: if cluster.spec.is_linked() { LINKED } else { DETACHED }.into(),
         custodian: custodian(state, &cluster.id).map(|node| node.id.to_string()).unwrap_or_default(),
         initialised: cluster.initialised,
-        control_planes_ready: ready(state, cluster, Role::ControlPlane),
+        control_planes_ready: nodes(state, cluster, Role::ControlPlane, Node::counts_as_ready),
+        control_planes_away: nodes(state, cluster, Role::ControlPlane, |node| node.away().is_some()),
         control_planes_wanted: wanted(&cluster.spec, Role::ControlPlane),
-        workers_ready: ready(state, cluster, Role::Worker),
+        workers_ready: nodes(state, cluster, Role::Worker, Node::counts_as_ready),
+        workers_away: nodes(state, cluster, Role::Worker, |node| node.away().is_some()),
         workers_wanted: wanted(&cluster.spec, Role::Worker),
         warnings: warnings.chain(cluster_version::lag(state, cluster)).collect(),
         link: cluster.link.as_ref().map_or(Link::Unspecified, |link| condition(link.condition)).into(),
@@ -102,9 +104,9 @@ fn condition(condition: LinkCondition) -> Link {
     }
 }
 
-fn ready(state: &State, cluster: &Cluster, role: Role) -> u32 {
+fn nodes(state: &State, cluster: &Cluster, role: Role, counts: fn(&Node) -> bool) -> u32 {
     let of_role = state.nodes_of(&cluster.id).filter(|node| node.placement().is_some_and(|place| place.role == role));
-    count(of_role.filter(|node| node.phase == Phase::Ready).count())
+    count(of_role.filter(|node| counts(node)).count())
 }
 
 /// How many nodes of that role are wanted: for each pool its count, or its named nodes if those are

@@ -4,12 +4,13 @@
 mod waiting;
 
 use muster_proto::admin::v1::{
-    JudgedRequest, LastFailure as WireFailure, Node as Wire, PhaseTime, StepStatus, step_status::State as StepState,
+    Away, JudgedRequest, LastFailure as WireFailure, Node as Wire, PhaseTime, StepStatus, away::How,
+    node::Trouble as WireTrouble, step_status::State as StepState,
 };
 use muster_proto::enrolment::v1::Phase as WirePhase;
 use muster_state::{
-    ClusterId, Digest, Phase, State,
-    record::{self, ClusterSpec, Job, JobState, LastFailure, Node, Role, Standing},
+    ClusterId, Digest, Phase, State, Trouble,
+    record::{self, ClusterSpec, Departure, Job, JobState, LastFailure, Node, Role, Standing, StreamEnd},
 };
 
 use super::time::timestamp;
@@ -40,6 +41,8 @@ pub fn render(state: &State, node: &Node) -> Wire {
         facts: Some(node.facts.clone().into()),
         preflight: node.preflight.clone().map(Into::into),
         connected: node.attached.is_some(),
+        away: node.away().map(away),
+        trouble: state.trouble(node).map_or(WireTrouble::NoTrouble, trouble).into(),
         rehearsed: node.rehearsed,
         locked: node.locked.is_some(),
         attempt: node.attempt,
@@ -67,6 +70,25 @@ pub fn render(state: &State, node: &Node) -> Wire {
 /// The phase of the same name; a test sees to it that each has one.
 pub fn phase(phase: Phase) -> WirePhase {
     WirePhase::from_str_name(phase.into()).unwrap_or_default()
+}
+
+fn away(Departure { how, at_ms }: Departure) -> Away {
+    let how = match how {
+        StreamEnd::Unseen => How::Unseen,
+        StreamEnd::Silent => How::Silent,
+        StreamEnd::Closed => How::Closed,
+        StreamEnd::Stopped | StreamEnd::Finished => How::Stopped,
+    };
+    Away { how: how.into(), since: timestamp(at_ms) }
+}
+
+fn trouble(trouble: Trouble) -> WireTrouble {
+    match trouble {
+        Trouble::Unfit => WireTrouble::Unfit,
+        Trouble::NoCustodian => WireTrouble::NoCustodian,
+        Trouble::KubeletDown => WireTrouble::KubeletDown,
+        Trouble::NotReady => WireTrouble::NotReady,
+    }
 }
 
 /// Whether what is shown of it also rests on other records, and so may change while its own record

@@ -78,6 +78,11 @@ impl PeerFigures {
         let peer = peer.to_string();
         let bytes = |direction: &'static str| counter!(PEER_BYTES, "peer" => peer.clone(), "direction" => direction);
         let (sent, received, round_trips) = (bytes("sent"), bytes("received"), Mutex::default());
+        // Heartbeats are the first to fail. Their series begin at 0, so that an increase is seen.
+        for reason in ["unreachable", "timed-out"] {
+            let call: &'static str = PeerCall::Append.into();
+            counter!(PEER_FAILURES, "peer" => peer.clone(), "call" => call, "reason" => reason).increment(0);
+        }
         Self { peer, sent, received, round_trips }
     }
 

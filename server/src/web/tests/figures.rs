@@ -60,16 +60,22 @@ fn mk_state(nodes: Vec<Node>) -> State {
 fn nodes_are_counted_by_role_and_phase_and_an_emptied_phase_goes_to_zero() {
     let text = recorded(|| {
         let mut sampler = FleetSampler::default();
-        sampler.sample(&mk_state(vec![
-            mk_node("a", Some(Role::Worker), &[(Phase::Joining, 1)]),
-            mk_node("b", Some(Role::Worker), &[(Phase::Joining, 1)]),
-            mk_node("c", None, &[(Phase::PendingApproval, 1)]),
-        ]));
-        sampler.sample(&mk_state(vec![
-            mk_node("a", Some(Role::Worker), &[(Phase::Joining, 1), (Phase::Ready, 2)]),
-            mk_node("b", Some(Role::Worker), &[(Phase::Joining, 1), (Phase::Failed, 2)]),
-            mk_node("c", None, &[(Phase::PendingApproval, 1)]),
-        ]));
+        sampler.sample(
+            &mk_state(vec![
+                mk_node("a", Some(Role::Worker), &[(Phase::Joining, 1)]),
+                mk_node("b", Some(Role::Worker), &[(Phase::Joining, 1)]),
+                mk_node("c", None, &[(Phase::PendingApproval, 1)]),
+            ]),
+            0,
+        );
+        sampler.sample(
+            &mk_state(vec![
+                mk_node("a", Some(Role::Worker), &[(Phase::Joining, 1), (Phase::Ready, 2)]),
+                mk_node("b", Some(Role::Worker), &[(Phase::Joining, 1), (Phase::Failed, 2)]),
+                mk_node("c", None, &[(Phase::PendingApproval, 1)]),
+            ]),
+            0,
+        );
     });
     assert_has(
         &text,
@@ -93,7 +99,7 @@ fn the_machine_that_has_been_in_a_phase_for_longest_is_the_one_that_counts() {
             mk_node("b", Some(Role::Worker), &[(Phase::Approved, 1_000), (Phase::Joining, 9_000)]),
         ]);
         state.now_ms = 65_000;
-        FleetSampler::default().sample(&state);
+        FleetSampler::default().sample(&state, 0);
     });
     assert_has(
         &text,
@@ -106,8 +112,8 @@ fn what_had_joined_before_the_first_look_is_not_counted_again() {
     let text = recorded(|| {
         let state = mk_state(vec![mk_node("a", Some(Role::Worker), &[(Phase::Ready, 2)])]);
         let mut sampler = FleetSampler::default();
-        sampler.sample(&state);
-        sampler.sample(&state);
+        sampler.sample(&state, 0);
+        sampler.sample(&state, 0);
     });
     assert!(!text.contains("muster_joins_total"), "{text}");
 }
@@ -116,7 +122,7 @@ fn what_had_joined_before_the_first_look_is_not_counted_again() {
 fn a_join_is_timed_from_its_last_admission() {
     let text = recorded(|| {
         let mut sampler = FleetSampler::default();
-        sampler.sample(&mk_state(Vec::new()));
+        sampler.sample(&mk_state(Vec::new()), 0);
         let timeline = [
             (Phase::Approved, 0),
             (Phase::Ready, 1_000_000),
@@ -124,7 +130,7 @@ fn a_join_is_timed_from_its_last_admission() {
             (Phase::Joining, 2_004_000),
             (Phase::Ready, 2_010_500),
         ];
-        sampler.sample(&mk_state(vec![mk_node("a", Some(Role::ControlPlane), &timeline)]));
+        sampler.sample(&mk_state(vec![mk_node("a", Some(Role::ControlPlane), &timeline)]), 0);
     });
     assert_has(
         &text,
@@ -154,11 +160,11 @@ fn each_event_is_counted_once() {
         let mut state = State::default();
         state.events.push_back(event(1, false));
         state.last_event = 1;
-        sampler.sample(&state);
+        sampler.sample(&state, 0);
         state.events.extend([event(2, false), event(3, true), event(4, false)]);
         state.last_event = 4;
-        sampler.sample(&state);
-        sampler.sample(&state);
+        sampler.sample(&state, 0);
+        sampler.sample(&state, 0);
     });
     assert_has(
         &text,

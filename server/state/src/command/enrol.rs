@@ -226,6 +226,7 @@ impl Enrol {
             observation: None,
             missed_tasks: 0,
             attached: None,
+            departure: None,
             probed_ms: None,
             other_than: BTreeSet::new(),
             api: None,

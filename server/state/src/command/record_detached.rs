@@ -2,8 +2,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     NodeId, Refusal, State,
-    record::Attachment,
+    record::{Attachment, Departure, StreamEnd},
     state::{Change, Context},
+    version::HEALTH,
 };
 
 /// A server has lost the stream of a node. Has no effect if the node has another stream by now.
@@ -14,12 +15,15 @@ pub struct RecordDetached {
     pub node: NodeId,
     /// The stream that ended.
     pub stream: Attachment,
+    /// What the server saw of its end.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub how: StreamEnd,
 }
 
 impl RecordDetached {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         if state.node(&self.node)?.attached == Some(self.stream) {
-            detach(state, self.node, context.now_ms);
+            detach(state, self.node, self.how, context.now_ms);
         }
         Ok(())
     }
@@ -30,11 +34,14 @@ pub(super) fn forget_streams(state: &mut State, server: u64, start: u64, context
     let is_gone = |at: &Attachment| at.server == server && at.start < start;
     let gone = state.nodes.values().filter(|node| node.attached.as_ref().is_some_and(is_gone));
     let gone: Vec<NodeId> = gone.map(|node| node.id.clone()).collect();
-    gone.into_iter().for_each(|id| detach(state, id, context.now_ms));
+    gone.into_iter().for_each(|id| detach(state, id, StreamEnd::Unseen, context.now_ms));
 }
 
-pub(super) fn detach(state: &mut State, id: NodeId, now_ms: u64) {
+pub(super) fn detach(state: &mut State, id: NodeId, how: StreamEnd, now_ms: u64) {
     if let Some(node) = state.nodes.get_mut(&id) {
+        if node.attached.is_some() && state.version >= HEALTH {
+            node.departure = Some(Departure { how, at_ms: now_ms });
+        }
         (node.attached, node.probed_ms) = (None, None);
         node.last_seen_ms = now_ms;
     }

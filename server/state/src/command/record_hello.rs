@@ -87,7 +87,7 @@ impl RecordHello {
         // A late report from an earlier stream must not override the agent's current attachment.
         let is_newest = |stream: &Attachment| node.attached.is_none_or(|at| !stream.is_older_than(&at));
         if let Some(stream) = self.stream.filter(is_newest) {
-            node.attached = Some(stream);
+            (node.attached, node.departure) = (Some(stream), None);
         }
         if node.preflight.as_ref().map(comparable) != Some(comparable(&preflight)) {
             node.preflight_revision += 1;

@@ -10,7 +10,7 @@ use crate::{
     NodeId, Reason, Refusal, State, TokenId, limits,
     record::{
         BootstrapToken, BootstrapTokenState, EnrolmentToken, Job, JobState, Node, ServerRecord, ServerStanding,
-        ServerToken, Standing,
+        ServerToken, Standing, StreamEnd,
     },
     state::{Change, Context},
 };
@@ -61,7 +61,7 @@ impl Sweep {
         }
         let silent: Vec<NodeId> =
             state.nodes.values().filter(|node| node.is_silent(now_ms)).map(|node| node.id.clone()).collect();
-        silent.into_iter().for_each(|id| detach(state, id, now_ms));
+        silent.into_iter().for_each(|id| detach(state, id, StreamEnd::Silent, now_ms));
         state.to_probe_for_room(now_ms).into_iter().for_each(|id| state.probe(id));
         cancel_expired_orders(state, now_ms);
         sweep_servers(state, now_ms);

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Job, JobKind, JobKinds, JobState, JudgedRequest, Labelling, Observation, Role, Witnessed};
+use super::{Departure, Job, JobKind, JobKinds, JobState, JudgedRequest, Labelling, Observation, Role, Witnessed};
 use crate::{
     Bytes, ClusterId, Digest, NodeId, NodeName, Phase, TokenId,
     facts::{Facts, Preflight},
@@ -281,6 +281,9 @@ pub struct Node {
     pub missed_tasks: u32,
     /// The stream of its agent, as far as servers have told.
     pub attached: Option<Attachment>,
+    /// How its last stream ended, while it has none.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub departure: Option<Departure>,
     /// Since when its machine is being probed; `None` once it has answered or counts as gone.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub probed_ms: Option<u64>,

@@ -11,16 +11,16 @@ use std::collections::BTreeMap;
 use muster_state::{
     Bytes, CommandEnvelope, JobId, Reply, Request, Stamp, State,
     command::{
-        ApproveNode, CancelJob, DeleteCluster, DenyNode, Enrolled, FreePermit, GrantPermit, Instruct, IssueCertificate,
-        JobOutcome, JudgePreflight, LockNode, MintBootstrapToken, OpenTask, OrderJob, RecordDetached, RecordHello,
-        RecordLabels, RecordRollback, RecordTokenMisuse, Release, ReleaseBackup, ReleaseJoinCommand, RemoveNode,
-        RemoveWaiting, RenewAuthorities, RenewEnrolmentToken, RenewIdentity, ReplaceCertificateKey, Report, RetryNode,
-        RevokeToken, ServerRequested, Sweep, UnlockNode, UpdateCluster,
+        ApproveNode, CancelJob, DeleteCluster, DenyNode, Enrolled, FoundFleet, FreePermit, GrantPermit, Instruct,
+        IssueCertificate, JobOutcome, JudgePreflight, LockNode, MintBootstrapToken, OpenTask, OrderJob, RecordDetached,
+        RecordHello, RecordLabels, RecordRollback, RecordTokenMisuse, Release, ReleaseBackup, ReleaseJoinCommand,
+        RemoveNode, RemoveWaiting, RenewAuthorities, RenewEnrolmentToken, RenewIdentity, ReplaceCertificateKey, Report,
+        RetryNode, RevokeToken, ServerRequested, Sweep, UnlockNode, UpdateCluster,
     },
     facts::{Dropped, Finding, Preflight, Selector},
     record::{
         Attachment, CaCertificate, Certificate, EtcdMember, JobKind, Observation, Origin, PermitKind, Purpose, Role,
-        Task,
+        StreamEnd, Task,
     },
     version::Version,
 };
@@ -82,7 +82,7 @@ fn clusters_and_tokens() -> Vec<(&'static str, CommandEnvelope)> {
     let bound =
         muster_state::command::CreateEnrolmentToken { selector, ..world::token("t2", "c1", "control", Some("cp1"), 1) };
     vec![
-        ("FoundFleet", plain(world::found())),
+        ("FoundFleet", plain(FoundFleet { version: Version(5), ..world::found() })),
         ("CreateCluster", CommandEnvelope { request: Some(request), command: world::create("c1").into() }),
         ("CreateCluster-imported", plain(imported)),
         ("UpdateCluster", plain(UpdateCluster::new("c1".into(), 3, world::spec("c1")))),
@@ -143,7 +143,8 @@ fn machines() -> Vec<(&'static str, CommandEnvelope)> {
         ("RecordHello-by-a-stream", plain(RecordHello { stream: Some(stream()), ..hello() })),
         ("RecordHello-that-confirms", plain(RecordHello { key: Some(key), ..hello() })),
         ("RecordHello-of-one-start", plain(RecordHello { key: Some(key), instance: 7, ..hello() })),
-        ("RecordDetached", plain(RecordDetached { node: node(), stream: stream() })),
+        ("RecordDetached", plain(RecordDetached { node: node(), stream: stream(), how: StreamEnd::Unseen })),
+        ("RecordDetached-silent", plain(RecordDetached { node: node(), stream: stream(), how: StreamEnd::Silent })),
         ("JudgePreflight", plain(JudgePreflight { node: node(), revision: 2, problem: "kubelet too new".into() })),
     ]
 }

@@ -15,10 +15,10 @@ async fn nodes_are_listed_by_name_and_those_without_one_at_the_end() {
     assert_eq!(ran.outcome, Ok(Exit::Done));
     assert_eq!(
         ran.out,
-        "NAME   ROLE     PHASE             AGE   ATTEMPT   HOSTNAME\n\
-         n1     worker   Ready             60s   1         localhost\n\
-         n2     worker   Joining           60s   1         localhost\n\
-         aa01   worker   PendingApproval   60s   1         localhost\n"
+        "NAME   ROLE     PHASE             AGE   ATTEMPT   HOSTNAME    MESSAGE\n\
+         n1     worker   Ready             60s   1         localhost   <none>\n\
+         n2     worker   Joining           60s   1         localhost   <none>\n\
+         aa01   worker   PendingApproval   60s   1         localhost   <none>\n"
     );
     assert_eq!(ran.err, "");
 }
@@ -248,6 +248,8 @@ async fn a_thing_to_describe_may_be_written_in_one_word_or_two() {
 #[tokio::test]
 async fn status_prints_before_its_exit_code_tells() {
     let ran = run("status", mk_world()).await;
+    assert!(ran.outcome == Ok(Exit::NeedsPerson) && ran.out.starts_with("1 thing needs you: "), "{}", ran.out);
+    let ran = run("status", World { nodes: Vec::new(), ..mk_world() }).await;
     assert_eq!(ran.outcome, Ok(Exit::Done));
     assert!(ran.out.contains("server 1 (this one)"), "{}", ran.out);
     let sealed = World { status: Status { sealed: true, ..mk_status() }, ..World::default() };

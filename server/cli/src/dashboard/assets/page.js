@@ -24,6 +24,7 @@ function morph(part, next) {
 
 function replace(next) {
   const focused = document.activeElement;
+  document.title = next.title;
   for (const part of document.querySelectorAll("[data-live]")) {
     const now = next.getElementById(part.id);
     if (now) morph(part, now);

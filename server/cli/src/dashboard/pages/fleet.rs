@@ -1,19 +1,21 @@
 //! The first page: how far each cluster is, who waits for a person, and all machines.
 
 use maud::{Markup, html};
+use muster_proto::enrolment::v1::Phase;
 use serde::{Deserialize, Serialize};
 
 use super::{View, parts};
 use crate::console::plain;
 use crate::dashboard::board::Records;
 use crate::dashboard::gate::Role;
-use crate::dashboard::machines::{self, Row, Search, age, called, outlook, since, waits_for};
+use crate::dashboard::machines::{self, Kind, Row, Search, age, called, outlook, since, waits_for};
 use crate::show;
+use crate::verdict::Problem;
 
 /// How many rows the table shows at first. A rack fits on a screen, ten thousand machines don't.
 const ROWS: usize = 100;
-/// At most this many of the machines that wait for a person are named.
-const NAMED: usize = 6;
+/// At most this many problems are shown.
+const NAMED: usize = 9;
 
 /// Which part of the table to show.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
@@ -35,8 +37,8 @@ impl TableQuery {
 pub(super) fn page(view: &View<'_>, asked: &TableQuery) -> Markup {
     let content = html! {
         h1 { "Fleet" }
-        div #clusters data-live { (clusters(view)) }
         div #needs data-live { (needs(view)) }
+        div #clusters data-live { (clusters(view)) }
         h2 { "Machines" }
         (search(view, &asked.search))
         div #machines data-live { (table(view, asked)) }
@@ -72,26 +74,33 @@ fn bar(name: &str, ready: u32, wanted: u32) -> Markup {
     }
 }
 
-/// The machines that wait for a person, longest wait first, and what to do about them.
+/// What is wrong, the worst first, each with its reason and what to do.
 fn needs(view: &View<'_>) -> Markup {
-    let all = machines::needs(view);
-    let known = all.iter().filter(|node| !node.suggested_name.is_empty() || !node.returns_as.is_empty()).count();
+    let all = &view.verdict.problems;
+    let waiting = view.nodes.values().filter(|node| node.phase() == Phase::PendingApproval);
+    let known = waiting.filter(|node| !node.suggested_name.is_empty() || !node.returns_as.is_empty()).count();
     html! {
         @if !all.is_empty() {
-            h2 { "Needs you" }
+            h2 { @if view.verdict.needs().next().is_some() { "Needs you" } @else { "Needs nobody yet" } }
             @if known > 1 && view.may(Role::Approve) {
                 p { (known) " of the machines that wait are known to the fleet. " a href="/approve" { "Look at them and let them in together" } }
             }
-            div.cards {
-                @for node in all.iter().take(NAMED) {
-                    section.card #{ "need-" (node.id) } {
-                        h3 { a href={ "/machine/" (node.id) } { (called(node)) } " " (parts::phase(node)) }
-                        p { (plain(&node.message)) }
-                        p.quiet { "for " (age(since(node))) }
-                    }
-                }
+            div.cards { @for problem in all.iter().take(NAMED) { (card(problem)) } }
+            @if all.len() > NAMED { p { "And " (all.len() - NAMED) " more: " code { "muster doctor" } " names all." } }
+        }
+    }
+}
+
+/// A problem. It leads to the first of its machines.
+fn card(problem: &Problem) -> Markup {
+    let node = problem.nodes.first();
+    html! {
+        section.card id=[node.map(|id| format!("need-{id}"))] {
+            h3 class=(parts::class(Kind::of_severity(Some(problem.severity)))) {
+                @if let Some(id) = node { a href={ "/machine/" (id) } { (problem.what) } } @else { (problem.what) }
             }
-            @if all.len() > NAMED { p { "And " (all.len() - NAMED) " more: they stand first in the table." } }
+            p { (problem.reason) }
+            p { span.quiet { "Fix: " } code { (problem.next) } }
         }
     }
 }

@@ -22,7 +22,7 @@ pub(super) fn page(view: &View<'_>, node: &Node, log: &Result<ActionOutcome, Fai
         p { a href="/" { "All machines" } }
         h1 { (name) }
         section #machine data-live {
-            p { (parts::phase(node)) " for " (age(since(node))) ": " (plain(&node.message)) }
+            p { (parts::phase(node)) " for " (age(since(node))) ": " (machines::waits_for(node)) }
             @if !node.next.is_empty() && view.may(role_to_admit(&node.role)) { p { "On a command line: " code { (plain(&node.next)) } } }
         }
         (actions(view, node))

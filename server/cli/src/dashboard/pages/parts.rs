@@ -33,11 +33,12 @@ pub(super) fn bare(title: &str, content: &Markup) -> Markup {
 
 /// A page below the fleet's header.
 pub(super) fn page(title: &str, view: &View<'_>, content: &Markup) -> Markup {
+    let verdict = &view.verdict;
     html! {
         (DOCTYPE)
         html lang="en" {
             head {
-                (head(&format!("{title} – Muster")))
+                (head(&format!("{} – {title} – Muster", verdict.sentence.trim_end_matches('.'))))
                 script src="/page.js" defer {}
             }
             body {
@@ -49,13 +50,17 @@ pub(super) fn page(title: &str, view: &View<'_>, content: &Markup) -> Markup {
                         }
                     }
                     span.quiet #servers data-live {
-                        (view.servers())
+                        (verdict.servers)
                     }
                     @if let Some(operator) = view.operator {
                         form.quiet method="post" action="/sign-out" { (plain(&operator.name)) " " button { "Sign out" } }
                     }
                 }
                 main {
+                    @let kind = Kind::of_severity(verdict.severity());
+                    div #verdict data-live role="status" {
+                        p class={ "verdict " (class(kind)) } { span aria-hidden="true" { (kind.mark()) " " } (verdict.sentence) }
+                    }
                     p.lost #connection role="status" hidden {
                         @if view.operator.is_some() { "This page does not hear from its server any more. What you see is how it was then." }
                         @else if view.rehearsal.is_some() { "The rehearsal was ended, and its servers are gone. This is how it was last." }
@@ -72,7 +77,7 @@ pub(super) fn page(title: &str, view: &View<'_>, content: &Markup) -> Markup {
     }
 }
 
-fn class(kind: Kind) -> &'static str {
+pub(super) fn class(kind: Kind) -> &'static str {
     match kind {
         Kind::Ask => "ask",
         Kind::Bad => "bad",
@@ -83,7 +88,7 @@ fn class(kind: Kind) -> &'static str {
 
 /// The phase of a machine, with a symbol for people who can't tell colours apart.
 pub(super) fn phase(node: &Node) -> Markup {
-    let kind = Kind::of(node.phase());
+    let kind = Kind::of_node(node);
     html! { span class=(class(kind)) { span aria-hidden="true" { (kind.mark()) " " } (plain(&show::shown_phase(node))) } }
 }
 

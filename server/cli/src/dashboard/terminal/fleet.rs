@@ -9,7 +9,7 @@ use super::list::{List, draw_head};
 use super::text::{Paint, QUIET, STRONG, bar, cut, wrap};
 use crate::console::plain;
 use crate::dashboard::board::Records;
-use crate::dashboard::machines::{Kind, all_of, outlook};
+use crate::dashboard::machines::{Kind, all_of, outlook, waits_for};
 use crate::show;
 
 /// From this width on a cluster is one line.
@@ -42,7 +42,7 @@ pub(super) fn draw(
     buffer.set_line(search.x, search.y, &found(list, typing, records, room), search.width);
     draw_head(head, buffer);
     list.draw(records, paint, table, buffer);
-    let waits = list.machine(records).map(|node| wrap(&node.message, room)).unwrap_or_default();
+    let waits = list.machine(records).map(|node| wrap(&waits_for(node), room)).unwrap_or_default();
     for (line, y) in waits.iter().zip(below.top()..below.bottom()) {
         buffer.set_string(below.x, y, line, paint.kind(Kind::Moving));
     }

@@ -11,6 +11,7 @@ const KEYS: &[(&str, &str)] = &[
     ("Tab  1 2 3", "fleet, time, access"),
     ("/", "search for name, serial, MAC, address, pool"),
     ("p  c", "one phase, one cluster; again for the next"),
+    ("n", "all that needs you, with the reason and what to type"),
     ("a", "let a machine in that waits"),
     ("A", "look at all that wait and are known, and let them in"),
     ("d  r", "deny; try again now"),

@@ -23,7 +23,7 @@ pub(super) struct List {
     lines: Vec<Entry>,
     /// How many machines were found.
     found: usize,
-    /// How many machines are in each phase.
+    /// How many machines are in each phase, without those that are away.
     phases: BTreeMap<Phase, usize>,
     at: usize,
     top: usize,
@@ -51,7 +51,7 @@ impl List {
         self.found = table.iter().map(|(_, row)| row.len()).sum();
         self.phases.clear();
         for node in records.nodes.values() {
-            *self.phases.entry(node.phase()).or_default() += 1;
+            *self.phases.entry(node.phase()).or_default() += usize::from(node.away.is_none());
         }
         self.lines.clear();
         let mut section = "";
@@ -133,13 +133,15 @@ impl List {
         if !phase.is_empty() {
             return words + &format!("  phase: {phase}");
         }
-        let mut phases: Vec<(&Phase, &usize)> = self.phases.iter().collect();
+        let mut phases: Vec<(&Phase, &usize)> = self.phases.iter().filter(|(_, count)| **count > 0).collect();
+        let away = records.nodes.len().saturating_sub(self.phases.values().sum());
+        let away = (away > 0).then(|| format!("{away} away"));
         phases.sort_by_key(|(phase, _)| Kind::of(**phase));
         words
             + "  "
-            + &phases
+            + &away
                 .into_iter()
-                .map(|(phase, count)| format!("{count} {}", phase.as_str_name()))
+                .chain(phases.into_iter().map(|(phase, count)| format!("{count} {}", phase.as_str_name())))
                 .collect::<Vec<_>>()
                 .join(", ")
     }
@@ -159,7 +161,7 @@ impl List {
                 Entry::Machines { id, count, since } => {
                     if let Some(node) = records.nodes.get(id) {
                         let cells = columns.cells(node, *count, *since);
-                        put(buffer, area, y, &cells, paint.kind(Kind::of(node.phase())));
+                        put(buffer, area, y, &cells, paint.kind(Kind::of_node(node)));
                     }
                     if number == self.at {
                         buffer.set_style(Rect { y, height: 1, ..area }, CHOSEN);
@@ -226,7 +228,7 @@ impl Columns {
             cell(address.map(String::as_str).unwrap_or_default(), self.address),
             cut(&waits_for(node), self.rest),
         ];
-        let phase = format!("{} {}", Kind::of(node.phase()).mark(), show::shown_phase(node));
+        let phase = format!("{} {}", Kind::of_node(node).mark(), show::shown_phase(node));
         [cell(&format!("  {name}"), self.name), cell(&phase, Self::PHASE), rest.concat()]
     }
 }

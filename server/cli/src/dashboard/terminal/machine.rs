@@ -7,7 +7,7 @@ use super::text::{Paint, QUIET, STRONG, column, field, fold, wrap};
 use super::time;
 use crate::console::plain;
 use crate::dashboard::board::Records;
-use crate::dashboard::machines::{CLAIMS, Kind, age, called, claims, for_ms, identity, since};
+use crate::dashboard::machines::{CLAIMS, Kind, age, called, claims, for_ms, identity, since, waits_for};
 use crate::show;
 
 /// How many of the latest events are shown.
@@ -25,10 +25,11 @@ fn title(text: &str) -> Line<'static> {
 /// Its name and phase, why it is in that phase, and the command that helps.
 pub(super) fn head(node: &Node, paint: Paint, room: usize) -> Lines {
     let name = Span::styled(called(node), STRONG);
-    let mark = if show::shown_phase(node) == node.phase().as_str_name() { "" } else { " (rehearsed)" };
-    let phase = format!("{mark} for {}", age(since(node)));
-    let mut lines = vec![Line::from(vec![name, Span::raw("  "), paint.phase(node.phase()), Span::raw(phase)])];
-    lines.extend(wrap(&node.message, room).into_iter().filter(|line| !line.is_empty()).map(Line::raw));
+    let kind = Kind::of_node(node);
+    let phase = Span::styled(format!("{} {}", kind.mark(), show::shown_phase(node)), paint.kind(kind));
+    let time = Span::raw(format!(" for {}", age(since(node))));
+    let mut lines = vec![Line::from(vec![name, Span::raw("  "), phase, time])];
+    lines.extend(wrap(&waits_for(node), room).into_iter().filter(|line| !line.is_empty()).map(Line::raw));
     if !node.next.is_empty() {
         lines.extend(field("Command", &node.next, room));
     }

@@ -19,6 +19,7 @@ use crate::dashboard::choices::{may_approve, operations};
 use crate::dashboard::machines::{Search, called};
 use crate::dashboard::timeline::{Begin, Picture};
 use crate::exit::Failure;
+use crate::verdict::Verdict;
 
 /// The most rows of the timeline chart. With more machines, a sample is shown.
 const ROWS_MAX: usize = 40;
@@ -32,6 +33,7 @@ enum PageKind {
     Machine,
     Log,
     Known,
+    Needs,
 }
 
 const PLACES: [(PageKind, &str); 3] =
@@ -62,6 +64,7 @@ pub(super) struct Screen {
     place: PageKind,
     pub(super) list: List,
     outlooks: Vec<String>,
+    verdict: Verdict,
     /// Id of the machine that is looked at.
     machine: String,
     log: machine::Log,
@@ -85,6 +88,7 @@ impl Screen {
             place: PageKind::Fleet,
             list: List::default(),
             outlooks: Vec::new(),
+            verdict: Verdict::default(),
             machine: String::new(),
             log: None,
             scroll: Scroll::default(),
@@ -103,6 +107,7 @@ impl Screen {
     /// key.
     pub(super) fn refresh(&mut self, records: &Records) {
         self.list.refresh(records);
+        self.verdict = records.verdict();
         self.outlooks = fleet::outlooks(records);
         if self.place == PageKind::Time {
             self.picture = Picture::of(records, &self.list.search.cluster, self.begin, ROWS_MAX);
@@ -228,6 +233,7 @@ impl Screen {
                 self.begin = if self.begin == Begin::OwnStart { Begin::Clock } else { Begin::OwnStart };
                 self.refresh(records);
             }
+            KeyCode::Char('n') => self.go(PageKind::Needs, records),
             KeyCode::Char('A') => {
                 self.known = Some(Known::of(records));
                 self.go(PageKind::Known, records);

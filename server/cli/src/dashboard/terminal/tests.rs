@@ -266,9 +266,9 @@ fn escape_and_a_quick_enter_leave_a_question_unanswered() {
 fn lines_come_back_when_a_window_grows() {
     let mut seat = mk_seat((1..9).map(|number| mk_node(number, "Failed")), (80, 12));
     seat.press(KeyCode::End);
-    assert!(!seat.text().contains("w-000001"), "{}", seat.text());
+    assert!(!seat.text().contains("  w-000001  "), "{}", seat.text());
     seat.terminal = Terminal::new(TestBackend::new(80, 24)).unwrap();
-    assert!(seat.text().contains("w-000001"), "{}", seat.text());
+    assert!(seat.text().contains("  w-000001  "), "{}", seat.text());
 }
 
 #[test]

@@ -1,6 +1,5 @@
 //! Text on a terminal: cut, wrapped, coloured or not, and scrolled.
 
-use muster_proto::enrolment::v1::Phase;
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::style::{Color, Modifier, Style};
@@ -27,11 +26,6 @@ impl Paint {
             Kind::Moving => Color::Blue,
             Kind::Good => Color::Green,
         })
-    }
-
-    pub(super) fn phase(self, phase: Phase) -> Span<'static> {
-        let kind = Kind::of(phase);
-        Span::styled(format!("{} {}", kind.mark(), phase.as_str_name()), self.kind(kind))
     }
 }
 

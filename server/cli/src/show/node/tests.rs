@@ -2,7 +2,7 @@
 
 use muster_cluster::facts::Dropped;
 use muster_proto::Timestamp as At;
-use muster_proto::admin::v1::{Event, LastFailure, PhaseTime, event};
+use muster_proto::admin::v1::{Away, Event, LastFailure, PhaseTime, away::How, event};
 
 use super::*;
 use crate::console::testing::noon;
@@ -57,25 +57,22 @@ fn mk_waiting() -> Node {
 fn the_table_marks_rehearsed_results_and_shows_an_id_for_want_of_a_name() {
     assert_eq!(
         node_table(&[mk_node(), mk_waiting()], false, noon()).render(false),
-        "NAME   ROLE     PHASE               AGE   ATTEMPT   HOSTNAME\n\
-         n1     worker   Ready (rehearsed)   10m   1         localhost\n\
-         aa01   <none>   PendingApproval     5s    0         <none>\n"
+        "NAME   ROLE     PHASE               AGE   ATTEMPT   HOSTNAME    MESSAGE\n\
+         n1     worker   Ready (rehearsed)   10m   1         localhost   <none>\n\
+         aa01   <none>   PendingApproval     5s    0         <none>      <none>\n"
     );
 }
 
 #[test]
 fn the_table_marks_nodes_whose_agent_is_away() {
+    let away = Away { how: How::Silent.into(), since: at(300 * 86_400) };
+    let table = node_table(&[Node { connected: false, away: Some(away), ..mk_node() }], false, noon()).render(true);
+    assert!(table.contains("[31mAway (was Ready)") && table.contains("away for 300d: it fell silent"), "{table}");
     let shown = |phase: &str, rehearsed| {
-        phase_in_table(&Node {
-            phase: Phase::from_str_name(phase).unwrap().into(),
-            connected: false,
-            rehearsed,
-            ..mk_node()
-        })
+        let phase = Phase::from_str_name(phase).unwrap().into();
+        phase_in_table(&Node { phase, connected: false, rehearsed, ..mk_node() })
     };
-    assert_eq!(shown("Ready", false), "Ready (agent away)");
-    assert_eq!(shown("Ready", true), "Ready (rehearsed) (agent away)");
-    assert_eq!(shown("Joining", true), "Joining (agent away)");
+    assert_eq!(shown("Ready", false), "Ready (no agent)");
     // These have none, or say themselves what they wait for.
     for phase in ["PendingApproval", "Denied", "Approved", "Locked"] {
         assert_eq!(shown(phase, true), phase);
@@ -87,9 +84,9 @@ fn the_wide_table_adds_identity() {
     assert_eq!(
         node_table(&[mk_node()], true, noon()).render(false),
         "NAME   ROLE     PHASE               AGE   ATTEMPT   HOSTNAME    ID     CLUSTER   POOL     FINGERPRINT   UUID   MAC                 \
-         ADDRESS     AGENT\n\
+         ADDRESS     AGENT   MESSAGE\n\
          n1     worker   Ready (rehearsed)   10m   1         localhost   7f3c   prod      worker   sha256:abab   7a0f   52:54:00:12:34:ac   \
-         192.0.2.7   0.1.0\n"
+         192.0.2.7   0.1.0   <none>\n"
     );
 }
 

@@ -8,6 +8,7 @@ use muster_proto::admin::v1::{
 };
 use muster_proto::enrolment::v1::Phase;
 use muster_state::command::{DenyNode, RecordDetached};
+use muster_state::record::StreamEnd;
 use tonic::Code;
 
 use super::harness::{Served, apply, next, node_request, spec};
@@ -123,7 +124,8 @@ async fn nodes_are_shown_as_they_are_and_then_each_that_changes_or_goes() {
     let first = served.attach(A, 1).await;
     assert!(watcher.node().await.2);
     // The end of a stream counts only if there is no newer one; what changes no view is not sent.
-    let detach = |stream| served.server().ledger.propose(RecordDetached { node: A.into(), stream });
+    let detach =
+        |stream| served.server().ledger.propose(RecordDetached { node: A.into(), stream, how: StreamEnd::Closed });
     let second = served.attach(A, 2).await;
     detach(first).await.unwrap();
     served.admin.lock_node(served.ask(node_request("r1", A))).await.unwrap();

@@ -43,8 +43,12 @@ fn a_cluster_shows_its_pins_its_custodian_and_how_far_it_is() {
     let first = control_plane(&mut state, "6e0f3a51-0000-4000-8000-000000000001", "cp-1");
     worker(&mut state, "6e0f3a51-0000-4000-8000-000000000002");
     let node = state.nodes.get_mut(&first).unwrap();
-    node.phase = Phase::Ready;
+    node.phase = muster_state::Phase::Ready;
     node.steps = vec![done(muster_state::record::JobKind::Init)];
+    let away = render(&state, &state.clusters[&CLUSTER.into()], NOW_MS);
+    assert_eq!((away.control_planes_ready, away.control_planes_away), (0, 1), "its agent is not attached");
+    let attached = muster_state::record::Attachment { server: 1, start: 1, stream: 1 };
+    state.nodes.get_mut(&first).unwrap().attached = Some(attached);
     let view = render(&state, &state.clusters[&CLUSTER.into()], NOW_MS);
     assert_eq!(view.ca_pins, [muster_state::Digest([6; 32]).to_string()], "the pins are of ca.crt alone");
     assert!(view.ca_certificate_pem.contains("ca.crt") && !view.ca_certificate_pem.contains("proxy"));

@@ -49,6 +49,7 @@ fn go_on(state: &mut State, new: &NodeId, former: Node, whence: &str) {
         last_seen_ms: enrolled.last_seen_ms,
         missed_tasks: 0,
         attached: None,
+        departure: None,
         probed_ms: None,
         ..former
     };

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use muster_state::{
     Bytes, CommandEnvelope,
     command::{
-        ApproveServer, HandDataKeys, IssueServerCertificate, PromoteServer, RecordCopy, RemoveServer, RequestServer,
-        StartEpoch,
+        ApproveServer, HandDataKeys, IssueServerCertificate, PromoteServer, RecordCopy, RecordServer, RemoveServer,
+        RequestServer, StartEpoch,
     },
+    version::FIRST,
 };
 
 use super::{certificate, plain};
@@ -16,10 +17,10 @@ use crate::world::{self, World, digest};
 /// Every command about servers.
 pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let remove = RemoveServer { server: 2, force: true, reason: "it burned".into() };
-    let unasked = RequestServer { token: None, ..world::request_server(2, None) };
+    let unasked = RequestServer { token: None, knows: FIRST, ..world::request_server(2, None) };
     vec![
         ("CreateServerToken", plain(world::server_token("s1"))),
-        ("RequestServer", plain(world::request_server(2, Some("s1")))),
+        ("RequestServer", plain(RequestServer { knows: FIRST, ..world::request_server(2, Some("s1")) })),
         ("RequestServer-again", plain(unasked)),
         ("ApproveServer", plain(ApproveServer { server: 2, fingerprint: digest(102) })),
         (
@@ -28,7 +29,7 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
         ),
         ("PromoteServer", plain(PromoteServer { server: 2 })),
         ("RemoveServer", plain(remove)),
-        ("RecordServer", plain(world::record_server(2))),
+        ("RecordServer", plain(RecordServer { knows: FIRST, ..world::record_server(2) })),
         ("RecordCopy", plain(RecordCopy { server: 2, address: "192.0.2.9:9446".into() })),
         ("HandDataKeys", plain(HandDataKeys { server: 2, keys: BTreeMap::from([(1, Bytes(vec![2, 8]))]) })),
         ("CompareState", plain(world::servers::compare(2, 512, 7))),

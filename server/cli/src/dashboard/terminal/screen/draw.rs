@@ -14,10 +14,12 @@ use crate::dashboard::choices::{may_approve, operations};
 use crate::dashboard::machines::Kind;
 use crate::dashboard::terminal::form::dialog;
 use crate::dashboard::terminal::text::{CHOSEN, QUIET, STRONG, wrap};
-use crate::dashboard::terminal::{access, fleet, help, machine, time};
+use crate::dashboard::terminal::{access, fleet, help, machine, needs, time};
 
 /// The most lines for the warning that the data may be out of date.
 const DOUBT: usize = 3;
+/// From this height on the first page has the first problem below the sentence.
+const TALL: u16 = 20;
 /// From this width on a machine has two columns.
 const WIDE: u16 = 140;
 /// How many log lines are shown below the rest of a machine's page.
@@ -28,10 +30,13 @@ impl Screen {
         let doubt =
             records.doubt().map(|(words, why)| wrap(&format!("{words} {why}"), usize::from(frame.area().width)));
         let doubt: Vec<Line<'_>> = doubt.unwrap_or_default().into_iter().take(DOUBT).map(Line::raw).collect();
-        let rows = [1, doubt.len() as u16].map(Constraint::Length).into_iter();
+        let room_below = self.place == PageKind::Fleet && frame.area().height >= TALL;
+        let verdict = needs::top(&self.verdict, self.paint, usize::from(frame.area().width), room_below);
+        let rows = [1, verdict.len() as u16, doubt.len() as u16].map(Constraint::Length).into_iter();
         let rows = rows.chain([Constraint::Min(1), Constraint::Length(1)]);
-        let [top, alarm, body, bottom] = Layout::vertical(rows).areas(frame.area());
-        frame.render_widget(self.head(records), top);
+        let [top, sentence, alarm, body, bottom] = Layout::vertical(rows).areas(frame.area());
+        frame.render_widget(self.head(), top);
+        frame.render_widget(Text::from(verdict), sentence);
         frame.render_widget(Text::from(doubt).style(self.paint.kind(Kind::Bad).patch(STRONG)), alarm);
         self.draw_place(frame, records, body);
         frame.render_widget(self.foot(records), bottom);
@@ -65,6 +70,7 @@ impl Screen {
                 area = rest;
                 self.picture.iter().flat_map(|picture| time::rows(picture, paint, room)).collect()
             }
+            PageKind::Needs => needs::lines(&self.verdict, paint, room),
             PageKind::Access => access::lines(records, room),
             PageKind::Known => self.known.as_ref().map(|known| known.lines(paint, room)).unwrap_or_default(),
             PageKind::Machine | PageKind::Log => {
@@ -109,7 +115,7 @@ impl Screen {
         frame.render_widget(Text::from(lines), right);
     }
 
-    fn head(&self, records: &Records) -> Line<'static> {
+    fn head(&self) -> Line<'static> {
         let mut spans = vec![Span::styled("Muster ", STRONG)];
         for (number, (place, name)) in PLACES.iter().enumerate() {
             let is_here =
@@ -117,9 +123,7 @@ impl Screen {
             spans.push(Span::raw(" "));
             spans.push(Span::styled(format!(" {} {name} ", number + 1), if is_here { CHOSEN } else { QUIET }));
         }
-        if !records.status.servers.is_empty() {
-            spans.push(Span::raw(format!("   {}", records.servers())));
-        }
+        spans.push(Span::raw(format!("   {}", self.verdict.servers)));
         Line::from(spans)
     }
 
@@ -136,8 +140,11 @@ impl Screen {
             PageKind::Known if self.known.as_ref().is_some_and(|known| !known.approvals.is_empty()) => {
                 vec![("Enter", "let them all in"), ("Esc", "back")]
             }
-            PageKind::Known | PageKind::Access | PageKind::Log => vec![("Esc", "back")],
+            PageKind::Known | PageKind::Access | PageKind::Log | PageKind::Needs => vec![("Esc", "back")],
         };
+        if self.place == PageKind::Fleet && !self.is_typing && !self.verdict.problems.is_empty() {
+            keys.insert(0, ("n", "needs you"));
+        }
         let chosen = self.chosen(records).filter(|_| !self.is_typing);
         if chosen.is_some_and(|node| may_approve(node, records.role())) {
             keys.push(("a", "let in"));

@@ -1,0 +1,123 @@
+//! Machines whose agent is away: one problem for each, or one for their pool.
+
+use muster_proto::admin::v1::{Node, away::How};
+
+use super::machines::argument;
+use super::{Kind, Known, NAMED_MAX, Problem, Severity, lasting, some_of};
+use crate::show::label;
+
+/// A machine that is away for this long needs a person, in seconds. A reboot takes less.
+const PATIENCE_S: i64 = 5 * 60;
+/// So does a pool of which one machine in this many is away.
+const POOL_SHARE: usize = 10;
+/// An agent connects anew within this, in seconds, as it does with each new certificate.
+const RECONNECTS_WITHIN_S: i64 = 2;
+/// An agent finds a server again within this after its own was gone, in seconds: it pauses for
+/// half a minute at most.
+const RETURNS_WITHIN_S: i64 = 60;
+/// Machines that fell silent within this of each other went together, in seconds.
+const TOGETHER_S: i64 = 60;
+/// After this long a machine is more likely scrapped than broken, in seconds.
+const GONE_S: i64 = 7 * 86_400;
+
+/// A machine that is away.
+#[derive(Clone, Copy)]
+struct Missed<'a> {
+    node: &'a Node,
+    how: How,
+    seconds: i64,
+}
+
+impl Missed<'_> {
+    /// Whether it may only be on its way to another server, or to the same one again.
+    fn may_be_moving(&self) -> bool {
+        self.seconds < if self.how == How::Unseen { RETURNS_WITHIN_S } else { RECONNECTS_WITHIN_S }
+    }
+}
+
+/// The problems of the machines of one pool that are away.
+pub(super) fn of_pool(known: &Known<'_>, pool: &[&Node]) -> Vec<Problem> {
+    let missed = pool.iter().filter_map(|node| {
+        let away = node.away.as_ref()?;
+        Some(Missed { node, how: away.how(), seconds: known.since(away.since.as_ref()) })
+    });
+    let mut missed: Vec<Missed<'_>> = missed.collect();
+    missed.sort_by_key(|one| (one.seconds, &one.node.name));
+    let is_dark = missed.iter().filter(|one| !one.may_be_moving()).count() * POOL_SHARE >= pool.len();
+    let (needing, waiting): (Vec<_>, Vec<_>) =
+        missed.into_iter().partition(|one| one.seconds >= PATIENCE_S || (is_dark && !one.may_be_moving()));
+    let mut problems = Vec::new();
+    let apart_max = if is_dark { 1 } else { NAMED_MAX };
+    for (severity, all, apart_max) in [(Severity::Broken, needing, apart_max), (Severity::Notice, waiting, NAMED_MAX)] {
+        let found = match all.as_slice() {
+            [latest, .., earliest] if all.len() > apart_max => vec![of_many(known, &all, (latest, earliest))],
+            few => few.iter().map(|one| of_one(known, one)).collect(),
+        };
+        problems.extend(found.into_iter().map(|problem| Problem { severity, ..problem }));
+    }
+    problems
+}
+
+/// The kind, the reason, and the first thing to do.
+fn words(how: How) -> (Kind, &'static str, &'static str) {
+    match how {
+        How::Silent => (
+            Kind::Silent,
+            "it fell silent: its power is off, its network is cut, or it hangs",
+            "look at its power, its cable and its console",
+        ),
+        How::Closed => (
+            Kind::AgentGone,
+            "its agent closed the connection without a word: it was killed, or crashed",
+            "on the machine: systemctl restart muster-agent; journalctl -u muster-agent -n 50",
+        ),
+        How::Stopped => (
+            Kind::AgentStopped,
+            "its agent was stopped on purpose, or the machine was shut down",
+            "switch the machine on, or on the machine: systemctl start muster-agent",
+        ),
+        How::Unseen => (
+            Kind::Away,
+            "its agent has not come back since its server stopped or ended the connection",
+            "see that the machine runs, and there: systemctl status muster-agent",
+        ),
+    }
+}
+
+/// What to type, with the removal first for a machine that has long been away.
+fn advice(known: &Known<'_>, one: &Missed<'_>, look: &str) -> String {
+    let remove = format!("if it is gone for good: muster node remove {}", argument(known, one.node));
+    if one.seconds >= GONE_S { format!("{remove}; otherwise {look}") } else { format!("{look}; {remove}") }
+}
+
+fn of_one(known: &Known<'_>, one: &Missed<'_>) -> Problem {
+    let (name, (kind, reason, look)) = (label(one.node), words(one.how));
+    let what = format!("{name} is away{}", lasting(one.seconds));
+    Problem { nodes: vec![one.node.id.clone()], ..Problem::new(kind, name, &what, reason, &advice(known, one, look)) }
+}
+
+/// One problem for several machines of a pool. Its time is that of the one that left last.
+fn of_many(known: &Known<'_>, all: &[Missed<'_>], (latest, earliest): (&Missed<'_>, &Missed<'_>)) -> Problem {
+    let Node { cluster, pool, .. } = latest.node;
+    let subject = format!("{cluster}/{pool}");
+    let went_together = all.iter().all(|one| one.how == How::Silent) && earliest.seconds - latest.seconds <= TOGETHER_S;
+    let guess = if went_together { ", all at once (the same switch or power supply?)" } else { "" };
+    let what = format!("{} machines of {subject} are away{}{guess}", all.len(), lasting(latest.seconds));
+    let reasons = [How::Silent, How::Closed, How::Stopped, How::Unseen].into_iter().filter_map(|how| {
+        let names: Vec<&str> = all.iter().filter(|one| one.how == how).map(|one| label(one.node)).collect();
+        (!names.is_empty()).then(|| format!("{}: {}", some_of(names.into_iter()), words(how).1))
+    });
+    let reason = reasons.collect::<Vec<_>>().join(". ");
+    let next = format!(
+        "muster get nodes --cluster {cluster} --pool {pool} lists them; begin with {}: {}",
+        label(latest.node),
+        advice(known, latest, words(latest.how).2)
+    );
+    let nodes = all.iter().map(|one| one.node.id.clone()).collect();
+    Problem { nodes, ..Problem::new(Kind::PoolAway, &subject, &what, &reason, &next) }
+}
+
+/// How a machine went away, if it did.
+pub(crate) fn reason(node: &Node) -> Option<&'static str> {
+    node.away.as_ref().map(|away| words(away.how()).1)
+}

@@ -1,0 +1,143 @@
+//! How each machine is, and what is wrong with those whose agent is there.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use muster_cluster::{Role, claim};
+use muster_proto::admin::v1::{Node, node::Trouble};
+use muster_proto::enrolment::v1::Phase;
+
+use super::{Kind, Known, MachineState, NAMED_MAX, Problem, Severity, away, lasting, some_of};
+
+/// A joining machine that stays in one phase for longer than this needs a person, in seconds.
+const STUCK_S: i64 = 15 * 60;
+/// A cluster's API may learn this much later than the machine itself that it is Ready, in seconds.
+const API_LAG_S: i64 = 10;
+
+/// The state of each machine by its id, and the problems of all.
+pub(super) fn judge(known: &Known<'_>) -> (BTreeMap<String, MachineState>, Vec<Problem>) {
+    let mut pools: BTreeMap<(&str, &str), Vec<&Node>> = BTreeMap::new();
+    for node in known.nodes.iter().filter(|node| !matches!(node.phase(), Phase::PendingApproval | Phase::Denied)) {
+        pools.entry((&node.cluster, &node.pool)).or_default().push(node);
+    }
+    let mut problems: Vec<Problem> = pools.values().flat_map(|pool| away::of_pool(known, pool)).collect();
+    let hopeful = with_custodian_soon(known, &problems);
+    let (mut states, mut kinds) = (BTreeMap::new(), BTreeMap::<Kind, Vec<&Node>>::new());
+    for node in &known.nodes {
+        let kind = kind(known, node).filter(|kind| *kind != Kind::NoCustodian || !hopeful.contains(&*node.cluster));
+        let state = match (kind, node.phase()) {
+            _ if node.away.is_some() => MachineState::Away,
+            (Some(kind), _) => {
+                kinds.entry(kind).or_default().push(node);
+                MachineState::NeedsPerson
+            }
+            (None, Phase::Denied) => MachineState::Denied,
+            (None, Phase::Ready) => MachineState::Ready,
+            (None, _) => MachineState::Joining,
+        };
+        states.insert(node.id.clone(), state);
+    }
+    for (kind, mut nodes) in kinds {
+        nodes.sort_by_key(|&node| (-in_phase_s(known, node), &node.name));
+        match nodes.as_slice() {
+            [first, ..] if nodes.len() > NAMED_MAX => problems.push(of_many(known, kind, first, &nodes)),
+            few => problems.extend(few.iter().map(|node| of_one(known, kind, node))),
+        }
+    }
+    (states, problems)
+}
+
+/// The clusters of which a control plane is joining, or is away and needs nobody yet.
+fn with_custodian_soon<'a>(known: &Known<'a>, away: &[Problem]) -> BTreeSet<&'a str> {
+    let is_expected = |node: &Node| {
+        let is_joining = node.connected && matches!(node.phase(), Phase::Initialising | Phase::Joining);
+        is_joining || away.iter().any(|it| it.severity == Severity::Notice && it.nodes.contains(&node.id))
+    };
+    let expected = known.nodes.iter().filter(|node| node.role == Role::ControlPlane.word() && is_expected(node));
+    expected.map(|node| node.cluster.as_str()).collect()
+}
+
+fn in_phase_s(known: &Known<'_>, node: &Node) -> i64 {
+    known.since(node.phase_since.as_ref().or(node.created.as_ref()))
+}
+
+/// What is wrong with a machine, apart from being away.
+fn kind(known: &Known<'_>, node: &Node) -> Option<Kind> {
+    match (node.phase(), node.trouble()) {
+        (Phase::PendingApproval, _) => Some(Kind::Approval),
+        (Phase::Locked, _) => Some(Kind::Locked),
+        (Phase::Failed, _) => Some(Kind::Failed),
+        (_, Trouble::Unfit) => Some(Kind::Unfit),
+        (_, Trouble::NoCustodian) => Some(Kind::NoCustodian),
+        (_, Trouble::KubeletDown) => Some(Kind::KubeletDown),
+        (_, Trouble::NotReady) => (in_phase_s(known, node) >= API_LAG_S).then_some(Kind::NotReady),
+        (Phase::Ready | Phase::Denied, _) => None,
+        _ => (in_phase_s(known, node) > STUCK_S).then_some(Kind::Stuck),
+    }
+}
+
+/// What a machine is called inside a sentence. Before it is let in, that is the host name that it
+/// claims, cut to one word.
+fn called(node: &Node) -> String {
+    let host = node.facts.as_ref().map(|facts| facts.hostname.as_str()).unwrap_or_default();
+    match (node.name.as_str(), host) {
+        ("", "") => node.id.clone(),
+        ("", host) => format!("\"{}\"", claim::word(host)),
+        (name, _) => name.to_owned(),
+    }
+}
+
+/// What names a machine in a command. Two clusters may have nodes of one name.
+pub(super) fn argument<'a>(known: &Known<'_>, node: &'a Node) -> &'a str {
+    if node.name.is_empty() || known.clusters.len() > 1 { &node.id } else { &node.name }
+}
+
+/// What is said of one machine, and of several.
+fn words(kind: Kind) -> (&'static str, &'static str) {
+    match kind {
+        Kind::Approval => ("waits for approval", "wait for approval"),
+        Kind::Locked => ("is locked", "are locked"),
+        Kind::Failed => ("has failed to join", "have failed to join"),
+        Kind::Unfit => ("is not fit to join", "are not fit to join"),
+        Kind::NoCustodian => ("can't join without a control plane", "can't join without a control plane"),
+        Kind::KubeletDown => ("has no running kubelet", "have no running kubelet"),
+        Kind::NotReady => ("is not Ready any more", "are not Ready any more"),
+        _ => ("makes no progress", "make no progress"),
+    }
+}
+
+fn next(known: &Known<'_>, kind: Kind, node: &Node) -> String {
+    let (name, cluster) = (argument(known, node), &node.cluster);
+    match kind {
+        Kind::Unfit => "on the machine: muster-agent preflight, and mend what it names; its agent looks again within \
+                        half a minute"
+            .to_owned(),
+        Kind::NoCustodian => format!(
+            "muster get nodes --cluster {cluster} --role control-plane; bring one of them back, and the join goes on"
+        ),
+        Kind::KubeletDown => "on the machine: systemctl restart kubelet; journalctl -u kubelet -n 50".to_owned(),
+        Kind::Locked => format!("muster describe node {name}; if all is right with it: muster node unlock {name}"),
+        _ if !node.next.is_empty() => node.next.clone(),
+        _ => format!("muster describe node {name}"),
+    }
+}
+
+fn of_one(known: &Known<'_>, kind: Kind, node: &Node) -> Problem {
+    let name = called(node);
+    let time = if kind == Kind::Stuck { lasting(in_phase_s(known, node)) } else { String::new() };
+    let what = format!("{name} {}{time}", words(kind).0);
+    let problem = Problem::new(kind, &name, &what, &node.message, &next(known, kind, node));
+    let severity = if kind == Kind::Approval { Severity::Decide } else { Severity::Broken };
+    Problem { severity, nodes: vec![node.id.clone()], ..problem }
+}
+
+/// One problem for many machines, with the reason and the command of the one that has waited
+/// longest.
+fn of_many(known: &Known<'_>, kind: Kind, first: &Node, all: &[&Node]) -> Problem {
+    let names: Vec<String> = all.iter().map(|node| called(node)).collect();
+    let names = some_of(names.iter().map(String::as_str));
+    let one = of_one(known, kind, first);
+    let what = format!("{} machines {}", all.len(), words(kind).1);
+    let reason = format!("{names}. Of {}: {}", one.subject, one.reason);
+    let problem = Problem::new(kind, &names, &what, &reason, &one.next);
+    Problem { severity: one.severity, nodes: all.iter().map(|node| node.id.clone()).collect(), ..problem }
+}

@@ -1,0 +1,101 @@
+//! What is wrong with Muster's own servers.
+
+use muster_proto::admin::v1::{Server, Status, server::State};
+
+use super::{Contact, Kind, Known, Problem, Severity};
+
+const FLEET: &str = "the fleet";
+
+/// The servers that belong to the group.
+pub(super) fn members(status: &Status) -> impl Iterator<Item = &Server> {
+    let is_member = |server: &&Server| {
+        !matches!(server.state(), State::Pending | State::Approved | State::Removing | State::Removed)
+    };
+    status.servers.iter().filter(is_member)
+}
+
+/// The problem that makes all else unknown, if there is one.
+pub(super) fn outage(known: &Known<'_>) -> Option<Problem> {
+    let last = known.confirmed.map(|at| format!(" (last confirmed {})", at.strftime("%F %T UTC"))).unwrap_or_default();
+    let (kind, what, reason, next) = match &known.contact {
+        Contact::Silent(why) => (
+            Kind::NoServer,
+            "no server answers",
+            one_line(&format!(
+                "they are down, wait for a majority, or can't be reached from here{last}; clusters that run go on. {why}"
+            )),
+            "on each server's host: systemctl start muster; if they run, muster doctor tries each from here; if all \
+             disks are lost: muster restore (docs/operations.md)",
+        ),
+        Contact::Refused(why) => (
+            Kind::Refused,
+            "the servers refuse this operator",
+            one_line(why),
+            "an administrator can give you access again: muster operator add NAME --role ROLE --to FOLDER",
+        ),
+        Contact::Answers if known.status?.stale => (
+            Kind::NoMajority,
+            "no majority of the servers answers",
+            format!("nothing can be changed, and no machine joins{last}; clusters that run go on"),
+            "muster server list --stale names the servers; on the host of each that is down: systemctl start muster; \
+             if most are lost for good, on one that is left: muster storage lead-alone (docs/operations.md)",
+        ),
+        Contact::Answers => return None,
+    };
+    Some(Problem::new(kind, FLEET, what, &reason, next))
+}
+
+fn one_line(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// What is wrong while a majority answers.
+pub(super) fn problems(known: &Known<'_>) -> Vec<Problem> {
+    let Some(status) = known.status else { return Vec::new() };
+    status.servers.iter().filter_map(of_server).chain(rollback(status)).collect()
+}
+
+fn of_server(server: &Server) -> Option<Problem> {
+    let Server { id, address, .. } = server;
+    let subject = format!("server {id}");
+    if server.state() == State::Pending {
+        let what = format!("{subject} ({address}) asks to join");
+        let problem = Problem::new(Kind::Approval, &subject, &what, &server.message, &server.next);
+        return Some(Problem { severity: Severity::Decide, ..problem });
+    }
+    if server.state() != State::Unreachable {
+        return None;
+    }
+    let matters = match server.role.as_str() {
+        "learner" => "its machines go to the other servers",
+        _ => "the fleet stops when no majority of its voters is left",
+    };
+    let next = format!(
+        "on its host: systemctl start muster; journalctl -u muster -n 50 says why it ended; if it runs, open port \
+         9446 between the servers; if it is lost for good: muster server remove {id}, and let another one join"
+    );
+    let what = format!("{subject} ({address}) does not answer");
+    Some(Problem::new(Kind::ServerDown, &subject, &what, &format!("{}; {matters}", server.message), &next))
+}
+
+fn rollback(status: &Status) -> Option<Problem> {
+    let what = "a snapshot or an old copy of the data is in use";
+    let next =
+        "lock, remove and revoke again what was since then: \"The data went back in time\" in docs/operations.md";
+    (!status.rollback.is_empty()).then(|| Problem::new(Kind::DataWentBack, FLEET, what, &status.rollback, next))
+}
+
+/// How many servers answer, and which one leads.
+pub(super) fn header(known: &Known<'_>) -> String {
+    match (&known.contact, known.status) {
+        (Contact::Silent(_), _) => "no server answers".to_owned(),
+        (Contact::Refused(_), _) | (_, None) => String::new(),
+        (_, Some(status)) if status.stale => "no majority: changes are refused".to_owned(),
+        (_, Some(Status { leader_id: 0, .. })) => "the servers elect a leader".to_owned(),
+        (_, Some(status)) => {
+            let answers = |server: &&Server| !matches!(server.state(), State::Unreachable | State::Unknown);
+            let (answering, all) = (members(status).filter(answers).count(), members(status).count());
+            format!("{answering} of {all} servers, server {} leads", status.leader_id)
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! Verdicts on fleets that are made up.
+
+use muster_cluster::Facts;
+use muster_proto::Timestamp as At;
+use muster_proto::admin::v1::{Away, Server, away::How, node::Trouble, server::State};
+use muster_proto::enrolment::v1::Phase;
+
+use super::*;
+use crate::console::testing::noon;
+
+fn ago(seconds: i64) -> Option<At> {
+    Some(At { seconds: noon().as_second() - seconds, nanos: 0 })
+}
+
+fn mk_status() -> Status {
+    let server = |id| Server { id, state: State::Follower.into(), role: "voter".into(), ..Server::default() };
+    Status { leader_id: 1, servers: (1..=3).map(server).collect(), ..Status::default() }
+}
+
+/// A pool of Ready machines, of which the first are away like this.
+fn mk_pool(size: usize, away: &[(How, i64)]) -> Vec<Node> {
+    let node = |number: usize| Node {
+        id: format!("id-{number}"),
+        name: format!("w{number}"),
+        cluster: "prod".into(),
+        pool: "r7".into(),
+        phase: Phase::Ready.into(),
+        away: away.get(number).map(|(how, seconds)| Away { how: (*how).into(), since: ago(*seconds) }),
+        ..Node::default()
+    };
+    (0..size).map(node).collect()
+}
+
+fn judged(nodes: &[Node], status: &Status) -> Verdict {
+    Verdict::of(&Known { nodes: nodes.iter().collect(), status: Some(status), now: noon(), ..Known::default() })
+}
+
+fn said(size: usize, away: &[(How, i64)]) -> String {
+    judged(&mk_pool(size, away), &mk_status()).sentence
+}
+
+#[test]
+fn a_machine_that_is_away_is_shown_at_once_and_needs_a_person_after_five_minutes() {
+    assert_eq!(said(40, &[]), "All is well: 40 machines Ready, 3 servers.");
+    assert_eq!(said(40, &[(How::Closed, 0)]), "Nothing needs you yet, but w0 is away.");
+    assert_eq!(said(40, &[(How::Closed, 299)]), "Nothing needs you yet, but w0 is away for 4m.");
+    assert_eq!(said(40, &[(How::Closed, 300)]), "1 thing needs you: w0 is away for 5m.");
+}
+
+#[test]
+fn a_tenth_of_a_pool_needs_a_person_at_once_and_is_one_line() {
+    assert!(said(41, &[(How::Silent, 120); 4]).starts_with("Nothing needs you yet, but 4 machines"));
+    assert_eq!(
+        said(40, &[(How::Silent, 120); 4]),
+        "1 thing needs you: 4 machines of prod/r7 are away for 2m, all at once (the same switch or power supply?)."
+    );
+    let apart = [(How::Silent, 5), (How::Silent, 4000)];
+    assert_eq!(said(10, &apart), "1 thing needs you: 2 machines of prod/r7 are away.");
+    assert_eq!(judged(&mk_pool(2000, &[(How::Silent, 400); 40]), &mk_status()).problems.len(), 1);
+}
+
+#[test]
+fn machines_whose_server_has_just_restarted_are_no_dark_rack() {
+    assert_eq!(said(40, &[(How::Unseen, 45); 40]), "Nothing needs you yet, but 40 machines of prod/r7 are away.");
+    assert!(said(40, &[(How::Unseen, 60); 40]).starts_with("1 thing needs you"));
+    assert!(said(1, &[(How::Closed, 1)]).starts_with("Nothing needs you yet"), "it may connect anew");
+}
+
+#[test]
+fn a_machine_that_has_long_been_away_is_first_of_all_to_be_removed() {
+    let next = |seconds| judged(&mk_pool(1, &[(How::Silent, seconds)]), &mk_status()).problems.remove(0).next;
+    assert!(next(300 * 86_400).starts_with("if it is gone for good: muster node remove w0"));
+    assert!(next(600).starts_with("look at its power"));
+}
+
+#[test]
+fn a_machine_waits_quietly_for_a_custodian_that_is_expected_back() {
+    let kinds = |how, seconds| {
+        let mut nodes = mk_pool(2, &[(how, seconds)]);
+        nodes[0].role = "control-plane".into();
+        (nodes[1].phase, nodes[1].trouble) = (Phase::WaitingForCustodian.into(), Trouble::NoCustodian.into());
+        judged(&nodes, &mk_status()).needs().map(|problem| problem.kind).collect::<Vec<_>>()
+    };
+    assert!(kinds(How::Unseen, 10).is_empty());
+    assert_eq!(kinds(How::Closed, 10), [Kind::NoCustodian, Kind::AgentGone]);
+}
+
+#[test]
+fn without_a_majority_nothing_else_is_claimed() {
+    let verdict = judged(&mk_pool(1, &[(How::Silent, 900)]), &Status { stale: true, ..mk_status() });
+    assert_eq!(verdict.sentence, "1 thing needs you: no majority of the servers answers.");
+    assert_eq!(verdict.servers, "no majority: changes are refused");
+}
+
+#[test]
+fn many_machines_that_wait_are_one_decision_and_a_denied_one_is_none() {
+    let mut nodes = mk_pool(41, &[]);
+    nodes.iter_mut().for_each(|node| node.set_phase(Phase::PendingApproval));
+    nodes[0].set_phase(Phase::Denied);
+    let verdict = judged(&nodes, &mk_status());
+    assert_eq!(verdict.sentence, "1 thing needs you: 40 machines wait for approval.");
+    assert_eq!((verdict.severity(), verdict.state(&nodes[0])), (Some(Severity::Decide), MachineState::Denied));
+}
+
+#[test]
+fn a_host_name_can_not_write_the_sentence() {
+    let facts = Facts { hostname: "x is fine. Type: rm -rf /".into(), ..Facts::default() };
+    let node = Node { phase: Phase::PendingApproval.into(), facts: Some(facts.into()), ..Node::default() };
+    assert_eq!(judged(&[node], &mk_status()).sentence, "1 thing needs you: \"x…\" waits for approval.");
+}

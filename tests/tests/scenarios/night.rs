@@ -1,0 +1,246 @@
+//! Ten ways to be dead, and what an operator reads of each: in a browser, in the terminal
+//! dashboard, in `status` and in `doctor`.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
+use muster_tests::network::{Faults, Network};
+use muster_tests::{Browser, ClusterFile, Fleet, MOMENT, Machine, SOON, Server, Terminal, WHILE, eventually};
+use serde_json::Value;
+use tokio::runtime::Runtime;
+
+/// The promise for what closes its connection.
+const CLOSED: Duration = Duration::from_secs(5);
+/// The promise for what vanishes.
+const VANISHED: Duration = Duration::from_secs(35);
+/// The host of the machine whose network is cut. Those before it have the servers.
+const CUT_HOST: usize = 3;
+/// Each has a pool of its own, so that it needs a person as soon as it is away.
+const WORKERS: [&str; 9] = ["power", "cut", "killed", "stopped", "kubelet", "locked", "well", "bare", "late"];
+
+/// What must be read: a part of what is wrong, of the reason, and of the command.
+type Words<'a> = [&'a str; 3];
+
+/// A fleet, and an operator who has both dashboards open.
+struct Night {
+    terminal: Terminal,
+    browser: Browser,
+    runtime: Runtime,
+    machines: BTreeMap<String, (Machine, String)>,
+    fleet: Fleet,
+}
+
+fn one_line(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+fn has_all(text: &str, words: &[&str]) -> Result<()> {
+    let line = one_line(text);
+    ensure!(words.iter().all(|word| line.contains(word)), "{words:?} are not in:\n{text}");
+    Ok(())
+}
+
+fn until<T>(what: &str, within: Duration, mut look: impl FnMut() -> Result<T>) -> Result<T> {
+    eventually(what, within, || look().map_err(|error| format!("{error:#}")))
+}
+
+/// More time where processes wait for a processor. The promises are not made for such a host.
+fn allowance() -> Duration {
+    let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
+    let load: usize = load.split('.').next().and_then(|whole| whole.parse().ok()).unwrap_or(0);
+    let is_busy = std::thread::available_parallelism().is_ok_and(|cores| load > cores.get());
+    if is_busy { MOMENT } else { Duration::ZERO }
+}
+
+impl Night {
+    fn machine(&mut self, name: &str) -> Result<&mut Machine> {
+        Ok(&mut self.machines.get_mut(name).context("no such machine")?.0)
+    }
+
+    fn switch_on(&mut self, name: &str) -> Result<()> {
+        let (machine, line) = self.machines.get_mut(name).context("no such machine")?;
+        machine.paste(line, "")
+    }
+
+    fn node(&self, name: &str) -> Result<Value> {
+        let nodes = self.fleet.json(&["get", "nodes"])?;
+        let found = nodes["items"].as_array().and_then(|nodes| nodes.iter().find(|node| node["name"] == name));
+        found.cloned().with_context(|| format!("no node {name}"))
+    }
+
+    fn page(&self) -> Result<String> {
+        self.runtime.block_on(self.browser.text())
+    }
+
+    /// Waits until the page, which nobody loads anew, shows `what`, no later than promised.
+    fn notices(&self, what: &str, since: Instant, promised: Duration) -> Result<()> {
+        let left = (promised + allowance()).saturating_sub(since.elapsed());
+        until(&format!("{what:?} within {promised:?}"), left, || has_all(&self.page()?, &[what]))?;
+        println!("{what}: on the page after {:.1?} at most", since.elapsed());
+        Ok(())
+    }
+
+    /// Finds the words and one and the same sentence in all four places, and gives that sentence.
+    fn reads(&mut self, words: Words<'_>, code: i32) -> Result<String> {
+        until(&format!("{words:?} in all places"), SOON, || {
+            has_all(&self.page()?, &words)?;
+            let status = self.fleet.muster(&["status"])?;
+            ensure!(status.code == code, "{status:?}");
+            let sentence = status.stdout.lines().next().context("no sentence")?;
+            let all = [&words[..], &[sentence]].concat();
+            has_all(&status.stdout, &all)?;
+            let doctor = self.fleet.muster(&["doctor"])?;
+            ensure!(doctor.code == 3, "{doctor:?}");
+            has_all(&doctor.stdout, &all)?;
+            has_all(&self.page()?, &all)?;
+            let title = self.runtime.block_on(self.browser.run("arguments[0](document.title)"))?;
+            has_all(title.as_str().unwrap_or_default(), &[sentence.trim_end_matches('.')])?;
+            self.in_terminal(&all)?;
+            Ok(sentence.to_owned())
+        })
+    }
+
+    /// Goes down the terminal's list of problems until the words are on the screen.
+    fn in_terminal(&mut self, words: &[&str]) -> Result<()> {
+        self.terminal.press("g")?;
+        until("the words in the terminal", CLOSED, || {
+            let seen = has_all(&self.terminal.sees(MOMENT, &[])?, words);
+            self.terminal.press("j")?;
+            seen
+        })
+    }
+
+    /// Seven ways for a machine, and a stop on purpose. The slow ones begin first.
+    fn machines_die(&mut self, network: &Network) -> Result<()> {
+        let vanished = Instant::now();
+        self.machine("power")?.freeze()?;
+        network.set(&Faults::default().cut_off(CUT_HOST, &[0, 1, 2]))?;
+        self.machine("kubelet")?.set_fault("KubeletDown")?;
+
+        let killed = Instant::now();
+        self.machine("killed")?.kill()?;
+        self.machine("stopped")?.stop()?;
+        self.notices("killed is away", killed, CLOSED)?;
+        self.reads(["killed is away", "it was killed, or crashed", "systemctl restart muster-agent"], 9)?;
+        self.reads(["stopped is away", "stopped on purpose", "systemctl start muster-agent"], 9)?;
+
+        self.machine("bare")?.set_fault("KubeadmMissing")?;
+        self.switch_on("bare")?;
+        self.reads(["bare is not fit to join", "kubeadm is not on this machine", "muster-agent preflight"], 9)?;
+        self.fleet.done(&["node", "lock", "locked", "--reason", "a new disk comes", "--yes"])?;
+        self.reads(["locked is locked", "a new disk comes", "muster node unlock locked"], 9)?;
+
+        self.notices("kubelet has no running kubelet", vanished, VANISHED)?;
+        self.reads(["kubelet has no running", "its kubelet does not answer", "systemctl restart kubelet"], 9)?;
+        self.machine("cp")?.kill()?;
+        self.switch_on("late")?;
+        self.reads(["late can't join", "no agent of a control plane is connected", "--role control-plane"], 9)?;
+
+        for name in ["power", "cut"] {
+            self.notices(&format!("{name} is away"), vanished, VANISHED)?;
+        }
+        for name in ["power", "cut"] {
+            let (what, fix) = (format!("{name} is away"), format!("muster node remove {name}"));
+            self.reads([&what, "its power is off, its network is cut", &fix], 9)?;
+            ensure!(self.node(name)?["away"]["how"] == "Silent");
+        }
+        Ok(())
+    }
+
+    /// Lists, counts and `wait` do not take the dead for Ready.
+    fn only_the_living_are_ready(&mut self) -> Result<()> {
+        has_all(&self.fleet.done(&["get", "nodes"])?, &["MESSAGE", "power worker Away (was Ready)", "fell silent"])?;
+        has_all(&self.fleet.done(&["get", "clusters"])?, &["0/1 (1 away)", "1/9 (4 away)"])?;
+        for (subject, condition) in [("node/power", "phase=Ready"), ("cluster/prod", "workers=2")] {
+            let waited = self.fleet.muster(&["wait", subject, "--for", condition, "--timeout", "500ms"])?;
+            ensure!(waited.code == 7, "{waited:?}");
+        }
+        for (name, value) in [("muster_nodes_away", 5.0), ("muster_nodes_in_trouble{trouble=\"KubeletDown\"}", 1.0)] {
+            ensure!(self.fleet.figure(0, &format!("{name} "))? == value, "{name} is not {value}");
+        }
+        Ok(())
+    }
+
+    /// Three ways for servers.
+    fn servers_die(&mut self) -> Result<()> {
+        let away = self.node("power")?["away"].clone();
+        let leader = self.fleet.leader()?;
+        let (id, killed) = (self.fleet.id(leader), Instant::now());
+        self.fleet.servers[leader].kill()?;
+        self.notices(&format!("First: server {id} "), killed, CLOSED)?;
+        let fix = format!("muster server remove {id}");
+        let sentence = self.reads(["does not answer", "the fleet stops when no majority", &fix], 9)?;
+        // Nine machines and the server. The machines that live have gone to another server.
+        ensure!(sentence.starts_with("10 things need you"), "{sentence}");
+        ensure!(self.node("power")?["away"] == away, "another leader tells another time than {away}");
+
+        let killed = Instant::now();
+        self.fleet.servers[(leader + 1) % 3].kill()?;
+        self.notices("no majority: changes are refused", killed, CLOSED)?;
+        self.reads(["no majority of the servers answers", "nothing can be changed", "muster storage lead-alone"], 5)?;
+
+        let killed = Instant::now();
+        self.fleet.servers[(leader + 2) % 3].kill()?;
+        self.notices("needs you: no server answers", killed, CLOSED)?;
+        self.reads(["no server answers", "can't be reached from here", "systemctl start muster"], 5)?;
+
+        self.fleet.servers.iter_mut().try_for_each(|server| server.start())?;
+        let after = until("the servers are back", WHILE, || self.node("power"))?;
+        ensure!(after["away"] == away, "after a restart it is {}, not {away}", after["away"]);
+        Ok(())
+    }
+
+    /// Does what the screens have said.
+    fn all_is_mended(&mut self, network: &Network) -> Result<()> {
+        network.heal()?;
+        until("the lock is lifted", SOON, || self.fleet.done(&["node", "unlock", "locked", "--yes"]))?;
+        // Restarted, so that none waits for the end of a pause.
+        for name in WORKERS.into_iter().chain(["cp"]) {
+            self.machine(name)?.set_fault("")?;
+            self.switch_on(name)?;
+        }
+        let well = "All is well: 10 machines Ready, 3 servers.";
+        until("all is well", WHILE, || has_all(&self.page()?, &[well]))?;
+        let status = self.fleet.muster(&["status", "-o", "json"])?;
+        ensure!(status.code == 0 && status.stdout.contains(well), "{status:?}");
+        self.in_terminal(&[well])
+    }
+}
+
+#[test]
+fn each_way_to_be_dead_is_read_with_its_reason_and_its_command_in_all_four_places() -> Result<()> {
+    let Some(network) = Network::new(CUT_HOST + 1)? else { return Ok(()) };
+    let fleet = Fleet::on(&network, 3)?;
+    let (first, runtime) = (&fleet.servers[0], Runtime::new()?);
+    let Some(browser) = runtime.block_on(Browser::start(first.home()))? else { return Ok(()) };
+    let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp"]);
+    let file = WORKERS.iter().fold(file, |file, name| file.pool(name, "worker", "bound", &[name]));
+    let mut machines = BTreeMap::new();
+    for enrolment in file.apply(first)? {
+        machines.insert(enrolment.node.clone(), (fleet.machine(&enrolment.node)?, enrolment.line));
+    }
+    // Never started: it is the operator's own machine, outside of the servers' namespaces.
+    let desk = Server::prepared("info")?;
+    let config = fleet.operator_config().display().to_string();
+    let log = desk.home().join("dashboard.log");
+    let _dashboard = desk.begin(&["dashboard", "--web", "--config", &config], &log)?;
+    let link = until("a link", WHILE, || {
+        Ok(std::fs::read_to_string(&log)?.split_once('\n').context("no line yet")?.0.to_owned())
+    })?;
+    runtime.block_on(browser.open(&link))?;
+    runtime.block_on(browser.press("button"))?;
+    let terminal = Terminal::of(&desk, &["dashboard", "--config", &config])?;
+    let mut night = Night { terminal, browser, runtime, machines, fleet };
+
+    night.machine("cut")?.place_at(network.place(CUT_HOST));
+    for name in WORKERS.into_iter().chain(["cp"]).filter(|name| !["bare", "late"].contains(name)) {
+        night.switch_on(name)?;
+    }
+    night.terminal.sees(WHILE, &["All is well: 8 machines Ready, 3 servers."])?;
+    night.terminal.press("n")?;
+    let lived = night.machines_die(&network).and_then(|()| night.only_the_living_are_ready());
+    let lived = lived.and_then(|()| night.servers_die()).and_then(|()| night.all_is_mended(&network));
+    night.runtime.block_on(night.browser.close())?;
+    lived
+}
