@@ -51,6 +51,20 @@ impl WebDriverCompatibleCommand for ConsoleLog {
     }
 }
 
+/// A command of Chromium's DevTools protocol, with its parameters.
+#[derive(Debug)]
+struct DevTools(Value);
+
+impl WebDriverCompatibleCommand for DevTools {
+    fn endpoint(&self, base: &url::Url, session: Option<&str>) -> Result<url::Url, url::ParseError> {
+        base.join(&format!("session/{}/goog/cdp/execute", session.unwrap_or_default()))
+    }
+
+    fn method_and_body(&self, _: &url::Url) -> (http::Method, Option<String>) {
+        (http::Method::POST, Some(self.0.to_string()))
+    }
+}
+
 impl Browser {
     /// Starts one; none, with a word on standard error, where there is none. Where
     /// `MUSTER_TESTS_REQUIRE` names `browser`, as in CI, that is an error.
@@ -58,6 +72,14 @@ impl Browser {
     /// # Errors
     /// See above; and if it does not start.
     pub async fn start(home: &Path) -> Result<Option<Self>> {
+        Self::start_with(home, &[]).await
+    }
+
+    /// Like [`Browser::start`], with more arguments for Chromium.
+    ///
+    /// # Errors
+    /// As there.
+    pub async fn start_with(home: &Path, more: &[&str]) -> Result<Option<Self>> {
         if let Some(missing) = PROGRAMS.into_iter().find(|name| tool(name).is_none()) {
             crate::skip_part("browser", &format!("`{missing}` is not installed"))?;
             return Ok(None);
@@ -67,7 +89,7 @@ impl Browser {
         // Chromium leaves folders where temporary files go.
         driver.arg(format!("--port={port}")).env("TMPDIR", home);
         let driver = Process::start(driver, "", &home.join("chromedriver.log"))?;
-        let mut arguments: Vec<String> = ARGUMENTS.map(str::to_owned).to_vec();
+        let mut arguments: Vec<String> = ARGUMENTS.iter().chain(more).map(|&word| word.to_owned()).collect();
         arguments.push(format!("--user-data-dir={}", home.join("browser").display()));
         // Chromium does not start as root with its sandbox, and nobody else needs to do without.
         arguments.extend(rustix::process::geteuid().is_root().then(|| "--no-sandbox".to_owned()));
@@ -131,6 +153,23 @@ impl Browser {
     /// If it fails.
     pub async fn run(&self, script: &str) -> Result<Value> {
         Ok(self.client.execute_async(script, Vec::new()).await?)
+    }
+
+    /// Sends a command of the DevTools protocol, for what WebDriver can't do: to be a telephone.
+    ///
+    /// # Errors
+    /// If the browser refuses it.
+    pub async fn devtools(&self, command: &str, parameters: Value) -> Result<()> {
+        self.client.issue_cmd(DevTools(json!({"cmd": command, "params": parameters}))).await?;
+        Ok(())
+    }
+
+    /// Loads the page again, as the browser's own button does.
+    ///
+    /// # Errors
+    /// If the browser can't.
+    pub async fn reload(&self) -> Result<()> {
+        Ok(self.client.refresh().await?)
     }
 
     /// Keeps a picture of the page in the scenario's folder.

@@ -177,6 +177,15 @@ impl HttpsClient {
         self.ask(&format!("POST {path}"), &rest)
     }
 
+    /// Sends a form, and gets the page that the answer leads to.
+    ///
+    /// # Errors
+    /// If there is no answer, or it leads nowhere.
+    pub fn submit(&mut self, path: &str, form: &[(&str, &str)]) -> Result<Reply> {
+        let reply = self.post(path, form)?;
+        self.get(reply.header("location").filter(|_| reply.code == 303).with_context(|| format!("{reply:?}"))?)
+    }
+
     /// Sends a form as a page of this very place does, and keeps the cookie that comes.
     ///
     /// # Errors

@@ -5,7 +5,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::{Browser, EnrolmentEndpoint, MOMENT, Server, WHILE, eventually, eventually_async};
+use muster_tests::raw::Applicant;
+use muster_tests::{Browser, ClusterFile, EnrolmentEndpoint, MOMENT, Server, WHILE, eventually, eventually_async};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
@@ -78,11 +79,13 @@ async fn an_operator_sees_machines_come_while_the_leader_is_killed_and_lets_one_
     let may_send = "arguments[0](document.querySelector('form[action=\"/approve\"]').checkValidity())";
     ensure!(browser.run(may_send).await? == false, "nobody has chosen a pool yet");
     browser.type_into("select[name=place]", DOWN).await?;
+    ensure!(browser.run(may_send).await? == false, "nobody has compared its key yet");
+    browser.type_into("label.tick input", " ").await?;
     browser.press("button.main").await?;
     sees(&browser, MOMENT, &["One machine was let in."]).await?;
 
     let place = link.split_once("/sign-in").context("a link to sign in")?.0;
-    for (page, shows) in [("/time", "Joining"), ("/access", "Certificates"), ("/approve", "fleet knows")] {
+    for (page, shows) in [("/time", "Joining"), ("/access", "Certificates"), ("/approve", "Let machines in")] {
         browser.open(&format!("{place}{page}")).await?;
         sees(&browser, MOMENT, &[shows]).await?;
         check_access(&browser, axe.as_deref(), page).await?;
@@ -103,6 +106,73 @@ async fn an_operator_sees_machines_come_while_the_leader_is_killed_and_lets_one_
     let locked = host.muster(&["node", "lock", id, "--reason", "a new disk comes"])?;
     ensure!(locked.code == 0, "{locked:?}");
     sees(&browser, MOMENT, &["a new disk comes"]).await?;
+    browser.close().await
+}
+
+/// Starts `muster dashboard --web`, and signs the browser in.
+async fn open_dashboard(server: &Server, browser: &Browser) -> Result<muster_tests::Background> {
+    let log = server.home().join("dashboard.log");
+    let dashboard = server.begin(&["dashboard", "--web"], &log)?;
+    let link = eventually("a link", WHILE, || {
+        let text = std::fs::read_to_string(&log).unwrap_or_default();
+        text.split_once('\n').map(|(link, _)| link.to_owned()).ok_or(text)
+    })?;
+    browser.open(&link).await?;
+    browser.press("button").await?;
+    sees(browser, WHILE, &["Fleet"]).await?;
+    Ok(dashboard)
+}
+
+/// Opens a question, answers it with yes, and waits for the result.
+async fn confirms(browser: &Browser, question: &str, result: &str) -> Result<()> {
+    browser.press(&format!("{question} summary")).await?;
+    browser.press(&format!("{question} details button")).await?;
+    sees(browser, WHILE, &[result]).await.map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn forty_machines_are_let_in_on_one_page_and_each_decision_can_be_taken_back() -> Result<()> {
+    let server = Server::founded()?;
+    let Some(browser) = Browser::start(server.home()).await? else { return Ok(()) };
+    ClusterFile::new("prod").pool("worker", "worker", "approve", &[]).apply(&server)?;
+    for number in 1..=40 {
+        Applicant::new(&format!("host-{number}"))?.enrol(&server, "").await?;
+    }
+    let waiting = || anyhow::Ok(server.nodes()?.iter().filter(|node| node["phase"] == "PendingApproval").count());
+    let dashboard = open_dashboard(&server, &browser).await?;
+    sees(&browser, WHILE, &["the 40 machines that wait"]).await?;
+    browser.press(".tiles a").await?;
+    confirms(&browser, "#do-deny", "host-1 was denied.").await?;
+    browser.reload().await?;
+    sees(&browser, MOMENT, &["host-1 was denied.", "Denied", "Identity"]).await?;
+    confirms(&browser, "#notice", "host-1 was removed.").await?;
+
+    browser.press("nav a").await?;
+    browser.press("#together").await?;
+    sees(&browser, MOMENT, &["New workers"]).await?;
+    check_access(&browser, axe_core().as_deref(), "approve").await?;
+    for card in [2, 5] {
+        browser.type_into(&format!(".strangers .card:nth-child({card}) [type=checkbox]"), " ").await?;
+    }
+    browser.press("button.main").await?;
+    sees(&browser, WHILE, &["2 machines were let in."]).await?;
+    ensure!(waiting()? == 37, "only those that were ticked");
+    confirms(&browser, "#notice", "2 machines were removed.").await?;
+    confirms(&browser, "#strangers", "37 machines were let in.").await?;
+    ensure!(waiting()? == 0 && server.nodes()?.len() == 37);
+
+    browser.press("nav a").await?;
+    browser.press(".tiles a").await?;
+    confirms(&browser, "#do-lock", "was locked.").await?;
+    confirms(&browser, "#notice", "was unlocked.").await?;
+    let said = browser.console().await?;
+    ensure!(said.is_empty(), "{said:#?}");
+
+    let colour = "arguments[0](getComputedStyle(document.querySelector('#content a')).color)";
+    let fresh = browser.run(colour).await?;
+    drop(dashboard);
+    sees(&browser, WHILE, &["This page has lost its dashboard", " UTC."]).await?;
+    ensure!(browser.run(colour).await? != fresh, "an old page is grey");
     browser.close().await
 }
 
@@ -134,15 +204,7 @@ async fn echo(listener: TcpListener) {
 async fn a_page_on_another_port_of_this_machine_gets_no_cookie() -> Result<()> {
     let server = Server::founded()?;
     let Some(browser) = Browser::start(server.home()).await? else { return Ok(()) };
-    let log = server.home().join("dashboard.log");
-    let _dashboard = server.begin(&["dashboard", "--web"], &log)?;
-    let link = eventually("a link", WHILE, || {
-        let text = std::fs::read_to_string(&log).unwrap_or_default();
-        text.split_once('\n').map(|(link, _)| link.to_owned()).ok_or(text)
-    })?;
-    browser.open(&link).await?;
-    browser.press("button").await?;
-    sees(&browser, WHILE, &["Fleet"]).await?;
+    let _dashboard = open_dashboard(&server, &browser).await?;
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let port = listener.local_addr()?.port();
     tokio::spawn(echo(listener));

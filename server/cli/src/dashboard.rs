@@ -3,10 +3,11 @@
 //! the fleet's CA, and the loss of one server does not matter. A server can serve the same pages,
 //! with its own [`Gate`] and in-process calls.
 //!
-//! Reading order: `board` holds and updates the fleet's records; `machines` and `timeline` derive
-//! views from them; `choices` lists what an operator can choose, and `actions` carries it out;
-//! `terminal` is the terminal UI; `pages` renders HTML that works without scripts; `gate` controls
-//! access, and `sign_in` is the gate of this command.
+//! Reading order: `board` holds and updates the fleet's records; `machines`, `racks`, `pace` and
+//! `timeline` derive views from them; `choices` lists what an operator can choose, `actions`
+//! carries it out, and `notices` keeps the result for the next page; `terminal` is the terminal UI;
+//! `pages` renders HTML that works without scripts; `gate` controls access, and `sign_in` is the
+//! gate of this command.
 //!
 //! Absent on purpose: a state of its own. Whatever is shown or done is in the fleet, under the
 //! operator's name.
@@ -16,7 +17,10 @@ mod board;
 mod choices;
 mod gate;
 mod machines;
+mod notices;
+mod pace;
 mod pages;
+mod racks;
 mod rehearsal;
 mod sign_in;
 mod terminal;

@@ -68,24 +68,29 @@ impl Dashboard<'_> {
         let page = self.telephone.get(&format!("/machine/{id}"))?.body;
         let packed = page.split_once(r#"name="machine" value=""#).and_then(|(_, rest)| rest.split('"').next());
         let approval = [("machine", packed.context(page.clone())?), ("place", "prod/worker"), ("name", "w-8")];
-        let token = self.telephone.post("/token", &[("pool", "prod/worker"), ("uses", "1")])?;
-        let line = self.telephone.post("/join-line", &[("cluster", "prod"), ("role", "worker"), ("node", "w-9")])?;
+        let sent = self.telephone.post("/token", &[("pool", "prod/worker"), ("uses", "1")])?;
+        let next = sent.header("location").context("it leads nowhere")?;
+        let token = self.telephone.get(next)?;
+        // Neither the redirect nor a reload shows the token.
+        Self::keep(self.collection, "/token-sent", &sent)?;
+        Self::keep(self.collection, "/token-again", &self.telephone.get(next)?)?;
+        let line = self.telephone.submit("/join-line", &[("cluster", "prod"), ("role", "worker"), ("node", "w-9")])?;
         for (name, reply) in [("/token", &token), ("/join-line", &line)] {
             ensure!(reply.code == 200, "{name}: {reply:?}");
             Self::keep(shown_once, name, reply)?;
         }
-        Self::keep(self.collection, "/approved", &self.telephone.post("/approve", &approval)?)?;
+        Self::keep(self.collection, "/approved", &self.telephone.submit("/approve", &approval)?)?;
         // What would take away what is looked for is asked of nobody.
         for (action, of) in
             [("lock", id), ("unlock", id), ("retry", id), ("deny", id), ("remove", "x"), ("revoke", "x")]
         {
-            let reply = self.telephone.post("/action", &[("operation", action), ("node", of)])?;
+            let reply = self.telephone.submit("/action", &[("operation", action), ("node", of)])?;
             Self::keep(self.collection, &format!("/action-{action}"), &reply)?;
         }
         Self::keep(self.collection, "/signed-out", &self.telephone.post("/sign-out", &[])?)?;
         let pressed = ["/approve", "/action", "/join-line", "/sign-out", "/token"].map(str::to_owned);
         ensure!(self.forms == BTreeSet::from(pressed), "a form that was not sent: {:?}", self.forms);
-        let made = token.body.split_once("<code>").and_then(|(_, line)| line.split_whitespace().nth(1));
+        let made = token.body.split_once(r#"secret"><code>"#).and_then(|(_, line)| line.split_whitespace().nth(1));
         made.map(str::to_owned).context(token.body.clone())
     }
 }

@@ -10,7 +10,9 @@ use muster_proto::admin::v1::{
 use tokio::sync::{mpsc, oneshot};
 
 use super::Fleet;
+use super::gate::Role;
 use super::machines::called;
+use super::notices::Notices;
 use crate::client::{Session, request_id};
 use crate::command::{EnrolmentEndpoint, NodeAction, approval_note, make_token};
 use crate::exit::{Exit, Failure};
@@ -24,7 +26,7 @@ const LINES: usize = 200;
 pub(super) enum Action {
     /// Lets these machines in.
     Approve(Vec<ApproveNodeRequest>),
-    Decide(NodeAction, NodeRequest),
+    Decide(NodeAction, Vec<NodeRequest>),
     /// Revokes the token with that id.
     Revoke(String),
     /// Makes an enrolment token, and the line that uses it.
@@ -32,6 +34,46 @@ pub(super) enum Action {
     MakeJoinLine(CreateJoinCommandRequest),
     /// Fetches the last lines of the log of the machine with that id.
     ReadLog(String),
+}
+
+impl Action {
+    /// The same decision about each of the machines with these ids.
+    pub(super) fn decide<'a>(operation: NodeAction, ids: impl Iterator<Item = &'a str>, reason: &str) -> Self {
+        let request =
+            |id: &str| NodeRequest { request_id: request_id(), node: id.into(), reason: reason.into(), force: false };
+        Self::Decide(operation, ids.map(request).collect())
+    }
+}
+
+/// An action that can be taken back.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Undo {
+    /// `None`: the machines were let in.
+    pub(super) done: Option<NodeAction>,
+    /// Their ids.
+    pub(super) nodes: Vec<String>,
+}
+
+impl Undo {
+    /// What takes it back for an operator of that role, and a sentence on what that does.
+    pub(super) fn by(&self, role: Role) -> Option<(NodeAction, &'static str)> {
+        match (self.done, role) {
+            _ if self.nodes.is_empty() => None,
+            (None, Role::Administer) => Some((
+                NodeAction::Remove,
+                "Each machine is removed, and asks to be let in again. If kubeadm has run on it, it stays in its cluster until you reset it.",
+            )),
+            (None, _) => {
+                Some((NodeAction::Lock, "Each machine is locked: its join stops. An administrator can remove it."))
+            }
+            (Some(NodeAction::Deny), Role::Administer) => {
+                Some((NodeAction::Remove, "The denial is forgotten, and the machine asks to be let in again."))
+            }
+            (Some(NodeAction::Lock), _) => Some((NodeAction::Unlock, "It is unlocked, and goes on from where it was.")),
+            (Some(NodeAction::Unlock), _) => Some((NodeAction::Lock, "It is locked again.")),
+            (Some(_), _) => None,
+        }
+    }
 }
 
 /// The approval request for the key and facts that are shown. The server refuses it if they have
@@ -47,7 +89,7 @@ pub(super) fn approval(node: &Node) -> ApproveNodeRequest {
 }
 
 /// What an action has done.
-#[derive(Debug, Default)]
+#[derive(Clone, Default)]
 pub(super) struct ActionOutcome {
     /// Sentences, or the lines of a log.
     pub(super) words: Vec<String>,
@@ -55,6 +97,7 @@ pub(super) struct ActionOutcome {
     pub(super) refused: Vec<String>,
     /// A token, or a line with one. It is shown once.
     pub(super) secret: Option<String>,
+    pub(super) undo: Option<Undo>,
 }
 
 /// An action, and where to send what came of it.
@@ -65,14 +108,17 @@ pub struct ActionRequest {
 
 /// Runs actions with one operator's rights. Cheap to clone.
 #[derive(Clone)]
-pub struct Actions(mpsc::Sender<ActionRequest>);
+pub struct Actions {
+    queue: mpsc::Sender<ActionRequest>,
+    pub(super) notices: Notices,
+}
 
 impl Actions {
     /// Runs an action and waits for its result.
     pub(super) async fn ask(&self, action: Action) -> Result<ActionOutcome, Failure> {
         let gone = || Failure::new(Exit::Failed, "the dashboard is ending");
         let (reply, answer) = oneshot::channel();
-        self.0.send(ActionRequest { action, reply }).await.map_err(|_| gone())?;
+        self.queue.send(ActionRequest { action, reply }).await.map_err(|_| gone())?;
         answer.await.map_err(|_| gone())?
     }
 }
@@ -81,7 +127,7 @@ impl Actions {
 /// second.
 pub fn queue() -> (Actions, mpsc::Receiver<ActionRequest>) {
     let (actions, asked) = mpsc::channel(WAITING);
-    (Actions(actions), asked)
+    (Actions { queue: actions, notices: Notices::default() }, asked)
 }
 
 /// Runs queued actions with the rights of `fleet`'s operator, until the queue is closed.
@@ -123,10 +169,7 @@ impl ActionOutcome {
 async fn perform(session: &Session, action: Action) -> Result<ActionOutcome, Failure> {
     match action {
         Action::Approve(all) => approve(session, all).await,
-        Action::Decide(operation, node) => {
-            let after = operation.call(session, &node).await?;
-            Ok(ActionOutcome::new(format!("{} was {}.", called(&after), operation.done())))
-        }
+        Action::Decide(operation, all) => decide(session, operation, all).await,
         Action::Revoke(id) => {
             let request = RevokeTokenRequest { request_id: request_id(), id: id.clone() };
             session.call(async |mut client| client.revoke_token(request.clone()).await).await?;
@@ -144,11 +187,34 @@ async fn perform(session: &Session, action: Action) -> Result<ActionOutcome, Fai
     }
 }
 
+async fn decide(session: &Session, operation: NodeAction, all: Vec<NodeRequest>) -> Result<ActionOutcome, Failure> {
+    let (mut done, mut refused) = (Vec::new(), Vec::new());
+    for request in &all {
+        match operation.call(session, request).await {
+            Ok(node) => done.push(node),
+            Err(failure) if all.len() == 1 => return Err(failure),
+            Err(failure) => refused.push(format!("{} was not {}: {}", request.node, operation.done(), failure.message)),
+        }
+    }
+    let words = match &done[..] {
+        [] => Vec::new(),
+        [one] => vec![format!("{} was {}.", called(one), operation.done())],
+        several => vec![format!("{} machines were {}.", several.len(), operation.done())],
+    };
+    let undo = Undo { done: Some(operation), nodes: done.into_iter().map(|node| node.id).collect() };
+    Ok(ActionOutcome { words, refused, secret: None, undo: Some(undo) })
+}
+
 async fn approve(session: &Session, all: Vec<ApproveNodeRequest>) -> Result<ActionOutcome, Failure> {
     let (mut done, mut refused, is_one) = (0, Vec::new(), all.len() == 1);
+    let mut undo = Undo { done: None, nodes: Vec::new() };
     for request in all {
         match session.call(async |mut client| client.approve_node(request.clone()).await).await {
-            Ok(_) => done += 1,
+            Ok(node) => {
+                done += 1;
+                // A removal would not bring back the node that a machine has replaced.
+                undo.nodes.extend((!request.replace && !request.undo).then_some(node.id));
+            }
             Err(failure) => {
                 if is_one {
                     return Err(Failure { message: format!("It was not let in: {}", failure.message), ..failure });
@@ -159,7 +225,12 @@ async fn approve(session: &Session, all: Vec<ApproveNodeRequest>) -> Result<Acti
         }
     }
     let count = if done == 1 { "One machine was let in.".to_owned() } else { format!("{done} machines were let in.") };
-    Ok(ActionOutcome { words: [count].into_iter().filter(|_| done > 0).collect(), refused, secret: None })
+    Ok(ActionOutcome {
+        words: [count].into_iter().filter(|_| done > 0).collect(),
+        refused,
+        secret: None,
+        undo: Some(undo),
+    })
 }
 
 async fn token_line(session: &Session, request: CreateTokenRequest) -> Result<ActionOutcome, Failure> {
@@ -168,7 +239,7 @@ async fn token_line(session: &Session, request: CreateTokenRequest) -> Result<Ac
     let (token, stored) = make_token(session, request).await?;
     let words = format!("Token {} was made. Run this on the machine, as root:", token.id());
     let words = approval_note(&cluster, &stored).into_iter().chain([words]).collect();
-    Ok(ActionOutcome { words, refused: Vec::new(), secret: Some(endpoint.line(&token).to_string()) })
+    Ok(ActionOutcome { words, secret: Some(endpoint.line(&token).to_string()), ..ActionOutcome::default() })
 }
 
 async fn read_log(session: &Session, node: String) -> Result<ActionOutcome, Failure> {

@@ -2,6 +2,7 @@
 //! of events, however many pages are open.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Bound;
 use std::rc::Rc;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
@@ -17,6 +18,7 @@ use tokio::time::{sleep, timeout};
 use super::Fleet;
 use super::actions::in_one_line;
 use super::gate::Role;
+use super::pages::Sent;
 use crate::client::{Update, Watch};
 use crate::exit::{Exit, Failure};
 use crate::verdict::{Contact, Known, Verdict, fleet_time};
@@ -44,6 +46,8 @@ const FIRST_WITHIN: Duration = Duration::from_secs(3);
 pub struct Board {
     records: Arc<RwLock<Records>>,
     changed: watch::Sender<u64>,
+    /// Which tiles open pages have.
+    pub(super) sent: Sent,
 }
 
 /// Copies of the fleet's records, by the ids that the watch gives them.
@@ -196,6 +200,18 @@ async fn follow_events(fleet: &Fleet, board: &Board) -> Result<(), Failure> {
 }
 
 impl Records {
+    /// The machine with that id, or the only one whose id starts so.
+    pub(super) fn machine(&self, start: &str) -> Option<&Node> {
+        let from = (Bound::Included(start), Bound::Unbounded);
+        let mut all = self.nodes.range::<str, _>(from).take_while(|(id, _)| id.starts_with(start));
+        all.next().filter(|(id, _)| *id == start || all.next().is_none()).map(|(_, node)| node)
+    }
+
+    /// Whether no majority of the servers confirms the records now.
+    pub(super) fn is_old(&self) -> bool {
+        self.silent.is_some() || self.status.stale
+    }
+
     /// The events of a machine, the latest first.
     pub(super) fn events_of(&self, node: &Node) -> impl Iterator<Item = &Event> {
         self.events.iter().rev().filter(|event| event.node_id == node.id)
@@ -247,7 +263,9 @@ impl Records {
                 Some((words, why))
             }
             None if self.status.stale => {
-                Some(("No majority of the servers confirms this: it may lie in the past.".to_owned(), ""))
+                let time = self.confirmed.map(|at| format!("what you see is from {}", at.strftime("%F %T UTC")));
+                let time = time.as_deref().unwrap_or("it has not since this dashboard was opened");
+                Some((format!("No majority of the servers confirms this: {time}."), ""))
             }
             None => None,
         }

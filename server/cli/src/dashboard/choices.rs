@@ -6,8 +6,13 @@ use muster_proto::enrolment::v1::Phase;
 
 use super::board::Records;
 use super::gate::Role;
+use super::machines::called;
+use super::racks::natural;
 use crate::command::{self, Fingerprints, Known, NodeAction};
 use crate::show;
+
+/// At most so many unknown machines are offered together. The others follow when these are in.
+const STRANGERS_MAX: usize = 200;
 
 /// An option: its label and its value. An empty value means that nothing is chosen yet.
 pub(super) type Choice = (String, String);
@@ -45,6 +50,11 @@ fn all_pools(records: &Records, role: Role) -> Vec<Choice> {
 /// Every pool, as `CLUSTER/POOL`.
 pub(super) fn pools(records: &Records) -> Vec<Choice> {
     to_choose(all_pools(records, Role::Administer))
+}
+
+/// The pools of workers, as `CLUSTER/POOL`.
+pub(super) fn worker_pools(records: &Records) -> Vec<Choice> {
+    to_choose(all_pools(records, Role::Approve))
 }
 
 /// Every cluster.
@@ -104,6 +114,43 @@ pub(super) fn known(records: &Records, role: Role) -> Vec<Known<'_>> {
         known.left_out.get_or_insert_with(|| "your role may not let it in".to_owned());
     }
     all
+}
+
+/// The waiting machines that the fleet does not know and that can be let in together, by name. A
+/// control plane, or a machine like another one, needs a question of its own.
+pub(super) fn strangers(records: &Records, role: Role) -> Vec<&Node> {
+    let is_plain = |node: &&Node| {
+        let is_known = [&node.suggested_name, &node.returns_as, &node.undo_as].iter().any(|name| !name.is_empty());
+        may_approve(node, role.min(Role::Approve)) && !node.has_twin && !is_known
+    };
+    let mut all: Vec<&Node> = records.nodes.values().filter(is_plain).collect();
+    all.sort_by_cached_key(|node| natural(&called(node)));
+    all.truncate(STRANGERS_MAX);
+    all
+}
+
+/// The name that a question offers for a waiting machine.
+pub(super) fn offered_name(node: &Node) -> String {
+    node.returns_as.clone()
+}
+
+/// What a decision does, and how it is taken back.
+pub(super) fn consequence(operation: NodeAction, node: &Node) -> &'static str {
+    match operation {
+        NodeAction::Deny => "It is not let in. An administrator can take that back: the machine then asks again.",
+        NodeAction::Retry => "Its join goes on now.",
+        NodeAction::Lock => "It waits until it is unlocked. What runs on it goes on.",
+        NodeAction::Unlock => "It goes on from where it was.",
+        NodeAction::Remove if node.only_control_plane => {
+            "It is the only control plane of its cluster, and holds its data: the fleet refuses this."
+        }
+        NodeAction::Remove if matches!(node.phase(), Phase::Denied | Phase::PendingApproval) => {
+            "The fleet forgets it, and its machine asks to be let in again."
+        }
+        NodeAction::Remove => {
+            "The fleet forgets it, and its machine asks to be let in again. If it is to leave its cluster, run `kubeadm reset -f` on it, and `kubectl delete node`."
+        }
+    }
 }
 
 #[cfg(test)]

@@ -8,16 +8,14 @@ use muster_proto::enrolment::v1::Phase;
 use serde::{Deserialize, Serialize};
 
 use super::board::{Records, now};
+use super::pace::time_left;
+use super::racks::Racks;
 use crate::console::{age_since, plain, span};
 use crate::show;
 use crate::verdict::{MachineState, Severity, Verdict, away_reason};
 
 /// This many equal machines of a pool, or more, are shown as one row.
 const EQUAL_MIN: usize = 8;
-/// A cluster's pace is measured on the machines that became ready within this time.
-const PACE_MS: u64 = 15 * 60 * 1000;
-/// No pace is estimated from fewer machines than this.
-const PACE_MIN: usize = 3;
 
 /// How long ago that was, as kubectl writes it.
 pub(super) fn age(unix_s: i64) -> String {
@@ -88,6 +86,18 @@ pub(super) fn called(node: &Node) -> String {
     plain(name.unwrap_or_default())
 }
 
+/// A name of at most `letters` characters. It is cut in the middle, because the names of a rack
+/// differ at their end.
+pub(super) fn shortened(name: &str, letters: usize) -> String {
+    let all = name.chars().count();
+    if all <= letters {
+        return name.to_owned();
+    }
+    let start = letters.saturating_sub(1) / 2;
+    let end = name.chars().skip(all - letters.saturating_sub(start + 1));
+    name.chars().take(start).chain(['…']).chain(end).collect()
+}
+
 /// When it went away, or else when it entered its phase, in Unix seconds.
 pub(super) fn since(node: &Node) -> i64 {
     let away = node.away.as_ref().and_then(|away| away.since.as_ref());
@@ -120,15 +130,32 @@ pub(super) fn printable(rows: impl IntoIterator<Item = (&'static str, String)>) 
     rows.into_iter().filter(|(_, value)| !value.trim().is_empty()).map(|(name, value)| (name, plain(&value))).collect()
 }
 
+/// Why a machine is in its phase, without the command at its end if a button or key does the same.
+fn reason(node: &Node) -> String {
+    let before =
+        |separator| node.message.rsplit_once(separator).filter(|(_, last)| last.contains(&format!("{}`", node.id)));
+    let shorter = match node.phase() {
+        Phase::PendingApproval => before(", "),
+        Phase::Locked | Phase::Denied => before("; "),
+        _ => None,
+    };
+    plain(shorter.map_or(&node.message, |(reason, _)| reason))
+}
+
 /// Why a machine is away, or else why it is in its phase.
 pub(super) fn waits_for(node: &Node) -> String {
-    plain(away_reason(node).unwrap_or(&node.message))
+    away_reason(node).map_or_else(|| reason(node), plain)
 }
 
 /// Who holds a permit, since when, and who waits for it.
-pub(super) fn permit(permit: &Permit) -> String {
+pub(super) fn permit(records: &Records, permit: &Permit) -> String {
     let Permit { cluster, kind, holder, holder_name, since, waiting, .. } = permit;
+    // The first control plane keeps this permit for ever, so that no other one gets it.
+    let is_done =
+        kind == "init" && records.clusters.values().any(|it| it.initialised && show::cluster_name(it) == *cluster);
     let holder = match holder_name.as_str() {
+        "" if is_done => "done".to_owned(),
+        name if is_done => format!("done by {name}"),
         _ if holder.is_empty() => "free".to_owned(),
         // The holder was removed, and so was its record.
         "" => format!("{holder}, which was removed"),
@@ -136,6 +163,25 @@ pub(super) fn permit(permit: &Permit) -> String {
     };
     let then = if waiting.is_empty() { String::new() } else { format!("; then {}", waiting.join(", ")) };
     plain(&format!("{cluster}, {kind}: {holder}{then}"))
+}
+
+/// The certificates, those first that end first: name, "in 9 years", and whether that is within a
+/// month.
+pub(super) fn certificates(records: &Records) -> Vec<(String, String, bool)> {
+    const DAY: i64 = 24 * 3600;
+    let left = |at: &muster_proto::Timestamp| at.seconds.saturating_sub(now().as_second());
+    let all = records.status.certificates.iter();
+    let mut all: Vec<_> = all.filter_map(|one| Some((left(one.not_after.as_ref()?), &one.name))).collect();
+    all.sort();
+    let words = |left: i64| {
+        let units = [(365 * DAY, "years"), (30 * DAY, "months"), (DAY, "days"), (3600, "hours"), (60, "minutes")];
+        match units.into_iter().find(|(unit, _)| left >= 2 * unit) {
+            Some((unit, name)) => format!("in {} {name}", left / unit),
+            None if left > 0 => "now".to_owned(),
+            None => "has ended".to_owned(),
+        }
+    };
+    all.into_iter().map(|(left, name)| (plain(name), words(left), left < 30 * DAY)).collect()
 }
 
 /// What a token is for: its cluster, and the pool and the node if it is for one.
@@ -156,33 +202,31 @@ pub(super) fn all_of(records: &Records, cluster: &Cluster, role: Role, wanted: u
 
 /// Estimates when the joining machines will be ready, from the pace of the last ones. Machines that
 /// wait for a person get no estimate.
-pub(super) fn outlook(records: &Records, cluster: &Cluster) -> String {
+pub(super) fn outlook(records: &Records, verdict: &Verdict, cluster: &Cluster) -> String {
     let name = show::cluster_name(cluster);
     let own = records.nodes.values().filter(|node| node.cluster == name);
-    let (mut moving, mut asking, mut ready) = (0_u64, 0_u64, Vec::new());
-    let now = now_ms();
+    let (mut moving, mut asking, mut away, mut ready) = (Vec::new(), 0, 0, Vec::new());
     for node in own {
-        match Kind::of_node(node) {
-            Kind::Moving => moving += 1,
-            Kind::Ask | Kind::Bad => asking += 1,
-            Kind::Good => ready.extend(node.timeline.last().map(|last| last.entered_unix_ms)),
+        match verdict.state(node) {
+            MachineState::Joining => moving.push(node),
+            MachineState::NeedsPerson => asking += 1,
+            MachineState::Away => away += 1,
+            MachineState::Ready => ready.push(node),
+            MachineState::Denied => {}
         }
     }
-    ready.retain(|at| now.saturating_sub(*at) < PACE_MS);
     let mut words = Vec::new();
-    if moving > 0 {
-        let first = ready.iter().min().copied().filter(|_| ready.len() >= PACE_MIN);
-        let left = first.map(|first| now.saturating_sub(first) * moving / ready.len() as u64);
-        words.push(match left {
-            Some(left) => format!("{moving} on their way, about {} more at this pace", for_ms(left.max(1000))),
-            None => format!("{moving} on their way"),
-        });
+    if !moving.is_empty() {
+        let left = time_left(&moving, &ready, now_ms()).filter(|_| !records.is_old());
+        let left = left.map(|left| format!(", about {} more at this pace", for_ms(left.max(1000))));
+        words.push(format!("{} on their way{}", moving.len(), left.unwrap_or_default()));
     }
     match asking {
         0 => {}
         1 => words.push("1 waits for a person".to_owned()),
         _ => words.push(format!("{asking} wait for a person")),
     }
+    words.extend((away > 0).then(|| format!("{away} away")));
     if words.is_empty() { "Nothing is under way.".to_owned() } else { words.join("; ") }
 }
 
@@ -203,9 +247,15 @@ fn sorted(mut asking: Vec<&Node>) -> Vec<&Node> {
 pub(super) struct Search {
     /// Words that must all occur in a machine's name, serial numbers, addresses or pool.
     #[serde(rename = "q")]
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) text: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) phase: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) cluster: String,
+    /// Exactly that rack. Its machines are shown one by one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) rack: Option<String>,
     /// Exactly that pool. Its machines are shown one by one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) pool: Option<String>,
@@ -222,6 +272,7 @@ impl Search {
             text: String::new(),
             phase: node.phase().as_str_name().to_owned(),
             cluster: cluster.clone(),
+            rack: None,
             pool: Some(pool.clone()),
             waits_for: Some(waits_for(node)),
         }
@@ -235,9 +286,11 @@ impl Search {
     /// The machines that it finds.
     fn found<'a>(&self, records: &'a Records) -> impl Iterator<Item = &'a Node> {
         let words: Vec<String> = self.text.split_whitespace().map(str::to_lowercase).collect();
+        let racks = self.rack.as_ref().map(|_| Racks::of(records));
         records.nodes.values().filter(move |node| {
             (self.phase.is_empty() || node.phase().as_str_name() == self.phase)
                 && (self.cluster.is_empty() || node.cluster == self.cluster)
+                && racks.as_ref().is_none_or(|racks| racks.rack(node) == self.rack.as_deref())
                 && self.pool.as_ref().is_none_or(|pool| node.pool == *pool)
                 && self.waits_for.as_ref().is_none_or(|words| waits_for(node) == *words)
                 && words.iter().all(|word| has(node, word))
@@ -262,12 +315,11 @@ pub(super) type Row<'a> = Vec<&'a Node>;
 
 /// The rows that a search finds, each with the title of its section. First come the machines that
 /// wait for a person, one per row and longest wait first; then the joining ones; then the ready
-/// ones. Equal machines share a row, unless the search has a text or a pool, or `apart` is set.
-pub(super) fn table<'a>(records: &'a Records, search: &Search, apart: bool) -> Vec<(&'static str, Row<'a>)> {
-    let verdict = records.verdict();
-    let needs_person = needs_person(&verdict);
+/// ones. Equal machines share a row, unless the search has a text, a pool or a rack.
+pub(super) fn table<'a>(records: &'a Records, verdict: &Verdict, search: &Search) -> Vec<(&'static str, Row<'a>)> {
+    let needs_person = needs_person(verdict);
     let (asking, others): (Vec<_>, Vec<_>) = search.found(records).partition(|node| needs_person(node));
-    let apart = apart || !search.text.is_empty() || search.pool.is_some();
+    let apart = !search.text.is_empty() || search.pool.is_some() || search.rack.is_some();
     let mut equal: BTreeMap<(&str, &str, Phase, String), Vec<&Node>> = BTreeMap::new();
     let mut rows: Vec<Row<'_>> = Vec::new();
     for node in others {

@@ -1,15 +1,18 @@
 //! The pages, rendered on the server. They work without scripts; a small script only reloads them
 //! when something has changed.
 //!
-//! Text from machines and servers is untrusted: maud escapes it, and [`plain`] makes control
+//! Text from machines and servers is untrusted: maud escapes it, and `plain` makes control
 //! characters visible.
 
 mod access;
 mod approve;
 mod fleet;
+mod forms;
 mod machine;
 mod parts;
 mod rehearsal;
+mod sending;
+mod tiles;
 mod time;
 
 use std::convert::Infallible;
@@ -17,54 +20,80 @@ use std::ops::Deref;
 use std::sync::RwLockReadGuard;
 use std::time::Duration;
 
-use axum::Router;
-use axum::body::to_bytes;
-use axum::extract::{DefaultBodyLimit, Extension, Path, Query, Request, State};
-use axum::middleware::{Next, from_fn, from_fn_with_state};
-use axum::response::sse::{Event, KeepAlive, Sse};
+use axum::extract::{DefaultBodyLimit, Extension, FromRequestParts, Path, Query, State};
+use axum::middleware::{from_fn, from_fn_with_state};
+use axum::response::sse::{Event, Sse};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
-use axum::{Form, extract::RawForm};
+use axum::{Form, Router};
 use futures_util::stream::{self, Stream, StreamExt as _};
+use http::request::Parts;
 use http::{Extensions, HeaderMap, HeaderValue, StatusCode, header};
 use maud::{Markup, html};
-use muster_proto::admin::v1::{CreateJoinCommandRequest, CreateTokenRequest, NodeRequest};
 use serde::Deserialize;
-use sha2::{Digest as _, Sha256};
 use tokio::time::timeout;
 
 use super::actions::{Action, ActionOutcome};
-use super::board::Records;
+use super::board::{Board, Records};
 use super::gate::{self, Gate, NotIn, Operator, Role, Viewer};
-use crate::client::request_id;
-use crate::console::plain;
+use super::notices::Notice;
 use crate::exit::{Exit, Failure};
 use crate::verdict::Verdict;
 use parts::page;
+pub(super) use tiles::Sent;
 
 /// The least time between two change notifications to a page. Nobody would see faster updates.
 const PACE: Duration = Duration::from_millis(500);
-/// The largest page in bytes, enough for more than ten thousand rows.
-const PAGE_MAX: usize = 64 * 1024 * 1024;
+/// A page is notified after this time at the latest, so that it can tell quiet from a lost
+/// connection. `page.js` counts on it.
+const BEAT: Duration = Duration::from_millis(1500);
 /// The largest sign-in form in bytes. Anybody may send that form, and it holds only a code.
 pub const SIGN_IN_BYTES_MAX: usize = 1024;
-/// The lifetime of a token that is made here, in seconds.
-const TOKEN_TTL: u64 = 24 * 3600;
 
 /// How long a machine's page waits for the log. The rest of the page needs no server.
 const LOG_WITHIN: Duration = Duration::from_secs(2);
+
+/// The request of somebody who has signed in for a page.
+struct Visit {
+    viewer: Viewer,
+    /// The page's path and query, without the id of a notice.
+    here: String,
+    /// The result of the action that led here.
+    notice: Option<Notice>,
+    /// Whether the page is open already, and asks for itself again.
+    is_open: bool,
+    /// The name of the picture of tiles that it has.
+    picture: String,
+}
+
+impl<S: Sync> FromRequestParts<S> for Visit {
+    type Rejection = StatusCode;
+
+    async fn from_request_parts(request: &mut Parts, _: &S) -> Result<Self, StatusCode> {
+        let viewer: Viewer = request.extensions.get().cloned().ok_or(StatusCode::FORBIDDEN)?;
+        let whole = request.uri.path_and_query().map_or("/", |whole| whole.as_str());
+        let (here, id) = whole.rsplit_once("?done=").or_else(|| whole.rsplit_once("&done=")).unwrap_or((whole, ""));
+        let is_open = request.headers.contains_key(header::IF_NONE_MATCH);
+        let notice = if is_open { None } else { viewer.actions.notices.show(id) };
+        let picture = request.headers.get("muster-picture").and_then(|name| name.to_str().ok());
+        Ok(Self { viewer, here: here.to_owned(), notice, is_open, picture: picture.unwrap_or_default().to_owned() })
+    }
+}
 
 /// What a viewer sees. It holds a lock, so do not keep it across an await.
 struct View<'a> {
     records: RwLockReadGuard<'a, Records>,
     verdict: Verdict,
+    board: &'a Board,
     operator: Option<&'a Operator>,
+    visit: &'a Visit,
 }
 
-impl Viewer {
+impl Visit {
     fn view(&self) -> View<'_> {
-        let records = self.board.look();
-        View { verdict: records.verdict(), records, operator: self.operator.as_ref() }
+        let Viewer { board, operator, .. } = &self.viewer;
+        let records = board.look();
+        View { verdict: records.verdict(), records, board, operator: operator.as_ref(), visit: self }
     }
 }
 
@@ -91,15 +120,15 @@ impl Deref for View<'_> {
 /// The pages, behind the given gate.
 pub fn router<G: Gate>(gate: G) -> Router {
     Router::new()
-        .route("/", get(async |Extension(it): Extension<Viewer>, Query(asked)| fleet::page(&it.view(), &asked)))
+        .route("/", get(async |it: Visit, Query(asked)| fleet::page(&it.view(), &asked)))
         .route("/machine/{id}", get(show_machine))
-        .route("/time", get(async |Extension(it): Extension<Viewer>, Query(asked)| time::page(&it.view(), &asked)))
+        .route("/time", get(async |it: Visit, Query(asked)| time::page(&it.view(), &asked)))
         .route("/time.svg", get(picture))
-        .route("/access", get(async |Extension(it): Extension<Viewer>| access::page(&it.view())))
-        .route("/approve", get(async |Extension(it): Extension<Viewer>| approve::page(&it.view())).post(approve_all))
-        .route("/action", post(perform))
-        .route("/token", post(make_token))
-        .route("/join-line", post(make_join_line))
+        .route("/access", get(async |it: Visit| access::page(&it.view())))
+        .route("/approve", get(async |it: Visit| approve::page(&it.view())).post(forms::approve_all))
+        .route("/action", post(forms::perform))
+        .route("/token", post(forms::make_token))
+        .route("/join-line", post(forms::make_join_line))
         .route("/changes", get(changes))
         .route("/sign-in", get(ask_to_sign_in::<G>).post(let_in::<G>).layer(DefaultBodyLimit::max(SIGN_IN_BYTES_MAX)))
         .route("/sign-out", post(let_out::<G>))
@@ -107,22 +136,9 @@ pub fn router<G: Gate>(gate: G) -> Router {
         .route("/page.css", get(async || asset("text/css", include_str!("assets/page.css"))))
         .route("/favicon.ico", get(async || StatusCode::NO_CONTENT))
         .fallback(async || (StatusCode::NOT_FOUND, "there is no such page\n"))
-        .layer(from_fn(only_if_changed))
+        .layer(from_fn(sending::shrink))
         .layer(from_fn_with_state(gate.clone(), gate::check::<G>))
         .with_state(gate)
-}
-
-/// Answers 304 if an open page already shows what would be sent. Pages ask often, also from phones.
-async fn only_if_changed(request: Request, next: Next) -> Response {
-    let Some(shown) = request.headers().get(header::IF_NONE_MATCH).cloned() else { return next.run(request).await };
-    let (mut head, body) = next.run(request).await.into_parts();
-    let Ok(text) = to_bytes(body, PAGE_MAX).await else { return StatusCode::INTERNAL_SERVER_ERROR.into_response() };
-    let tag = format!("\"{}\"", hex::encode(Sha256::digest(&text)));
-    if shown == tag {
-        return StatusCode::NOT_MODIFIED.into_response();
-    }
-    head.headers.extend(HeaderValue::try_from(tag).map(|tag| (header::ETAG, tag)));
-    Response::from_parts(head, text.into())
 }
 
 fn asset(kind: &'static str, text: &'static str) -> Response {
@@ -187,25 +203,30 @@ fn with_cookie<G: Gate>(gate: &G, value: &str, next: &str) -> Response {
     (cookie, Redirect::to(next)).into_response()
 }
 
-async fn show_machine(Extension(it): Extension<Viewer>, Path(id): Path<String>, headers: HeaderMap) -> Response {
+async fn show_machine(it: Visit, Path(id): Path<String>) -> Response {
+    // A tile's link has only the start of an id.
+    let id = it.view().machine(&id).filter(|_| id.len() >= tiles::SHORT_ID).map(|node| node.id.clone()).unwrap_or(id);
     // A page that is already open keeps the log that it has.
-    let log = if headers.contains_key(header::IF_NONE_MATCH) {
+    let log = if it.is_open {
         Ok(ActionOutcome::default())
     } else {
         let silent = || Failure::new(Exit::TimedOut, "No server has sent it in time. Open this page again.");
-        timeout(LOG_WITHIN, it.actions.ask(Action::ReadLog(id.clone()))).await.unwrap_or_else(|_| Err(silent()))
+        timeout(LOG_WITHIN, it.viewer.actions.ask(Action::ReadLog(id.clone()))).await.unwrap_or_else(|_| Err(silent()))
     };
     let view = it.view();
     match view.nodes.get(&id) {
         Some(node) => machine::page(&view, node, &log).into_response(),
         None => {
-            let gone = html! { p { "There is no such machine, or it was removed. " a href="/" { "All machines" } } };
+            let gone = html! {
+                section #machine data-live { p { "There is no such machine, or it was removed. " a href="/" { "All machines" } } }
+                div #decisions data-live {}
+            };
             (StatusCode::NOT_FOUND, page("Machine", &view, &gone)).into_response()
         }
     }
 }
 
-async fn picture(Extension(it): Extension<Viewer>, Query(asked): Query<time::TimelineQuery>) -> Response {
+async fn picture(it: Visit, Query(asked): Query<time::TimelineQuery>) -> Response {
     let headers = [
         (header::CONTENT_TYPE, HeaderValue::from_static("image/svg+xml")),
         (header::CONTENT_DISPOSITION, HeaderValue::from_static("attachment; filename=\"muster-time.svg\"")),
@@ -213,118 +234,15 @@ async fn picture(Extension(it): Extension<Viewer>, Query(asked): Query<time::Tim
     (headers, time::picture(&it.view(), &asked).into_string()).into_response()
 }
 
-/// A form of one machine.
-#[derive(Deserialize)]
-struct ActionForm {
-    operation: String,
-    node: String,
-    #[serde(default)]
-    reason: String,
-}
-
-async fn perform(Extension(it): Extension<Viewer>, Form(pressed): Form<ActionForm>) -> Response {
-    let ActionForm { operation, node, reason } = pressed;
-    let action = match operation.parse() {
-        Ok(operation) => {
-            Action::Decide(operation, NodeRequest { request_id: request_id(), node, reason, force: false })
-        }
-        Err(_) if operation == "revoke" => Action::Revoke(node),
-        Err(_) => return (StatusCode::BAD_REQUEST, "no such action\n").into_response(),
-    };
-    answer(&it, it.actions.ask(action).await)
-}
-
-async fn approve_all(Extension(it): Extension<Viewer>, RawForm(form): RawForm) -> Response {
-    let Some(approvals) = approve::parse(&form) else {
-        return (StatusCode::BAD_REQUEST, "this is no form of these pages\n").into_response();
-    };
-    let done = match approvals.iter().find(|request| request.pool.is_empty()) {
-        Some(_) => Err(not_chosen("pool")),
-        None => it.actions.ask(Action::Approve(approvals)).await,
-    };
-    answer(&it, done)
-}
-
-/// The failure for a field in which nothing was chosen. There is no default.
-fn not_chosen(field: &str) -> Failure {
-    Failure::new(Exit::Invalid, format!("No {field} was chosen. Go back and choose one."))
-}
-
-/// The form that asks for a token or a join line.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct AccessForm {
-    /// As `CLUSTER/POOL`.
-    pool: String,
-    uses: u32,
-    cluster: String,
-    role: String,
-    node: String,
-}
-
-async fn make_token(Extension(it): Extension<Viewer>, Form(wanted): Form<AccessForm>) -> Response {
-    let Some((cluster, pool)) = wanted.pool.split_once('/') else { return answer(&it, Err(not_chosen("pool"))) };
-    let (cluster, pool) = (cluster.to_owned(), pool.to_owned());
-    let request = CreateTokenRequest {
-        cluster,
-        pool,
-        uses: wanted.uses,
-        ttl_seconds: TOKEN_TTL,
-        ..CreateTokenRequest::default()
-    };
-    answer(&it, it.actions.ask(Action::MakeToken(request)).await)
-}
-
-async fn make_join_line(Extension(it): Extension<Viewer>, Form(wanted): Form<AccessForm>) -> Response {
-    let AccessForm { cluster, role, node: node_name, .. } = wanted;
-    if cluster.is_empty() {
-        return answer(&it, Err(not_chosen("cluster")));
-    }
-    let request = CreateJoinCommandRequest {
-        request_id: request_id(),
-        cluster,
-        role,
-        node_name,
-        ..CreateJoinCommandRequest::default()
-    };
-    answer(&it, it.actions.ask(Action::MakeJoinLine(request)).await)
-}
-
-/// Shows the result of an action on its own page. So it is shown once, and a secret appears on no
-/// other page.
-fn answer(it: &Viewer, done: Result<ActionOutcome, Failure>) -> Response {
-    let title = ActionOutcome::title(&done);
-    let (status, ActionOutcome { words, refused, secret }, next) = match done {
-        Ok(done) if done.refused.is_empty() => (StatusCode::OK, done, None),
-        Ok(done) => (StatusCode::CONFLICT, done, None),
-        Err(Failure { message, next, exit, .. }) => {
-            // An operator who signed in by a link has no contexts to choose from.
-            let next = next.filter(|_| it.operator.is_none() || exit != Exit::NotAllowed);
-            (StatusCode::CONFLICT, ActionOutcome { refused: vec![message], ..ActionOutcome::default() }, next)
-        }
-    };
-    let content = html! {
-        h1 { (title) }
-        @for sentence in &words { p { (plain(sentence)) } }
-        @for sentence in &refused { p.bad { (plain(sentence)) } }
-        @if let Some(next) = &next { p { (plain(next)) } }
-        @if let Some(secret) = &secret {
-            pre.secret { code { (secret) } }
-            p.note { "It is shown here once, and on no other page." }
-        }
-        p { a href="/" { "Back to the fleet" } }
-    };
-    (status, page(title, &it.view(), &content)).into_response()
-}
-
-/// A server-sent event for each change, at most two per second, until the viewer is signed out.
+/// A server-sent event for each change, at most two per second and at least one in two seconds,
+/// until the viewer is signed out.
 async fn changes(Extension(it): Extension<Viewer>) -> Sse<impl Stream<Item = Result<Event, Infallible>>> {
     let events = stream::unfold(it.board.watch(), async |mut changed| {
         tokio::time::sleep(PACE).await;
-        changed.changed().await.ok()?;
+        timeout(BEAT, changed.changed()).await.unwrap_or(Ok(())).ok()?;
         let version = *changed.borrow_and_update();
         Some((Ok(Event::default().data(version.to_string())), changed))
     });
     let events = events.take_until(it.over.cancelled_owned());
-    Sse::new(events).keep_alive(KeepAlive::default())
+    Sse::new(events)
 }

@@ -2,8 +2,8 @@
 //! the pages.
 //!
 //! Reading order: `screen` is what is shown and what keys do; `fleet` and `list`, `machine`,
-//! `time`, `access` and `known` are its parts; `form` asks before an action. All of them are tested
-//! without a terminal. This file handles the terminal itself.
+//! `tiles`, `time`, `access`, `known` and `strangers` are its parts; `form` asks before an action.
+//! All of them are tested without a terminal. This file handles the terminal itself.
 
 mod access;
 mod fleet;
@@ -14,7 +14,9 @@ mod list;
 mod machine;
 mod needs;
 mod screen;
+mod strangers;
 mod text;
+mod tiles;
 mod time;
 
 use std::io::{self, IsTerminal as _, stdin, stdout};

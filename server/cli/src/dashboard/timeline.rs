@@ -86,6 +86,20 @@ impl Picture {
         time.saturating_sub(origin.unwrap_or(time))
     }
 
+    /// At most `most` round times on the axis, from 0 on: milliseconds and label.
+    pub(super) fn ticks(&self, most: u64) -> Vec<(u64, String)> {
+        const UNITS: [(u64, &str); 5] = [(1, "ms"), (1000, "s"), (60_000, "m"), (3_600_000, "h"), (86_400_000, "d")];
+        // Steps of 1, 2, 5, 10, 20, 50 and so on, up to half of the next unit.
+        let steps = UNITS.into_iter().enumerate().flat_map(|(at, (unit, name))| {
+            let limit = UNITS.get(at + 1).map_or(u64::MAX, |(next, _)| next / unit / 2);
+            let counts = (0..7).flat_map(|power| [1, 2, 5].map(|count| count * 10_u64.pow(power)));
+            counts.take_while(move |count| *count <= limit).map(move |count| (count, unit, name))
+        });
+        let mut steps = steps.filter(|(count, unit, _)| self.span / (count * unit) < most);
+        let Some((count, unit, name)) = steps.next() else { return Vec::new() };
+        (0..=self.span / (count * unit)).map(|at| (at * count * unit, format!("{}{name}", at * count))).collect()
+    }
+
     /// Says which machines are shown, if only a sample is.
     pub(super) fn caption(&self) -> String {
         match self.rows.len() {

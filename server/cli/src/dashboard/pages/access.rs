@@ -1,7 +1,7 @@
 //! The access page: permits, tokens, certificates, and forms to add another machine.
 
 use maud::{Markup, html};
-use muster_proto::admin::v1::token::State as TokenState;
+use muster_proto::admin::v1::{Token, token::State as TokenState};
 
 use super::{View, parts};
 use crate::console::{plain, stamp};
@@ -10,6 +10,9 @@ use crate::dashboard::choices::{clusters, pools};
 use crate::dashboard::gate::Role;
 use crate::dashboard::machines;
 use crate::show;
+
+/// How many tokens are listed. There is one for each machine that is joining.
+const TOKENS_MAX: usize = 100;
 
 pub(super) fn page(view: &View<'_>) -> Markup {
     let content = html! {
@@ -29,7 +32,7 @@ pub(super) fn page(view: &View<'_>) -> Markup {
 fn permits(records: &Records) -> Markup {
     html! {
         @if records.permits.is_empty() { p.quiet { "Nobody holds a permit or waits for one." } }
-        ul { @for permit in records.permits.values() { li { (machines::permit(permit)) } } }
+        ul { @for permit in records.permits.values() { li { (machines::permit(records, permit)) } } }
     }
 }
 
@@ -53,25 +56,28 @@ fn forms(records: &Records) -> Markup {
 
 fn tokens(view: &View<'_>) -> Markup {
     let live = view.live_tokens();
+    let may_revoke =
+        |token: &Token| token.kind == "enrolment" && token.state() == TokenState::Live && view.may(Role::Administer);
+    let has_buttons = live.iter().any(|token| may_revoke(token));
     html! {
         p.quiet { (live.len()) " can be used, " (view.tokens.len() - live.len()) " are used up, ended or taken back" }
         @if !live.is_empty() {
             div.scroll tabindex="0" role="region" aria-label="Tokens" { table {
-                thead { tr { th scope="col" { "Id" } th scope="col" { "For" } th scope="col" { "State" } th scope="col" { "Uses" } th scope="col" { "Until" } th scope="col" { "Take back" } } }
-                tbody { @for token in live { tr #{ "t-" (token.id) } {
+                thead { tr { th scope="col" { "Id" } th scope="col" { "For" } th.wide scope="col" { "State" } th.wide scope="col" { "Uses" } th.wide scope="col" { "Until" } @if has_buttons { th scope="col" { "Revoke" } } } }
+                tbody { @for token in live.iter().take(TOKENS_MAX) { tr #{ "t-" (token.id) } {
                     th scope="row" { code { (plain(&token.id)) } }
-                    td { (machines::token_place(token)) }
-                    td { (plain(&token.kind)) ", " (token.state().as_str_name()) }
-                    td { (show::uses(token)) }
-                    td.tight { (stamp(token.expires.as_ref())) }
-                    td { @if token.kind == "enrolment" && token.state() == TokenState::Live && view.may(Role::Administer) {
-                        form method="post" action="/action" {
-                            input type="hidden" name="node" value=(token.id);
-                            button name="operation" value="revoke" aria-label={ "Revoke " (token.id) } { "Revoke" }
-                        }
-                    } }
+                    td { (machines::token_place(token)) span.narrow.quiet { (plain(&token.kind)) ", used " (show::uses(token)) } }
+                    td.wide { (plain(&token.kind)) ", " (token.state().as_str_name()) }
+                    td.wide { (show::uses(token)) }
+                    td.wide { (stamp(token.expires.as_ref())) }
+                    @if has_buttons { td { @if may_revoke(token) {
+                        (parts::question("Revoke …", "No more machines get in by it. That can't be taken back.", &parts::action(
+                            "/access", "revoke", &token.id, &html! { button { "Revoke " (plain(&token.id)) } },
+                        )))
+                    } } }
                 } } }
             } }
+            @if live.len() > TOKENS_MAX { p.quiet { "These are the first " (TOKENS_MAX) ". " code { "muster token list" } " shows all." } }
         }
     }
 }
@@ -80,8 +86,8 @@ fn certificates(records: &Records) -> Markup {
     html! {
         div.scroll tabindex="0" role="region" aria-label="Certificates" { table {
             thead { tr { th scope="col" { "Name" } th scope="col" { "Ends" } } }
-            tbody { @for certificate in &records.status.certificates { tr {
-                th scope="row" { (plain(&certificate.name)) } td.tight { (stamp(certificate.not_after.as_ref())) }
+            tbody { @for (name, ends, is_soon) in machines::certificates(records) { tr {
+                th scope="row" { (name) } td.tight.ask[is_soon] { (ends) }
             } } }
         } }
     }
@@ -90,13 +96,13 @@ fn certificates(records: &Records) -> Markup {
 fn servers(records: &Records) -> Markup {
     html! {
         div.scroll tabindex="0" role="region" aria-label="Servers" { table {
-            thead { tr { th scope="col" { "Server" } th scope="col" { "State" } th scope="col" { "Behind" } th scope="col" { "Version" } th scope="col" { "What it waits for" } } }
+            thead { tr { th scope="col" { "Server" } th scope="col" { "State" } th.wide scope="col" { "Behind" } th.wide scope="col" { "Version" } th.wide scope="col" { "What it waits for" } } }
             tbody { @for server in &records.status.servers { tr {
                 th scope="row" { (server.id) " " span.quiet { (plain(&server.address)) } }
-                td { (server.state().as_str_name()) }
-                td { (server.lag_entries.unwrap_or_default()) }
-                td { (plain(&server.version)) }
-                td { (plain(&server.message)) }
+                td { (server.state().as_str_name()) span.narrow.quiet { (parts::prose(&server.message)) } }
+                td.wide { (server.lag_entries.unwrap_or_default()) }
+                td.wide { (plain(&server.version)) }
+                td.wide.text { (parts::prose(&server.message)) }
             } } }
         } }
     }

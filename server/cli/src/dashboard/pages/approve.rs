@@ -1,5 +1,7 @@
-//! Approving machines: one after comparing its key, or all that the fleet knows. The request
+//! Approving machines: one or many after comparing keys, or all that the fleet knows. The request
 //! carries what the screen showed.
+
+use std::collections::BTreeSet;
 
 use maud::{Markup, html};
 use muster_proto::admin::v1::{ApproveNodeRequest, Node};
@@ -9,7 +11,7 @@ use crate::client::request_id;
 use crate::command::Known;
 use crate::console::plain;
 use crate::dashboard::actions::approval;
-use crate::dashboard::choices::{known, places, twins};
+use crate::dashboard::choices::{known, offered_name, places, strangers, twins, worker_pools};
 use crate::dashboard::machines::called;
 
 /// Separates the form values of one machine. No name, id or fingerprint contains it.
@@ -38,13 +40,27 @@ fn unpacked(text: &str) -> Option<ApproveNodeRequest> {
     })
 }
 
-/// The approvals that a form asks for. For a single machine, the form's fields say where it goes.
-pub(super) fn parse(form: &[u8]) -> Option<Vec<ApproveNodeRequest>> {
+/// The approvals that a form asks for, and the page to go back to. The fields after `machine` are
+/// about that machine. One that came as `stranger` counts only if it is ticked, or if the operator
+/// has said that no keys were compared.
+pub(super) fn parse(form: &[u8]) -> Option<(Vec<ApproveNodeRequest>, String)> {
     let fields: Vec<(String, String)> = serde_urlencoded::from_bytes(form).ok()?;
-    let mut all = Vec::new();
-    for (name, value) in fields {
+    let field = |wanted: &str| fields.iter().find(|(name, _)| name == wanted).map(|(_, value)| value.as_str());
+    let (mut all, mut unticked) = (Vec::new(), BTreeSet::new());
+    for (name, value) in &fields {
         match name.as_str() {
-            "machine" => all.push(unpacked(&value)?),
+            "machine" => all.push(unpacked(value)?),
+            "stranger" => {
+                let mut request = unpacked(value)?;
+                if let Some((cluster, pool)) =
+                    field("into").and_then(|into| into.split_once('/')).filter(|_| request.pool.is_empty())
+                {
+                    (request.cluster, request.pool) = (cluster.into(), pool.into());
+                }
+                unticked.insert(request.node.clone());
+                all.push(request);
+            }
+            "compared" => drop(unticked.remove(value)),
             "place" => {
                 let (cluster, pool) = value.split_once('/').unwrap_or_default();
                 let last: &mut ApproveNodeRequest = all.last_mut()?;
@@ -58,7 +74,8 @@ pub(super) fn parse(form: &[u8]) -> Option<Vec<ApproveNodeRequest>> {
             _ => {}
         }
     }
-    Some(all)
+    all.retain(|request| field("uncompared").is_some() || !unticked.contains(&request.node));
+    Some((all, field("back").unwrap_or_default().to_owned()))
 }
 
 /// The approval form for a waiting machine.
@@ -66,28 +83,65 @@ pub(super) fn form(view: &View<'_>, node: &Node) -> Markup {
     html! {
         section.card {
             h2 { "Let it in" }
-            p { "Its key is " code { (plain(&node.key_fingerprint)) } ". Compare it with the one on the machine's own screen." }
+            p { "Compare its key with the one on the machine's own screen:" code.key { (plain(&node.key_fingerprint)) } }
             form.row method="post" action="/approve" {
+                input type="hidden" name="back" value=(view.visit.here);
                 input type="hidden" name="machine" value=(packed(&approval(node)));
                 label { "Where to" (parts::select("place", &places(view, node, view.role()))) }
                 label { "Name" input name="name" value=(node.returns_as) placeholder=(if node.suggested_name.is_empty() { "made from pool and id" } else { &node.suggested_name }); }
                 @if node.has_twin || !node.undo_as.is_empty() { label { "The node of the same hardware" (parts::select("twin", &twins(node))) } }
+                label.tick { input type="checkbox" required; "Its screen shows this key" }
                 button.main { "Let it in" }
             }
         }
     }
 }
 
-/// All waiting machines that the fleet knows, and how each differs from what is known.
+/// All waiting machines: those that the fleet knows, with how each differs from what is known, and
+/// the others.
 pub(super) fn page(view: &View<'_>) -> Markup {
     let (back, listed): (Vec<_>, Vec<_>) = known(view, view.role()).into_iter().partition(|known| known.replaces);
+    let strangers = strangers(view, view.role());
     let content = html! {
-        h1 { "Machines that the fleet knows" }
-        (list("Named by a cluster file", &listed))
+        h1 { "Let machines in" }
+        (list("Machines that a cluster file names", &listed))
         (list("Workers that have lost their keys", &back))
-        @if listed.is_empty() && back.is_empty() { p { "None waits. " a href="/" { "All machines" } } }
+        @if !strangers.is_empty() { (ticks(view, &strangers)) }
+        @if listed.is_empty() && back.is_empty() && strangers.is_empty() { p { "None waits that can be let in together with others. " a href="/" { "All machines" } } }
     };
     parts::page("Let in", view, &content)
+}
+
+/// Machines that the fleet does not know. Nothing is ticked for the operator.
+fn ticks(view: &View<'_>, all: &[&Node]) -> Markup {
+    html! {
+        h2 { "New workers" }
+        p { "Compare each key with the one on the machine's own screen, and tick it. A control plane is let in on its own page." }
+        form #strangers method="post" action="/approve" {
+            input type="hidden" name="back" value="/approve";
+            div.cards.strangers { @for node in all {
+                @let request = ApproveNodeRequest { cluster: node.cluster.clone(), pool: node.pool.clone(), ..approval(node) };
+                div.card {
+                    input type="hidden" name="stranger" value=(packed(&request));
+                    div.row {
+                        label.tick { input type="checkbox" name="compared" value=(node.id); strong { (called(node)) } }
+                        input name="name" size="16" value=(offered_name(node)) aria-label={ "Name for " (called(node)) } placeholder="name: pool and id";
+                    }
+                    code.key { (plain(&node.key_fingerprint)) }
+                    @if !node.pool.is_empty() { p.note { "Into " (plain(&node.cluster)) "/" (plain(&node.pool)) ", as suggested" } }
+                }
+            } }
+            div.row {
+                @if all.iter().any(|node| node.pool.is_empty()) { label { "Where to" (parts::select("into", &worker_pools(view))) } }
+                button.main { "Let the ticked ones in" }
+            }
+            (parts::question(
+                "Without comparing …",
+                "Any machine that reaches the servers can stand in this list, under any name. Whoever is let in joins the cluster.",
+                &html! { button name="uncompared" value="yes" { "Let all " (all.len()) " in without comparing keys" } },
+            ))
+        }
+    }
 }
 
 fn list(title: &str, all: &[Known<'_>]) -> Markup {
@@ -96,17 +150,21 @@ fn list(title: &str, all: &[Known<'_>]) -> Markup {
         @if !all.is_empty() {
             h2 { (title) }
             form method="post" action="/approve" {
+                input type="hidden" name="back" value="/approve";
                 div.scroll tabindex="0" role="region" aria-label=(title) { table {
                     thead { tr { th scope="col" { "Name" } th scope="col" { "Machine" } th scope="col" { "Key" } th scope="col" { "Known by" } th scope="col" { "Differs" } } }
                     tbody { @for known in all { tr {
                         th scope="row" { (plain(known.name)) @if known.left_out.is_none() { input type="hidden" name="machine" value=(packed(&known.approval())); } }
                         td { a href={ "/machine/" (known.machine.id) } { (called(known.machine)) } }
-                        td { code { (plain(&known.machine.key_fingerprint)) } }
+                        td { code.key { (plain(&known.machine.key_fingerprint)) } }
                         td { (known.proof.unwrap_or("claims only")) }
                         td.ask { (plain(&known.remarks())) }
                     } } }
                 } }
-                @if offered > 0 { p { button.main { "Let these " (offered) " in" } } }
+                @if offered > 0 { div.row {
+                    label.tick { input type="checkbox" required; "These are the machines that I expect" }
+                    button.main { "Let these " (offered) " in" }
+                } }
             }
         }
     }

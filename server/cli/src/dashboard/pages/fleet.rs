@@ -1,18 +1,17 @@
 //! The first page: how far each cluster is, who waits for a person, and all machines.
 
 use maud::{Markup, html};
-use muster_proto::enrolment::v1::Phase;
 use serde::{Deserialize, Serialize};
 
-use super::{View, parts};
+use super::{View, parts, tiles};
 use crate::console::plain;
 use crate::dashboard::board::Records;
-use crate::dashboard::gate::Role;
+use crate::dashboard::choices::may_approve;
 use crate::dashboard::machines::{self, Kind, Row, Search, age, called, outlook, since, waits_for};
 use crate::show;
 use crate::verdict::Problem;
 
-/// How many rows the table shows at first. A rack fits on a screen, ten thousand machines don't.
+/// How many rows the table shows at a time. A rack fits on a screen, ten thousand machines don't.
 const ROWS: usize = 100;
 /// At most this many problems are shown.
 const NAMED: usize = 9;
@@ -23,8 +22,8 @@ const NAMED: usize = 9;
 pub(super) struct TableQuery {
     #[serde(flatten)]
     search: Search,
-    /// Rows to show; more than [`ROWS`] also shows equal machines one by one.
-    rows: usize,
+    /// The first row to show.
+    from: usize,
 }
 
 impl TableQuery {
@@ -36,17 +35,24 @@ impl TableQuery {
 
 pub(super) fn page(view: &View<'_>, asked: &TableQuery) -> Markup {
     let content = html! {
-        h1 { "Fleet" }
-        div #needs data-live { (needs(view)) }
+        h1.unseen { "Fleet" }
+        (tiles::picture(view, &asked.search))
+        div #needs data-live { (needs(view)) (together(view)) }
         div #clusters data-live { (clusters(view)) }
-        h2 { "Machines" }
+        h2 #table { "Machines" }
         (search(view, &asked.search))
         div #machines data-live { (table(view, asked)) }
     };
     parts::page("Fleet", view, &content)
 }
 
-fn clusters(records: &Records) -> Markup {
+/// The way to let several machines in.
+fn together(view: &View<'_>) -> Markup {
+    let waiting = view.nodes.values().filter(|node| may_approve(node, view.role())).count();
+    html! { @if waiting > 1 { p { a #together href="/approve" { "Look at the " (waiting) " machines that wait, and let them in together" } } } }
+}
+
+fn clusters(records: &View<'_>) -> Markup {
     html! {
         @if records.clusters.is_empty() {
             p { "There is no cluster yet. " code { "muster cluster create NAME --endpoint HOST:6443 --kubernetes v1.36.2" } " makes one." }
@@ -59,8 +65,8 @@ fn clusters(records: &Records) -> Markup {
                     @let all = |role, wanted| machines::all_of(records, cluster, role, wanted);
                     (bar("Control planes", cluster.control_planes_ready, all(muster_cluster::Role::ControlPlane, cluster.control_planes_wanted)))
                     (bar("Workers", cluster.workers_ready, all(muster_cluster::Role::Worker, cluster.workers_wanted)))
-                    p.quiet { (outlook(records, cluster)) }
-                    @for warning in &cluster.warnings { p.ask { (plain(warning)) } }
+                    p.quiet { (outlook(records, &records.verdict, cluster)) }
+                    @for warning in &cluster.warnings { p.ask { (parts::prose(warning)) } }
                 }
             }
         }
@@ -77,30 +83,36 @@ fn bar(name: &str, ready: u32, wanted: u32) -> Markup {
 /// What is wrong, the worst first, each with its reason and what to do.
 fn needs(view: &View<'_>) -> Markup {
     let all = &view.verdict.problems;
-    let waiting = view.nodes.values().filter(|node| node.phase() == Phase::PendingApproval);
-    let known = waiting.filter(|node| !node.suggested_name.is_empty() || !node.returns_as.is_empty()).count();
     html! {
         @if !all.is_empty() {
             h2 { @if view.verdict.needs().next().is_some() { "Needs you" } @else { "Needs nobody yet" } }
-            @if known > 1 && view.may(Role::Approve) {
-                p { (known) " of the machines that wait are known to the fleet. " a href="/approve" { "Look at them and let them in together" } }
-            }
-            div.cards { @for problem in all.iter().take(NAMED) { (card(problem)) } }
+            div.cards { @for problem in all.iter().take(NAMED) { (card(view, problem)) } }
             @if all.len() > NAMED { p { "And " (all.len() - NAMED) " more: " code { "muster doctor" } " names all." } }
         }
     }
 }
 
 /// A problem. It leads to the first of its machines.
-fn card(problem: &Problem) -> Markup {
+fn card(view: &View<'_>, problem: &Problem) -> Markup {
     let node = problem.nodes.first();
+    let waiting = node.and_then(|id| view.nodes.get(id)).filter(|node| may_approve(node, view.role()));
     html! {
         section.card id=[node.map(|id| format!("need-{id}"))] {
             h3 class=(parts::class(Kind::of_severity(Some(problem.severity)))) {
                 @if let Some(id) = node { a href={ "/machine/" (id) } { (problem.what) } } @else { (problem.what) }
             }
-            p { (problem.reason) }
-            p { span.quiet { "Fix: " } code { (problem.next) } }
+            @match waiting {
+                // A page does what the command would do.
+                Some(node) if problem.nodes.len() == 1 => {
+                    p { (parts::prose(&waits_for(node))) }
+                    p { a href={ "/machine/" (node.id) } { "See its key, and let it in or deny it" } }
+                },
+                Some(_) => p { a href="/approve" { "See their keys, and let them in" } },
+                None => {
+                    p { (problem.reason) }
+                    p.fix { span.quiet { "Fix: " } code { (problem.next) } }
+                },
+            }
         }
     }
 }
@@ -123,28 +135,34 @@ fn search(records: &Records, asked: &Search) -> Markup {
                     option value=(name) selected[name == asked.cluster] { (plain(&name)) }
                 }
             } }
-            @for (name, value) in [("pool", &asked.pool), ("waits_for", &asked.waits_for)] {
+            @for (name, value) in [("rack", &asked.rack), ("pool", &asked.pool), ("waits_for", &asked.waits_for)] {
                 @if let Some(value) = value { input type="hidden" name=(name) value=(value); }
             }
             button { "Search" }
+            @if let Some(rack) = &asked.rack { span { "in rack " (plain(rack)) ". " a href="/" { "All machines" } } }
             @if let Some(pool) = &asked.pool { span { "in pool " (plain(pool)) ". " a href="/" { "All machines" } } }
         }
     }
 }
 
-fn table(records: &Records, asked: &TableQuery) -> Markup {
-    let (rows, limit) = (machines::table(records, &asked.search, asked.rows > ROWS), asked.rows.max(ROWS));
+fn table(records: &View<'_>, asked: &TableQuery) -> Markup {
+    let rows = machines::table(records, &records.verdict, &asked.search);
+    let from = asked.from.min(rows.len().saturating_sub(1) / ROWS * ROWS);
     let count: usize = rows.iter().map(|(_, row)| row.len()).sum();
-    let more = TableQuery { rows: limit * 5, ..asked.clone() }.link();
+    let link = |from| TableQuery { from, ..asked.clone() }.link() + "#table";
     html! {
         p.quiet { (count) " of " (records.nodes.len()) " machines" }
         div.scroll tabindex="0" role="region" aria-label="Machines" {
             table {
                 thead { tr { th scope="col" { "Name" } th scope="col" { "Phase" } th scope="col" { "For" } th.wide scope="col" { "Pool" } th.wide scope="col" { "Address" } th.wide scope="col" { "What it waits for" } } }
-                tbody { @for (_, row) in rows.iter().take(limit) { (line(row)) } }
+                tbody { @for (_, row) in rows.iter().skip(from).take(ROWS) { (line(row)) } }
             }
         }
-        @if rows.len() > limit { p { a #more href=(more) { "More rows" } " (" (rows.len() - limit) " are not shown)" } }
+        @if rows.len() > ROWS { p.row {
+            span { "Rows " (from + 1) " to " (rows.len().min(from + ROWS)) " of " (rows.len()) }
+            @if from > 0 { a #earlier href=(link(from.saturating_sub(ROWS))) { "Rows before" } }
+            @if from + ROWS < rows.len() { a #more href=(link(from + ROWS)) { "More rows" } }
+        } }
     }
 }
 
@@ -152,7 +170,7 @@ fn line(row: &Row<'_>) -> Markup {
     let Some(node) = row.first() else { return html! {} };
     let address = node.facts.as_ref().and_then(|facts| facts.addresses.first()).filter(|_| row.len() == 1);
     let longest = row.iter().map(|node| since(node)).min().unwrap_or_default();
-    let equal = TableQuery { search: Search::equal_to(node), rows: 0 }.link();
+    let equal = TableQuery { search: Search::equal_to(node), from: 0 }.link();
     html! {
         // A group's row keeps its id while machines enter and leave the group.
         tr #{ @if row.len() == 1 { "m-" (node.id) } @else { "g-" (equal) } } {
@@ -167,7 +185,7 @@ fn line(row: &Row<'_>) -> Markup {
             td.tight { (age(longest)) }
             td.wide { (plain(&node.pool)) }
             td.wide { (plain(address.map(String::as_str).unwrap_or_default())) }
-            td.wide.text { (waits_for(node)) }
+            td.wide.text { (parts::prose(&waits_for(node))) }
         }
     }
 }

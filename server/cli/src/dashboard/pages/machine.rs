@@ -2,13 +2,14 @@
 
 use maud::{Markup, html};
 use muster_proto::admin::v1::{Event, Node, event::Type};
+use muster_proto::enrolment::v1::Phase;
 
 use super::{View, approve, parts, time};
 use crate::command::NodeAction;
 use crate::console::plain;
 use crate::dashboard::actions::ActionOutcome;
 use crate::dashboard::board::Records;
-use crate::dashboard::choices::{may_approve, operations, role_to_admit};
+use crate::dashboard::choices::{consequence, may_approve, operations, role_to_admit};
 use crate::dashboard::gate::Role;
 use crate::dashboard::machines::{self, age, called, for_ms, now_ms, since};
 use crate::exit::Failure;
@@ -22,8 +23,8 @@ pub(super) fn page(view: &View<'_>, node: &Node, log: &Result<ActionOutcome, Fai
         p { a href="/" { "All machines" } }
         h1 { (name) }
         section #machine data-live {
-            p { (parts::phase(node)) " for " (age(since(node))) ": " (machines::waits_for(node)) }
-            @if !node.next.is_empty() && view.may(role_to_admit(&node.role)) { p { "On a command line: " code { (plain(&node.next)) } } }
+            p { (parts::phase(node)) " for " (age(since(node))) ": " (parts::prose(&machines::waits_for(node))) }
+            @if !node.next.is_empty() && !may_approve(node, view.role()) && view.may(role_to_admit(&node.role)) { p { "On a command line: " code { (plain(&node.next)) } } }
         }
         (actions(view, node))
         div.cards.halves {
@@ -40,41 +41,38 @@ pub(super) fn page(view: &View<'_>, node: &Node, log: &Result<ActionOutcome, Fai
 
 /// What this operator can do with it.
 fn actions(view: &View<'_>, node: &Node) -> Markup {
-    let form = |operation: NodeAction, content: &Markup| {
-        html! {
-            form method="post" action="/action" {
-                input type="hidden" name="node" value=(node.id);
-                input type="hidden" name="operation" value=(<&str>::from(operation));
-                (content)
-            }
-        }
-    };
-    let button = |operation: NodeAction| {
-        let words = match operation {
+    let ask = |operation: NodeAction| {
+        let word = match operation {
             NodeAction::Deny => "Deny",
             NodeAction::Retry => "Try again now",
             NodeAction::Lock => "Lock",
             NodeAction::Unlock => "Unlock",
+            NodeAction::Remove if node.phase() == Phase::Denied => "Take back the denial of",
             NodeAction::Remove => "Remove",
         };
-        form(operation, &html! { button { (words) } })
+        let form = |content: Markup| parts::action(&view.visit.here, operation.into(), &node.id, &content);
+        html! {
+            // With an id, a question that is open never turns into another one.
+            div #{ "do-" (<&str>::from(operation)) } {
+                @if operation == NodeAction::Retry {
+                    (form(html! { button { (word) } }))
+                } @else {
+                    (parts::question(&format!("{} …", word.trim_end_matches(" of")), consequence(operation, node), &form(html! {
+                        label { "Why" input name="reason"; }
+                        button { (word) " " (called(node)) }
+                    })))
+                }
+            }
+        }
     };
     if !view.may(Role::Approve) {
         return html! {};
     }
     html! {
         @if may_approve(node, view.role()) { (approve::form(view, node)) }
-        div.actions {
-            @for operation in operations(node, view.role()) { (button(operation)) }
-            @if view.may(Role::Administer) && !node.only_control_plane {
-                details {
-                    summary { "Remove …" }
-                    (form(NodeAction::Remove, &html! {
-                        label { "Why " input name="reason"; }
-                        button { "Remove " (called(node)) " from the fleet" }
-                    }))
-                }
-            }
+        div.actions #decisions data-live {
+            @for operation in operations(node, view.role()) { (ask(operation)) }
+            @if view.may(Role::Administer) && !node.only_control_plane { (ask(NodeAction::Remove)) }
         }
     }
 }
@@ -93,7 +91,7 @@ fn steps(node: &Node) -> Markup {
         ol { @for step in &node.steps {
             li { (plain(&step.id)) ": " (step.state().as_str_name()) " " span.quiet { (plain(&step.phase)) @if step.elapsed_ms > 0 { " " (for_ms(step.elapsed_ms)) } } }
         } }
-        @if let Some(failure) = &node.failure { p.bad { (plain(&failure.cause)) " in " (plain(&failure.step)) ": " (plain(&failure.message)) } }
+        @if let Some(failure) = &node.failure { p.bad { (plain(&failure.cause)) " in " (plain(&failure.step)) ": " (parts::prose(&failure.message)) } }
     }
 }
 
@@ -106,7 +104,7 @@ fn events(records: &Records, node: &Node) -> Markup {
                 @for event in own { tr {
                     td.tight { (age(event.at.as_ref().map_or(now_ms() as i64 / 1000, |at| at.seconds))) }
                     th scope="row" class=(if event.r#type() == Type::Warning { "ask" } else { "" }) { (event.reason().as_str_name()) }
-                    td { (plain(&event.message)) }
+                    td { (parts::prose(&event.message)) }
                 } }
             } } }
         }

@@ -5,8 +5,9 @@ use muster_proto::admin::v1::Node;
 
 use super::View;
 use crate::console::plain;
-use crate::dashboard::choices::Choice;
-use crate::dashboard::machines::Kind;
+use crate::dashboard::choices::{Choice, may_approve};
+use crate::dashboard::machines::{Kind, called};
+use crate::dashboard::notices::Notice;
 use crate::show;
 
 const PLACES: [(&str, &str); 3] = [("Fleet", "/"), ("Time", "/time"), ("Access", "/access")];
@@ -62,19 +63,74 @@ pub(super) fn page(title: &str, view: &View<'_>, content: &Markup) -> Markup {
                         p class={ "verdict " (class(kind)) } { span aria-hidden="true" { (kind.mark()) " " } (verdict.sentence) }
                     }
                     p.lost #connection role="status" hidden {
-                        @if view.operator.is_some() { "This page does not hear from its server any more. What you see is how it was then." }
-                        @else if view.rehearsal.is_some() { "The rehearsal was ended, and its servers are gone. This is how it was last." }
-                        @else { "This page has lost its dashboard: is " code { "muster dashboard" } " still running?" }
+                        @if view.operator.is_some() { "This page does not hear from its server any more. " }
+                        @else if view.rehearsal.is_some() { "The rehearsal was ended, and its servers are gone. " }
+                        @else { "This page has lost its dashboard: the command that served it has ended, or can't be reached. " }
+                        "What you see is from " time {} "."
                     }
                     @let doubt = view.doubt();
                     div #doubt data-live role="status" { @if let Some((words, _)) = &doubt { p.lost { (words) } } }
-                    div #why data-live { @if let Some((_, why)) = doubt.as_ref().filter(|(_, why)| !why.is_empty()) { p.quiet { (plain(why)) } } }
+                    @if let Some(notice) = &view.visit.notice { (result(view, notice)) }
                     (super::rehearsal::sentence(view))
-                    (content)
+                    div #why .unconfirmed[view.is_old()] data-live { @if let Some((_, why)) = doubt.as_ref().filter(|(_, why)| !why.is_empty()) { p.quiet { (plain(why)) } } }
+                    div #content { (content) }
+                    a #chosen hidden {}
                 }
             }
         }
     }
+}
+
+/// What the last action has done, and how to take it back.
+fn result(view: &View<'_>, Notice { title, outcome }: &Notice) -> Markup {
+    let undo = outcome.undo.as_ref().and_then(|undo| Some((undo, undo.by(view.role())?)));
+    let waiting = view.nodes.values().find(|node| {
+        may_approve(node, view.role())
+            && undo.is_some_and(|(undo, _)| undo.done.is_none() && !undo.nodes.contains(&node.id))
+    });
+    html! {
+        section #notice .notice .done[outcome.refused.is_empty()] role="status" {
+            p { strong { (title) "." } @for sentence in &outcome.words { " " (prose(sentence)) } }
+            @for sentence in &outcome.refused { p.bad { (prose(sentence)) } }
+            @match outcome.secret.as_deref() {
+                Some("") => p.note { "The line was shown once, and is not kept." },
+                Some(secret) => {
+                    pre.secret { code { (secret) } }
+                    p.note { "It is shown here once, and on no other page." }
+                },
+                None => {},
+            }
+            @if let Some(node) = waiting { p { "The next that waits: " a href={ "/machine/" (node.id) } { (called(node)) } } }
+            @if let Some((undo, (operation, words))) = undo {
+                (question("Take it back …", words, &action(&view.visit.here, operation.into(), &undo.nodes.join(" "), &html! {
+                    input type="hidden" name="reason" value="taken back by the operator";
+                    button { "Yes, take it back" }
+                })))
+            }
+        }
+    }
+}
+
+/// A button that only opens a question. `answer` is the form that acts.
+pub(super) fn question(button: &str, words: &str, answer: &Markup) -> Markup {
+    html! { details { summary { (button) } p { (prose(words)) } (answer) } }
+}
+
+/// A form that does `operation` with the things of these ids, and then leads to `back`.
+pub(super) fn action(back: &str, operation: &str, ids: &str, content: &Markup) -> Markup {
+    html! {
+        form.row method="post" action="/action" {
+            @for (name, value) in [("node", ids), ("operation", operation), ("back", back)] {
+                input type="hidden" name=(name) value=(value);
+            }
+            (content)
+        }
+    }
+}
+
+/// A text of the servers. What stands between backticks is set as code.
+pub(super) fn prose(text: &str) -> Markup {
+    html! { @for (at, part) in plain(text).split('`').enumerate() { @if at % 2 == 1 { code { (part) } } @else { (part) } } }
 }
 
 pub(super) fn class(kind: Kind) -> &'static str {

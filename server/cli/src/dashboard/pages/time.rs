@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::{View, parts};
 use crate::console::plain;
 use crate::dashboard::board::Records;
-use crate::dashboard::machines::for_ms;
+use crate::dashboard::machines::{for_ms, shortened};
 use crate::dashboard::timeline::{Begin, Picture};
 use crate::show;
 
@@ -17,9 +17,11 @@ const ROWS_MAX: usize = 40;
 /// Sizes in the picture's own units, which are pixels when it is saved.
 const WIDTH: u64 = 1000;
 const LABEL: u64 = 190;
+/// The letters of a name that fit there.
+const LETTERS: usize = 27;
 const ROW: u64 = 20;
 const BAR: u64 = 13;
-const TICKS: u64 = 5;
+const TICKS: u64 = 11;
 /// Legend entries in one line.
 const LEGEND: usize = 5;
 
@@ -58,7 +60,10 @@ pub(super) fn page(view: &View<'_>, asked: &TimelineQuery) -> Markup {
 
 /// On a narrow screen the chart scrolls sideways, so that its text stays readable.
 pub(super) fn frame(picture: &Markup) -> Markup {
-    html! { div.scroll tabindex="0" role="region" aria-label="Picture of time" { (picture) } }
+    html! {
+        p.note.sideways { "The picture goes on to the right: swipe it. →" }
+        div.scroll tabindex="0" role="region" aria-label="Picture of time" { (picture) }
+    }
 }
 
 /// The chart alone, as a self-contained SVG.
@@ -88,14 +93,14 @@ fn draw(picture: Option<&Picture>) -> Markup {
     html! {
         svg xmlns="http://www.w3.org/2000/svg" viewBox={ "0 0 " (WIDTH) " " (height) } width=(WIDTH) height=(height) role="img"
             aria-label="For each machine, how long each phase took" font-family="system-ui, sans-serif" font-size="12" fill="currentColor" {
-            @for tick in 0..=TICKS {
-                @let at = x(span * tick / TICKS);
+            @for (ms, label) in picture.ticks(TICKS) {
+                @let at = x(ms);
                 line x1=(at) x2=(at) y1="18" y2=(bottom) stroke="#888" stroke-opacity="0.35" {}
-                text x=(at) y="12" text-anchor=(if tick == TICKS { "end" } else { "start" }) { (for_ms(span * tick / TICKS)) }
+                text x=(at) y="12" text-anchor=(if at + 20 > WIDTH { "end" } else { "middle" }) { (label) }
             }
             @for (number, row) in rows.iter().enumerate() {
                 @let top = 24 + ROW * number as u64;
-                text x="0" y=(top + 11) { (shortened(&row.name)) }
+                text x="0" y=(top + 11) { (shortened(&row.name, LETTERS)) }
                 @for bar in &row.bars {
                     @let (begin, end) = (x(picture.at(row, bar.from)), x(picture.at(row, bar.to)));
                     rect x=(begin) y=(top) width=((end - begin).max(1)) height=(BAR) fill=(colour(bar.phase)) {
@@ -119,29 +124,25 @@ fn title(text: &str) -> Markup {
     html! { (PreEscaped("<title>")) (plain(text)) (PreEscaped("</title>")) }
 }
 
-fn shortened(name: &str) -> String {
-    const LETTERS: usize = 27;
-    if name.chars().count() <= LETTERS {
-        name.to_owned()
-    } else {
-        name.chars().take(LETTERS - 1).chain(['…']).collect()
-    }
-}
-
 /// Waiting is yellow or grey, work is blue, green or violet, and what went wrong is red. All of
 /// them can be told apart on white and on black.
 fn colour(phase: Phase) -> &'static str {
     match phase {
-        Phase::Discovered | Phase::Approved | Phase::Preflight => "#9aa3ad",
+        Phase::Discovered => "#c9ced4",
+        Phase::Approved => "#9aa3ad",
+        Phase::Preflight => "#66707b",
         Phase::PendingApproval => "#d99a2b",
-        Phase::WaitingForInit | Phase::WaitingForCustodian => "#c8b66a",
+        Phase::WaitingForInit => "#c8b66a",
+        Phase::WaitingForCustodian => "#8f7a35",
         Phase::WaitingForEtcdPermit => "#e3c93f",
         Phase::Initialising => "#7b61c9",
         Phase::Preparing => "#4c8fd9",
         Phase::JoiningEtcd => "#b05fc0",
         Phase::Joining => "#2f6fb5",
         Phase::WaitingForNodeReady => "#35a08c",
-        Phase::Failed | Phase::Denied | Phase::Locked => "#d24a3f",
+        Phase::Failed => "#d24a3f",
+        Phase::Denied => "#8f2d26",
+        Phase::Locked => "#e8908a",
         Phase::Ready | Phase::Unspecified => "#888888",
     }
 }

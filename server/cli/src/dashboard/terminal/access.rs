@@ -5,7 +5,7 @@ use ratatui::text::Line;
 use super::text::{QUIET, STRONG, column, cut, wrap};
 use crate::console::{plain, stamp};
 use crate::dashboard::board::Records;
-use crate::dashboard::machines::{permit, token_place};
+use crate::dashboard::machines::{self, permit, token_place};
 use crate::show;
 
 type Lines = Vec<Line<'static>>;
@@ -36,26 +36,26 @@ fn permits(records: &Records, room: usize) -> Lines {
     if records.permits.is_empty() {
         return vec![Line::styled("Nobody holds a permit or waits for one.", QUIET)];
     }
-    records.permits.values().flat_map(|one| wrap(&permit(one), room)).map(Line::raw).collect()
+    records.permits.values().flat_map(|one| wrap(&permit(records, one), room)).map(Line::raw).collect()
 }
 
 fn servers(records: &Records, room: usize) -> Lines {
-    const WIDTHS: [usize; 6] = [4, 24, 13, 9, 12, 0];
-    let head = row(["Id", "Address", "State", "Behind", "Version", "What it waits for"], WIDTHS);
+    const WIDTHS: [usize; 5] = [4, 24, 13, 9, 0];
+    let head = row(["Id", "Address", "State", "Behind", "Version"], WIDTHS);
     let mut lines = vec![Line::styled(head, QUIET)];
     for server in &records.status.servers {
         let lag = server.lag_entries.map(|lag| lag.to_string()).unwrap_or_default();
         let id = server.id.to_string();
-        let cells =
-            [id.as_str(), &server.address, server.state().as_str_name(), &lag, &server.version, &server.message];
+        let cells = [id.as_str(), &server.address, server.state().as_str_name(), &lag, &server.version];
         lines.push(Line::raw(cut(&row(cells, WIDTHS), room)));
+        let reason = wrap(&server.message, room.saturating_sub(4)).into_iter().filter(|line| !line.is_empty());
+        lines.extend(reason.map(|line| Line::styled(format!("    {line}"), QUIET)));
     }
     lines
 }
 
 fn certificates(records: &Records) -> Lines {
-    let all = records.status.certificates.iter();
-    all.map(|one| Line::raw(row([one.name.as_str(), &stamp(one.not_after.as_ref())], [40, 0]))).collect()
+    machines::certificates(records).iter().map(|(name, ends, _)| Line::raw(row([name, ends], [40, 0]))).collect()
 }
 
 fn tokens(records: &Records) -> Lines {

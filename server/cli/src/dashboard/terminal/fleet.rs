@@ -11,6 +11,7 @@ use crate::console::plain;
 use crate::dashboard::board::Records;
 use crate::dashboard::machines::{Kind, all_of, outlook, waits_for};
 use crate::show;
+use crate::verdict::Verdict;
 
 /// From this width on a cluster is one line.
 const WIDE: usize = 140;
@@ -18,8 +19,8 @@ const WIDE: usize = 140;
 const WORDS: usize = 2;
 
 /// The outlook of each cluster. Computed only at a refresh, because it scans all machines.
-pub(super) fn outlooks(records: &Records) -> Vec<String> {
-    records.clusters.values().map(|cluster| outlook(records, cluster)).collect()
+pub(super) fn outlooks(records: &Records, verdict: &Verdict) -> Vec<String> {
+    records.clusters.values().map(|cluster| outlook(records, verdict, cluster)).collect()
 }
 
 pub(super) fn draw(

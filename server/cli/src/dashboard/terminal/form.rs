@@ -1,6 +1,6 @@
 //! A dialog before an action: its subject as the screen showed it, and fields to fill in.
 
-use muster_proto::admin::v1::{ApproveNodeRequest, Node, NodeRequest};
+use muster_proto::admin::v1::{ApproveNodeRequest, Node};
 use ratatui::Frame;
 use ratatui::crossterm::event::KeyCode;
 use ratatui::layout::Rect;
@@ -8,12 +8,11 @@ use ratatui::text::Line;
 use ratatui::widgets::{Block, Clear};
 
 use super::text::{CHOSEN, Paint, QUIET, STRONG, column, cut, field, wrap};
-use crate::client::request_id;
 use crate::command::NodeAction;
 use crate::console::plain;
-use crate::dashboard::actions::{Action, approval};
+use crate::dashboard::actions::{Action, Undo, approval};
 use crate::dashboard::board::Records;
-use crate::dashboard::choices::{self, places, twins};
+use crate::dashboard::choices::{self, consequence, places, twins, worker_pools};
 use crate::dashboard::machines::{Kind, called, printable};
 
 /// The widest dialog, so that lines stay readable.
@@ -51,7 +50,7 @@ enum FieldValue {
 enum What {
     Approve(ApproveNodeRequest),
     ApproveAll(Vec<ApproveNodeRequest>),
-    Decide(NodeAction, String),
+    Decide(NodeAction, Vec<String>),
 }
 
 /// The result of a key press.
@@ -93,29 +92,45 @@ impl Form {
         Self::new(title, about, Vec::new(), "let them in", What::ApproveAll(all))
     }
 
-    pub(super) fn decide(operation: NodeAction, node: &Node) -> Self {
-        let (title, words, about) = match operation {
-            NodeAction::Deny => {
-                ("Deny", "deny it", "It is not let in. After a mistake, remove it: its machine asks again.")
-            }
-            NodeAction::Retry => ("Try again with", "try again", "Its join goes on now."),
-            NodeAction::Lock => ("Lock", "lock it", "It waits until it is unlocked. What runs on it goes on."),
-            NodeAction::Unlock => ("Unlock", "unlock it", "It goes on from where it was."),
-            NodeAction::Remove if node.only_control_plane => (
-                "Remove",
-                "try it",
-                "It is the only control plane of its cluster, and holds its data: the fleet refuses this.",
-            ),
-            NodeAction::Remove => (
-                "Remove",
-                "remove it",
-                "The fleet forgets it, and its machine asks to be let in again. If it is to leave its cluster, run `kubeadm reset -f` on it, and `kubectl delete node`.",
-            ),
+    /// Approves new workers: those that were ticked, or all without comparing their keys.
+    pub(super) fn approve_strangers(records: &Records, all: Vec<ApproveNodeRequest>, are_compared: bool) -> Self {
+        let mut form = Self::approve_all(all.clone());
+        if !are_compared {
+            form.title += " without comparing keys";
+            let danger = "Any machine that reaches the servers can stand in this list, under any name. Whoever is let in joins the cluster.";
+            form.about = vec![("", danger.to_owned())];
+        }
+        if all.iter().any(|request| request.pool.is_empty()) {
+            form.fields.push(Field { name: "Where to", answer: FieldValue::Chosen(worker_pools(records), 0) });
+        }
+        form
+    }
+
+    /// Takes an action back, if that role can.
+    pub(super) fn undo(records: &Records, undo: &Undo) -> Option<Self> {
+        let (operation, words) = undo.by(records.role())?;
+        let machines = match &undo.nodes[..] {
+            [one] => called(records.nodes.get(one)?),
+            several => format!("{} machines", several.len()),
         };
+        let title = format!("Take back: {machines} {}", undo.done.map_or("let in", NodeAction::done));
+        let what = What::Decide(operation, undo.nodes.clone());
+        Some(Self::new(title, vec![("", words.to_owned())], Vec::new(), "take it back", what))
+    }
+
+    pub(super) fn decide(operation: NodeAction, node: &Node) -> Self {
+        let (title, words) = match operation {
+            NodeAction::Deny => ("Deny", "deny it"),
+            NodeAction::Retry => ("Try again with", "try again"),
+            NodeAction::Lock => ("Lock", "lock it"),
+            NodeAction::Unlock => ("Unlock", "unlock it"),
+            NodeAction::Remove => ("Remove", if node.only_control_plane { "try it" } else { "remove it" }),
+        };
+        let about = consequence(operation, node).replace('`', "");
         let place =
             [node.cluster.as_str(), &node.pool, node.phase().as_str_name()].into_iter().filter(|part| !part.is_empty());
         let place = place.map(plain).collect::<Vec<_>>().join(" / ");
-        let about = vec![("", about.to_owned()), ("Is in", place), ("Id", plain(&node.id))];
+        let about = vec![("", about), ("Is in", place), ("Id", plain(&node.id))];
         let why = Field {
             name: "Why",
             answer: FieldValue::Typed(String::new(), "others read it in the events; may be empty".into()),
@@ -125,7 +140,7 @@ impl Form {
             about,
             vec![why],
             words,
-            What::Decide(operation, node.id.clone()),
+            What::Decide(operation, vec![node.id.clone()]),
         )
     }
 
@@ -200,15 +215,16 @@ impl Form {
                 (request.replace, request.beside, request.undo) = (twin == "replace", twin == "beside", twin == "undo");
                 FormOutcome::Yes(Action::Approve(vec![request]))
             }
-            What::ApproveAll(all) => FormOutcome::Yes(Action::Approve(all.clone())),
-            What::Decide(operation, node) => {
-                let request = NodeRequest {
-                    request_id: request_id(),
-                    node: node.clone(),
-                    reason: self.value("Why"),
-                    force: false,
-                };
-                FormOutcome::Yes(Action::Decide(*operation, request))
+            What::ApproveAll(all) => {
+                let (mut all, place) = (all.clone(), self.value("Where"));
+                let (cluster, pool) = place.split_once('/').unwrap_or_default();
+                for request in all.iter_mut().filter(|request| request.pool.is_empty() && !pool.is_empty()) {
+                    (request.cluster, request.pool) = (cluster.to_owned(), pool.to_owned());
+                }
+                FormOutcome::Yes(Action::Approve(all))
+            }
+            What::Decide(operation, nodes) => {
+                FormOutcome::Yes(Action::decide(*operation, nodes.iter().map(String::as_str), &self.value("Why")))
             }
         }
     }

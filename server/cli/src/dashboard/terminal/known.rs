@@ -30,9 +30,13 @@ impl Known {
         Self { approvals, words, left_out }
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.approvals.is_empty() && self.left_out.is_empty()
+    }
+
     pub(super) fn lines(&self, paint: Paint, room: usize) -> Vec<Line<'static>> {
         let mut lines = vec![Line::styled("Machines that wait and that the fleet knows", STRONG)];
-        if self.approvals.is_empty() && self.left_out.is_empty() {
+        if self.is_empty() {
             lines.push(Line::raw("None."));
         }
         for (request, (claimed, differs)) in self.approvals.iter().zip(&self.words) {

@@ -8,7 +8,7 @@ use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 
-use super::text::{CHOSEN, Paint, QUIET, STRONG, column, cut};
+use super::text::{CHOSEN, Paint, QUIET, STRONG, column, cut, cut_middle};
 use crate::dashboard::board::Records;
 use crate::dashboard::machines::{Kind, Search, age, called, since, table, waits_for};
 use crate::show;
@@ -47,7 +47,7 @@ impl List {
     /// Rebuilds the list and keeps the selected machine selected.
     pub(super) fn refresh(&mut self, records: &Records) {
         let chosen = self.lines.get(self.at).cloned();
-        let table = table(records, &self.search, false);
+        let table = table(records, &records.verdict(), &self.search);
         self.found = table.iter().map(|(_, row)| row.len()).sum();
         self.phases.clear();
         for node in records.nodes.values() {
@@ -198,7 +198,7 @@ impl Columns {
     const AGE: usize = 7;
 
     fn of(width: usize) -> Self {
-        let (name, place, address) = if width < WIDE { (26, 0, 0) } else { (28, 25, 17) };
+        let (name, place, address) = if width < WIDE { (26, 0, 0) } else { (28 + (width - WIDE).min(90) / 2, 25, 17) };
         Self { name, place, address, rest: width.saturating_sub(name + Self::PHASE + Self::AGE + place + address) }
     }
 
@@ -215,7 +215,7 @@ impl Columns {
     }
 
     fn cells(&self, node: &Node, count: usize, since: i64) -> [String; 3] {
-        let name = if count == 1 { called(node) } else { format!("{count} machines") };
+        let name = if count == 1 { cut_middle(&called(node), self.name - 3) } else { format!("{count} machines") };
         let address = node.facts.as_ref().and_then(|facts| facts.addresses.first()).filter(|_| count == 1);
         let place = if node.pool.is_empty() { String::new() } else { format!("{}/{}", node.cluster, node.pool) };
         let cell = |text: &str, width: usize| match width {

@@ -10,10 +10,12 @@ use ratatui::crossterm::event::{Event, KeyCode, KeyEvent, KeyEventKind, KeyModif
 use super::form::{Form, FormOutcome};
 use super::known::Known;
 use super::list::List;
+use super::strangers::Strangers;
 use super::text::{Paint, Scroll};
+use super::tiles::Tiles;
 use super::{fleet, machine};
 use crate::command::NodeAction;
-use crate::dashboard::actions::{Action, ActionOutcome};
+use crate::dashboard::actions::{Action, ActionOutcome, Undo};
 use crate::dashboard::board::Records;
 use crate::dashboard::choices::{may_approve, operations};
 use crate::dashboard::machines::{Search, called};
@@ -30,14 +32,16 @@ enum PageKind {
     Fleet,
     Time,
     Access,
+    Tiles,
     Machine,
     Log,
     Known,
     Needs,
+    Strangers,
 }
 
-const PLACES: [(PageKind, &str); 3] =
-    [(PageKind::Fleet, "Fleet"), (PageKind::Time, "Time"), (PageKind::Access, "Access")];
+const PLACES: [(PageKind, &str); 4] =
+    [(PageKind::Fleet, "Fleet"), (PageKind::Time, "Time"), (PageKind::Access, "Access"), (PageKind::Tiles, "Tiles")];
 
 /// The key for an action, and its label in the last line.
 fn key(operation: NodeAction) -> (&'static str, &'static str) {
@@ -72,6 +76,12 @@ pub(super) struct Screen {
     picture: Option<Picture>,
     begin: Begin,
     known: Option<Known>,
+    strangers: Strangers,
+    tiles: Tiles,
+    /// The page from which the machine was opened.
+    came_from: PageKind,
+    /// The last action, if it can be taken back.
+    undo: Option<Undo>,
     is_typing: bool,
     form: Option<Form>,
     /// What went wrong, below a title; each stays until a key is pressed.
@@ -95,6 +105,10 @@ impl Screen {
             picture: None,
             begin: Begin::AsItShowsMore,
             known: None,
+            strangers: Strangers::default(),
+            tiles: Tiles::default(),
+            came_from: PageKind::Fleet,
+            undo: None,
             is_typing: false,
             form: None,
             faults: VecDeque::new(),
@@ -108,7 +122,8 @@ impl Screen {
     pub(super) fn refresh(&mut self, records: &Records) {
         self.list.refresh(records);
         self.verdict = records.verdict();
-        self.outlooks = fleet::outlooks(records);
+        self.outlooks = fleet::outlooks(records, &self.verdict);
+        self.tiles.refresh(records, &self.verdict);
         if self.place == PageKind::Time {
             self.picture = Picture::of(records, &self.list.search.cluster, self.begin, ROWS_MAX);
         }
@@ -128,6 +143,9 @@ impl Screen {
     /// Shows the result of an action.
     pub(super) fn take(&mut self, done: Result<ActionOutcome, Failure>) {
         let title = ActionOutcome::title(&done);
+        if let Ok(done) = &done {
+            self.undo.clone_from(&done.undo);
+        }
         let words = match done {
             Ok(done) if done.refused.is_empty() => return self.said = done.words.concat(),
             Ok(done) => [done.words, done.refused].concat(),
@@ -175,6 +193,9 @@ impl Screen {
                 self.form = None;
             }
             let FormOutcome::Yes(action) = answered else { return None };
+            if matches!(self.place, PageKind::Known | PageKind::Strangers) {
+                self.go(PageKind::Fleet, records);
+            }
             "Asking the fleet …".clone_into(&mut self.said);
             return Some(Wish::Do(action));
         }
@@ -219,7 +240,7 @@ impl Screen {
             KeyCode::Esc | KeyCode::Backspace => self.back(records),
             KeyCode::Tab => self.turn(1, records),
             KeyCode::BackTab => self.turn(PLACES.len() - 1, records),
-            KeyCode::Char(number @ '1'..='3') => self.go(PLACES[number as usize - '1' as usize].0, records),
+            KeyCode::Char(number @ '1'..='4') => self.go(PLACES[number as usize - '1' as usize].0, records),
             KeyCode::Char('/') => {
                 self.go(PageKind::Fleet, records);
                 self.is_typing = true;
@@ -235,9 +256,15 @@ impl Screen {
             }
             KeyCode::Char('n') => self.go(PageKind::Needs, records),
             KeyCode::Char('A') => {
-                self.known = Some(Known::of(records));
-                self.go(PageKind::Known, records);
+                let known = self.known.insert(Known::of(records));
+                let shows_new = known.is_empty() || self.place == PageKind::Known;
+                self.strangers = Strangers::of(records);
+                self.go(if shows_new { PageKind::Strangers } else { PageKind::Known }, records);
             }
+            KeyCode::Char('!') if self.place == PageKind::Strangers => self.approve_strangers(false, records),
+            KeyCode::Char('u') => self.form = self.undo.as_ref().and_then(|undo| Form::undo(records, undo)),
+            key if self.place == PageKind::Strangers && self.strangers.press(key) => {}
+            key if self.place == PageKind::Tiles && self.tiles.press(key) => {}
             KeyCode::Enter => self.enter(records),
             KeyCode::Char('l') if self.place == PageKind::Machine => {
                 (self.place, self.scroll) = (PageKind::Log, Scroll::END);
@@ -282,18 +309,20 @@ impl Screen {
         match self.place {
             PageKind::Fleet => self.list.search = Search::default(),
             PageKind::Log => return self.go(PageKind::Machine, records),
+            PageKind::Machine => return self.go(self.came_from, records),
             _ => {}
         }
         self.go(PageKind::Fleet, records);
     }
 
     fn enter(&mut self, records: &Records) {
-        match (self.place, self.list.machine(records)) {
-            (PageKind::Fleet, Some(node)) => {
-                (self.machine, self.log) = (node.id.clone(), None);
+        match (self.place, self.chosen(records)) {
+            (PageKind::Fleet | PageKind::Tiles, Some(node)) => {
+                (self.machine, self.log, self.came_from) = (node.id.clone(), None, self.place);
                 self.go(PageKind::Machine, records);
             }
             (PageKind::Fleet, None) => self.list.open_group(records),
+            (PageKind::Strangers, _) => self.approve_strangers(true, records),
             (PageKind::Known, _) => {
                 let all = self.known.as_ref().map(|known| known.approvals.clone()).filter(|all| !all.is_empty());
                 self.form = all.map(Form::approve_all);
@@ -302,10 +331,18 @@ impl Screen {
         }
     }
 
+    fn approve_strangers(&mut self, only_compared: bool, records: &Records) {
+        match self.strangers.approvals(only_compared) {
+            all if all.is_empty() => "No machine is ticked: Space ticks one.".clone_into(&mut self.said),
+            all => self.form = Some(Form::approve_strangers(records, all, only_compared)),
+        }
+    }
+
     /// The machine that keys such as `d` and `x` are about.
     fn chosen<'a>(&self, records: &'a Records) -> Option<&'a Node> {
         match self.place {
             PageKind::Fleet => self.list.machine(records),
+            PageKind::Tiles => records.nodes.get(self.tiles.machine()?),
             PageKind::Machine | PageKind::Log => records.nodes.get(&self.machine),
             _ => None,
         }

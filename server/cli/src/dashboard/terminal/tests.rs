@@ -1,5 +1,7 @@
 //! What is on the screen and what keys do, without a terminal and a fleet behind it.
 
+mod many;
+
 use std::time::Duration;
 
 use muster_cluster::{Pool, Role};
@@ -135,7 +137,7 @@ fn what_machines_and_servers_say_cannot_steer_the_terminal() {
         assert!(text.contains("\\u{1b}") && plain(&text) == text, "{text}");
     };
     check(&mut seat);
-    for keys in ["a", "2", "3", "A"] {
+    for keys in ["a", "2", "3", "4", "A"] {
         seat.keys(keys);
         check(&mut seat);
         seat.press(KeyCode::Esc);
@@ -156,7 +158,7 @@ fn every_page_can_be_drawn_in_a_window_of_any_size() {
     let nodes = || [mk_waiting(1), mk_node(2, "Joining"), Node { has_twin: true, ..mk_waiting(3) }];
     for size in [(1, 1), (3, 2), (20, 5), (40, 12), (80, 24), (160, 50), (400, 3)] {
         let mut seat = mk_seat(nodes(), size);
-        for keys in ["", "2", "3", "A", "1", "?"] {
+        for keys in ["", "2", "3", "4", "jn", "A", " ", "1", "?"] {
             seat.keys(keys);
             seat.text();
         }
@@ -235,9 +237,7 @@ fn a_question_names_the_machine_and_only_what_helps_can_be_asked() {
     seat.press(KeyCode::Esc);
     seat.keys("r");
     assert!(seat.text().contains("Try again with w-000001"), "{}", seat.text());
-    assert!(
-        matches!(seat.does(), Action::Decide(crate::command::NodeAction::Retry, request) if request.node == "000001")
-    );
+    assert!(matches!(seat.does(), Action::Decide(crate::command::NodeAction::Retry, all) if all[0].node == "000001"));
     seat.press(KeyCode::Down);
     seat.keys("r");
     assert!(seat.text().contains("w-000002 is Ready"), "{}", seat.text());
@@ -313,7 +313,7 @@ fn without_colours_each_phase_still_has_a_mark_of_its_own() {
     let mut seat = mk_seat([mk_waiting(1), mk_node(2, "Failed"), mk_node(3, "Ready")], (80, 24));
     seat.screen = Screen::new(false);
     seat.refresh();
-    for keys in ["1", "2", "3"] {
+    for keys in ["1", "2", "3", "4"] {
         seat.keys(keys);
         seat.text();
         let cells = seat.terminal.backend().buffer().content();

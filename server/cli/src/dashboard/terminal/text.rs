@@ -6,7 +6,7 @@ use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::{Line, Span};
 
 use crate::console::plain;
-use crate::dashboard::machines::Kind;
+use crate::dashboard::machines::{Kind, shortened};
 
 /// How things look: in the terminal's own colours, or without any.
 #[derive(Clone, Copy, Debug)]
@@ -48,6 +48,11 @@ pub(super) fn cut(text: &str, room: usize) -> String {
         text.pop();
     }
     if room > 0 { text + "…" } else { text }
+}
+
+/// Like [`cut`], but a name loses its middle.
+pub(super) fn cut_middle(name: &str, room: usize) -> String {
+    cut(&shortened(&plain(name), room), room)
 }
 
 /// Like [`cut`], but padded to `room` columns.

@@ -5,14 +5,16 @@ use muster_proto::enrolment::v1::Phase;
 use ratatui::style::Color;
 use ratatui::text::{Line, Span};
 
-use super::text::{Paint, QUIET, column};
+use super::text::{Paint, QUIET, column, cut_middle};
 use crate::dashboard::machines::for_ms;
 use crate::dashboard::timeline::{Picture, Timeline};
 
+/// The least width of names. A wide window gives them a quarter.
 const NAMES: usize = 22;
 /// Columns for how long a machine took.
 const TOOK: usize = 8;
-const TICKS: usize = 4;
+/// The least columns between two marks of the scale.
+const TICK: usize = 8;
 
 /// The lines above the rows: legend, caption and scale.
 pub(super) fn head(picture: Option<&Picture>, paint: Paint, room: usize) -> Vec<Line<'static>> {
@@ -20,14 +22,17 @@ pub(super) fn head(picture: Option<&Picture>, paint: Paint, room: usize) -> Vec<
     let mut lines = legend(picture, paint, room);
     lines.extend(Some(picture.caption()).filter(|words| !words.is_empty()).map(|words| Line::styled(words, QUIET)));
     let (names, width) = widths(picture, room);
-    lines.push(Line::styled(" ".repeat(names) + &scale(picture.span, width), QUIET));
+    lines.push(Line::styled(" ".repeat(names) + &scale(picture, width), QUIET));
     lines
 }
 
 pub(super) fn rows(picture: &Picture, paint: Paint, room: usize) -> Vec<Line<'static>> {
     let (names, width) = widths(picture, room);
     let draw = |row: &Timeline| {
-        let mut spans = vec![Span::raw(column(&row.name, names.saturating_sub(1)) + if names > 0 { " " } else { "" })];
+        let mut spans = vec![Span::raw(
+            column(&cut_middle(&row.name, names.saturating_sub(1)), names.saturating_sub(1))
+                + if names > 0 { " " } else { "" },
+        )];
         spans.extend(bars(picture, row, paint, width));
         let took = row.bars.last().map_or(0, |bar| picture.at(row, bar.to));
         spans.push(Span::styled(format!(" {}", for_ms(took)), QUIET));
@@ -46,14 +51,14 @@ pub(super) fn of_one(node: &Node, paint: Paint, room: usize) -> Vec<Line<'static
 
 /// How wide names and bars are.
 fn widths(picture: &Picture, room: usize) -> (usize, usize) {
-    let names = if picture.all == 1 { 0 } else { NAMES };
+    let names = if picture.all == 1 { 0 } else { NAMES.max(room / 4) };
     (names, room.saturating_sub(names + TOOK).max(1))
 }
 
-fn scale(span: u64, width: usize) -> String {
+fn scale(picture: &Picture, width: usize) -> String {
     let mut text = String::new();
-    for tick in 0..TICKS {
-        text += &column(&format!("╵{}", for_ms(span * tick as u64 / TICKS as u64)), width / TICKS);
+    for (ms, label) in picture.ticks((width / TICK).max(2) as u64) {
+        text = column(&text, (ms * width as u64 / picture.span) as usize) + "╵" + &label;
     }
     text
 }
@@ -109,8 +114,16 @@ fn look(phase: Phase, paint: Paint) -> (char, Color) {
         Phase::JoiningEtcd => ('E', Color::LightMagenta),
         Phase::Joining => ('J', Color::Blue),
         Phase::WaitingForNodeReady => ('n', Color::Green),
-        Phase::Failed | Phase::Denied | Phase::Locked => ('✕', Color::Red),
+        Phase::Failed => ('✕', Color::Red),
+        Phase::Denied => ('D', Color::Red),
+        Phase::Locked => ('L', Color::Red),
         Phase::Ready | Phase::Unspecified => ('o', Color::Gray),
     };
-    (if paint.colour { '█' } else { letter }, colour)
+    // Phases that share a colour differ in their shade.
+    let shade = match phase {
+        Phase::Discovered | Phase::Denied => '░',
+        Phase::Approved | Phase::WaitingForCustodian | Phase::Locked => '▒',
+        _ => '█',
+    };
+    (if paint.colour { shade } else { letter }, colour)
 }

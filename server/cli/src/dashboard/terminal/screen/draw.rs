@@ -3,6 +3,7 @@
 use muster_proto::admin::v1::Node;
 use ratatui::Frame;
 use ratatui::layout::{Constraint, Layout, Rect};
+use ratatui::style::{Color, Modifier};
 use ratatui::text::{Line, Span, Text};
 use ratatui::widgets::Widget as _;
 
@@ -22,6 +23,8 @@ const DOUBT: usize = 3;
 const TALL: u16 = 20;
 /// From this width on a machine has two columns.
 const WIDE: u16 = 140;
+/// From this height on the first page has a small picture of all machines.
+const STRIP_FROM: u16 = 16;
 /// How many log lines are shown below the rest of a machine's page.
 const LOG_TAIL: usize = 12;
 
@@ -39,6 +42,9 @@ impl Screen {
         frame.render_widget(Text::from(verdict), sentence);
         frame.render_widget(Text::from(doubt).style(self.paint.kind(Kind::Bad).patch(STRONG)), alarm);
         self.draw_place(frame, records, body);
+        if records.is_old() {
+            frame.buffer_mut().set_style(body, QUIET.fg(Color::Reset).remove_modifier(Modifier::BOLD));
+        }
         frame.render_widget(self.foot(records), bottom);
         if let Some(form) = &mut self.form {
             form.draw(frame, self.paint);
@@ -59,6 +65,13 @@ impl Screen {
         let buffer = frame.buffer_mut();
         let lines = match self.place {
             PageKind::Fleet => {
+                if area.height >= STRIP_FROM && !records.nodes.is_empty() {
+                    let strip = self.tiles.lines(paint, (room, usize::from(area.height) / 4), false);
+                    let height = u16::try_from(strip.len()).unwrap_or(0);
+                    let [top, rest] = Layout::vertical([Constraint::Length(height), Constraint::Min(0)]).areas(area);
+                    Text::from(strip).render(top, buffer);
+                    area = rest;
+                }
                 let own = (&mut self.list, self.outlooks.as_slice(), self.is_typing);
                 return fleet::draw(own, records, paint, area, buffer);
             }
@@ -71,6 +84,8 @@ impl Screen {
                 self.picture.iter().flat_map(|picture| time::rows(picture, paint, room)).collect()
             }
             PageKind::Needs => needs::lines(&self.verdict, paint, room),
+            PageKind::Tiles => self.tiles.lines(paint, (room, usize::from(area.height)), true),
+            PageKind::Strangers => self.strangers.lines(room, usize::from(area.height)),
             PageKind::Access => access::lines(records, room),
             PageKind::Known => self.known.as_ref().map(|known| known.lines(paint, room)).unwrap_or_default(),
             PageKind::Machine | PageKind::Log => {
@@ -120,7 +135,6 @@ impl Screen {
         for (number, (place, name)) in PLACES.iter().enumerate() {
             let is_here =
                 *place == self.place || (*place == PageKind::Fleet && !PLACES.iter().any(|(it, _)| *it == self.place));
-            spans.push(Span::raw(" "));
             spans.push(Span::styled(format!(" {} {name} ", number + 1), if is_here { CHOSEN } else { QUIET }));
         }
         spans.push(Span::raw(format!("   {}", self.verdict.servers)));
@@ -130,15 +144,19 @@ impl Screen {
     /// The result of the last key press, or else the keys that apply now.
     fn foot(&self, records: &Records) -> Line<'static> {
         if !self.said.is_empty() {
-            return Line::styled(plain(&self.said), STRONG);
+            let can_undo = self.undo.as_ref().is_some_and(|undo| undo.by(records.role()).is_some());
+            let hint = if can_undo { "  u takes the last action back" } else { "" };
+            return Line::from(vec![Span::styled(plain(&self.said), STRONG), Span::raw(hint)]);
         }
         let mut keys: Vec<(&str, &str)> = match self.place {
             _ if self.is_typing => vec![("Enter", "keep"), ("Esc", "all machines")],
             PageKind::Fleet => vec![("Enter", "open"), ("/", "search"), ("p", "phase")],
+            PageKind::Tiles => vec![("Enter", "open"), ("Space", "next trouble")],
+            PageKind::Strangers => vec![("Space", "tick"), ("Enter", "let those in"), ("!", "all, without comparing")],
             PageKind::Time => vec![("b", "where rows begin"), ("c", "cluster")],
             PageKind::Machine => vec![("Esc", "back"), ("l", "log")],
             PageKind::Known if self.known.as_ref().is_some_and(|known| !known.approvals.is_empty()) => {
-                vec![("Enter", "let them all in"), ("Esc", "back")]
+                vec![("Enter", "let them all in"), ("A", "new ones"), ("Esc", "back")]
             }
             PageKind::Known | PageKind::Access | PageKind::Log | PageKind::Needs => vec![("Esc", "back")],
         };

@@ -1,0 +1,96 @@
+//! How long the machines that are joining will still take.
+
+use std::cmp::Reverse;
+
+use muster_cluster::Role;
+use muster_proto::admin::v1::Node;
+
+/// A machine that became Ready longer ago than this says nothing about the present pace.
+const FORGOTTEN_MS: u64 = 15 * 60 * 1000;
+/// The pace is that of the later half of the machines that became Ready within this time.
+const RECENT_MS: u64 = 20 * 1000;
+/// But it is measured on at least so many, and not estimated from fewer.
+const SAMPLE_MIN: usize = 3;
+/// The time that one machine needs is measured on at most so many.
+const SAMPLE_MAX: usize = 9;
+
+/// Milliseconds until all of `joining` are Ready, at the Unix time `now` in milliseconds. `None` if
+/// too few machines have become Ready lately.
+///
+/// It is the longer of two times. While machines queue, their rate decides. At the end, when the
+/// last ones run side by side, the time that one machine needs decides.
+pub(super) fn time_left(joining: &[&Node], ready: &[&Node], now: u64) -> Option<u64> {
+    let mut ready: Vec<(u64, &Node)> = ready.iter().map(|node| (entered(node), *node)).collect();
+    // Machines that were done before these began, or that have another role, had another pace.
+    let began = joining.iter().filter_map(|node| node.timeline.first()).map(|time| time.entered_unix_ms).min()?;
+    let is_worker = |node: &Node| node.role != Role::ControlPlane.word();
+    let workers_join = joining.iter().any(|node| is_worker(node));
+    ready.retain(|(at, node)| *at >= began.max(now.saturating_sub(FORGOTTEN_MS)) && is_worker(node) == workers_join);
+    ready.sort_by_key(|(at, _)| Reverse(*at));
+    let recent = ready.iter().take_while(|(at, _)| now.saturating_sub(*at) < RECENT_MS).count();
+    let recent = (recent / 2).max(SAMPLE_MIN);
+    let (first, _) = ready.get(recent - 1)?;
+    let by_rate = now.saturating_sub(*first).saturating_mul(joining.len() as u64) / recent as u64;
+    let sample = &ready[..recent.min(SAMPLE_MAX)];
+    Some(joining.iter().filter_map(|node| own_time_left(node, sample, now)).fold(by_rate, u64::max))
+}
+
+/// When it entered its present phase.
+fn entered(node: &Node) -> u64 {
+    node.timeline.last().map_or(0, |time| time.entered_unix_ms)
+}
+
+/// The median time that `sample` took from this machine's phase to Ready, less what it has spent.
+fn own_time_left(node: &Node, sample: &[(u64, &Node)], now: u64) -> Option<u64> {
+    let took = |(ready_at, other): &(u64, &Node)| {
+        let same = other.timeline.iter().rfind(|time| time.phase == node.phase)?;
+        Some(ready_at.saturating_sub(same.entered_unix_ms))
+    };
+    let mut times: Vec<u64> = sample.iter().filter_map(took).collect();
+    times.sort_unstable();
+    Some(times.get(times.len() / 2)?.saturating_sub(now.saturating_sub(entered(node))))
+}
+
+#[cfg(test)]
+mod tests {
+    use muster_proto::admin::v1::PhaseTime;
+    use muster_proto::enrolment::v1::Phase;
+
+    use super::*;
+
+    /// The estimate in seconds at `now`, of machines that begin to join and are Ready at these
+    /// seconds. Until it begins, a machine waits.
+    fn estimate(machines: &[(u64, u64)], now: u64) -> Option<u64> {
+        let node = |(begins, ends): &(u64, u64)| {
+            let phases = [(Phase::WaitingForInit, 0), (Phase::Joining, *begins), (Phase::Ready, *ends)];
+            let time = |(phase, at): (Phase, u64)| PhaseTime {
+                phase: phase.into(),
+                entered_unix_ms: at * 1000,
+                left_unix_ms: 0,
+            };
+            let timeline: Vec<PhaseTime> = phases.into_iter().filter(|(_, at)| *at <= now).map(time).collect();
+            Node { phase: timeline.last().unwrap().phase, timeline, ..Node::default() }
+        };
+        let nodes: Vec<Node> = machines.iter().map(node).collect();
+        let (ready, joining): (Vec<&Node>, Vec<&Node>) = nodes.iter().partition(|node| node.phase() == Phase::Ready);
+        time_left(&joining, &ready, now * 1000).map(|ms| ms / 1000)
+    }
+
+    #[test]
+    fn control_planes_that_were_ready_minutes_earlier_do_not_spoil_the_last_minute() {
+        let workers = (0..2000).map(|number| (280 + number / 10, 300 + number / 10));
+        let machines: Vec<(u64, u64)> = [(0, 20), (20, 40), (40, 60)].into_iter().chain(workers).collect();
+        for now in [310, 400, 440, 460, 480, 490, 498] {
+            let said = estimate(&machines, now).unwrap();
+            assert!(said.abs_diff(499 - now) <= 2 + (499 - now) / 10, "{said} s were said at {now} s of 499");
+        }
+    }
+
+    #[test]
+    fn a_late_machine_takes_as_long_as_the_others_took() {
+        let machines: Vec<(u64, u64)> =
+            (0..39).map(|number| (number / 8, 60 + number / 8)).chain([(55, 115)]).collect();
+        assert_eq!([65, 75].map(|now| estimate(&machines, now)), [Some(50), Some(40)]);
+        assert_eq!(estimate(&machines, 30), None, "no machine has shown how long it takes");
+    }
+}

@@ -1,0 +1,124 @@
+//! What happens when a form is sent. Each is answered with a redirect (303) to the page that it
+//! was on, which then shows the result.
+
+use axum::Form;
+use axum::extract::{Extension, RawForm};
+use axum::response::{IntoResponse, Redirect, Response};
+use http::StatusCode;
+use muster_proto::admin::v1::{CreateJoinCommandRequest, CreateTokenRequest};
+use serde::Deserialize;
+
+use super::approve;
+use crate::client::request_id;
+use crate::command::NodeAction;
+use crate::dashboard::actions::{Action, ActionOutcome};
+use crate::dashboard::gate::Viewer;
+use crate::dashboard::notices::Notice;
+use crate::exit::{Exit, Failure};
+
+/// The lifetime of a token that is made here, in seconds.
+const TOKEN_TTL: u64 = 24 * 3600;
+
+/// A form about machines, or about a token.
+#[derive(Deserialize)]
+pub(super) struct ActionForm {
+    operation: String,
+    /// Ids, with spaces between them.
+    node: String,
+    #[serde(default)]
+    reason: String,
+    #[serde(default)]
+    back: String,
+}
+
+pub(super) async fn perform(Extension(it): Extension<Viewer>, Form(pressed): Form<ActionForm>) -> Response {
+    let ActionForm { operation, node, reason, back } = pressed;
+    let action = match operation.parse() {
+        Ok(operation) => Action::decide(operation, node.split_whitespace(), &reason),
+        Err(_) if operation == "revoke" => Action::Revoke(node),
+        Err(_) => return (StatusCode::BAD_REQUEST, "no such action\n").into_response(),
+    };
+    answer(&it, &back, it.actions.ask(action).await)
+}
+
+pub(super) async fn approve_all(Extension(it): Extension<Viewer>, RawForm(form): RawForm) -> Response {
+    let Some((approvals, back)) = approve::parse(&form) else {
+        return (StatusCode::BAD_REQUEST, "this is no form of these pages\n").into_response();
+    };
+    let done = if approvals.is_empty() {
+        Err(Failure::new(Exit::Invalid, "No machine was ticked. Tick those whose keys you have compared."))
+    } else if approvals.iter().any(|request| request.pool.is_empty()) {
+        Err(not_chosen("pool"))
+    } else {
+        it.actions.ask(Action::Approve(approvals)).await
+    };
+    answer(&it, &back, done)
+}
+
+/// The failure for a field in which nothing was chosen. There is no default.
+fn not_chosen(field: &str) -> Failure {
+    Failure::new(Exit::Invalid, format!("No {field} was chosen. Choose one, and send the form again."))
+}
+
+/// The form that asks for a token or a join line.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct AccessForm {
+    /// As `CLUSTER/POOL`.
+    pool: String,
+    uses: u32,
+    cluster: String,
+    role: String,
+    node: String,
+}
+
+pub(super) async fn make_token(Extension(it): Extension<Viewer>, Form(wanted): Form<AccessForm>) -> Response {
+    let Some((cluster, pool)) = wanted.pool.split_once('/') else {
+        return answer(&it, "/access", Err(not_chosen("pool")));
+    };
+    let (cluster, pool) = (cluster.to_owned(), pool.to_owned());
+    let request = CreateTokenRequest {
+        cluster,
+        pool,
+        uses: wanted.uses,
+        ttl_seconds: TOKEN_TTL,
+        ..CreateTokenRequest::default()
+    };
+    answer(&it, "/access", it.actions.ask(Action::MakeToken(request)).await)
+}
+
+pub(super) async fn make_join_line(Extension(it): Extension<Viewer>, Form(wanted): Form<AccessForm>) -> Response {
+    let AccessForm { cluster, role, node: node_name, .. } = wanted;
+    if cluster.is_empty() {
+        return answer(&it, "/access", Err(not_chosen("cluster")));
+    }
+    let request = CreateJoinCommandRequest {
+        request_id: request_id(),
+        cluster,
+        role,
+        node_name,
+        ..CreateJoinCommandRequest::default()
+    };
+    answer(&it, "/access", it.actions.ask(Action::MakeJoinLine(request)).await)
+}
+
+/// Keeps the result of an action, and sends the browser to `back`.
+fn answer(it: &Viewer, back: &str, done: Result<ActionOutcome, Failure>) -> Response {
+    let title = ActionOutcome::title(&done);
+    let outcome = done.unwrap_or_else(|Failure { message, next, exit, .. }| {
+        // An operator who signed in by a link has no contexts to choose from.
+        let next = next.filter(|_| it.operator.is_none() || exit != Exit::NotAllowed);
+        ActionOutcome { refused: [message].into_iter().chain(next).collect(), ..ActionOutcome::default() }
+    });
+    // A machine that was removed has no page any more.
+    let was_removed = outcome.undo.as_ref().is_some_and(|undo| undo.done == Some(NodeAction::Remove));
+    let back = if is_own_path(back) && !(was_removed && back.starts_with("/machine/")) { back } else { "/" };
+    let id = it.actions.notices.keep(Notice { title, outcome });
+    Redirect::to(&format!("{back}{}done={id}", if back.contains('?') { '&' } else { '?' })).into_response()
+}
+
+/// Whether a browser that is sent there stays on these pages.
+fn is_own_path(path: &str) -> bool {
+    let is_plain = path.bytes().all(|byte| byte.is_ascii_graphic() && !b"\\#".contains(&byte));
+    is_plain && path.starts_with('/') && !path.starts_with("//")
+}

@@ -1,0 +1,146 @@
+//! The picture of the fleet as HTML. Each tile is a link to its machine.
+//!
+//! An open page is not sent its tiles again. It says which picture it has, and gets the tiles that
+//! are new, references to those that it has, and one letter for the state of each. `page.js` puts
+//! that together.
+
+use std::collections::{HashMap, VecDeque};
+use std::hash::{BuildHasher as _, RandomState};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use maud::{Markup, html};
+
+use super::View;
+use crate::dashboard::board::Records;
+use crate::dashboard::machines::Search;
+use crate::dashboard::racks::{Group, Tile, counts, groups};
+use crate::verdict::MachineState;
+
+/// How many pictures are remembered. A page with an older one is sent all tiles.
+const REMEMBERED: usize = 32;
+/// With more machines than this, links have only the start of an id, which halves the page.
+const FULL_IDS_MAX: usize = 200;
+/// The length of that start.
+pub(super) const SHORT_ID: usize = 8;
+/// The sizes of a tile with its gap, in a telephone's pixels. `page.css` has a class for each.
+const SIZES: [usize; 7] = [44, 28, 18, 12, 10, 8, 6];
+/// Width and height that the picture may take on a telephone of 390 by 844 pixels.
+const ROOM: (usize, usize) = (358, 600);
+/// What `page.css` adds to a group: the gap beside it, and the height of its title and gap.
+const MARGIN: (usize, usize) = (6, 18);
+
+/// The pictures that were sent lately. Cheap to clone.
+#[derive(Clone, Default)]
+pub(in crate::dashboard) struct Sent {
+    hasher: RandomState,
+    pictures: Arc<Mutex<VecDeque<SentPicture>>>,
+}
+
+/// A picture's name, and a hash of each of its tiles.
+type SentPicture = (String, Vec<u64>);
+
+impl Sent {
+    /// Remembers a picture. Returns its name, and for each tile its position in the picture
+    /// `shown`.
+    fn compare(&self, tiles: Vec<u64>, shown: &str) -> (String, Vec<Option<usize>>) {
+        let name = format!("{:x}", self.hasher.hash_one(&tiles));
+        let mut all = self.pictures.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = all.iter().filter(|(own, _)| own == shown).flat_map(|(_, tiles)| tiles);
+        let before: HashMap<u64, usize> = before.copied().zip(0..).collect();
+        let positions = tiles.iter().map(|tile| before.get(tile).copied()).collect();
+        all.retain(|(own, _)| *own != name);
+        all.truncate(REMEMBERED - 1);
+        all.push_front((name.clone(), tiles));
+        (name, positions)
+    }
+}
+
+/// The class of a tile in `page.css`.
+fn letter(state: MachineState) -> char {
+    match state {
+        MachineState::Ready => 'r',
+        MachineState::Joining => 'j',
+        MachineState::NeedsPerson => 'n',
+        MachineState::Away => 'a',
+        MachineState::Denied => 'd',
+    }
+}
+
+/// The tiles in a row of a group; `None` for the whole width.
+fn columns(group: &Group) -> Option<usize> {
+    [(64, 8), (160, 16)].into_iter().find(|(most, _)| group.tiles.len() <= *most).map(|(_, columns)| columns)
+}
+
+/// The height of the picture on a telephone, if groups fill the lines as words do.
+fn height(groups: &[Group], size: usize) -> usize {
+    let (mut above, mut line, mut used) = (0, 0, 0);
+    for group in groups {
+        let columns = columns(group).unwrap_or(usize::MAX).min(ROOM.0 / size);
+        if used + columns * size > ROOM.0 {
+            (above, line, used) = (above + line, 0, 0);
+        }
+        used += columns * size + MARGIN.0;
+        line = line.max(group.tiles.len().div_ceil(columns) * size + MARGIN.1);
+    }
+    above + line
+}
+
+/// The size of tiles: small enough for a third of a telephone's screen while that is easy, then
+/// for all of it.
+fn size(groups: &[Group]) -> usize {
+    let fits = |size: &usize| height(groups, *size) <= if *size > 12 { ROOM.1 / 2 } else { ROOM.1 };
+    SIZES.into_iter().find(fits).unwrap_or(6)
+}
+
+/// The start of an id, if there are many machines and no other id starts like it.
+fn short<'a>(records: &Records, id: &'a str) -> &'a str {
+    let start = id.get(..SHORT_ID).filter(|_| records.nodes.len() > FULL_IDS_MAX);
+    start.filter(|start| records.machine(start).is_some()).unwrap_or(id)
+}
+
+/// All machines, or the rack or pool that the search is about.
+pub(super) fn picture(view: &View<'_>, search: &Search) -> Markup {
+    let mut groups = groups(view, &view.verdict);
+    let is_asked = |Group { search: own, .. }: &Group| match search {
+        Search { rack: Some(_), .. } => own.rack == search.rack,
+        Search { pool: Some(_), .. } => own.pool == search.pool && own.cluster == search.cluster,
+        _ => false,
+    };
+    if groups.iter().any(is_asked) {
+        groups.retain(is_asked);
+    }
+    let (sent, tiles) = (&view.board.sent, groups.iter().flat_map(|group| &group.tiles));
+    let hashes = tiles.clone().map(|tile| sent.hasher.hash_one((short(view, &tile.id), &tile.name)));
+    let (name, positions) = sent.compare(hashes.collect(), &view.visit.picture);
+    let mut positions = positions.into_iter();
+    html! {
+        section #tiles data-live data-picture=(name) class={ "size-" (size(&groups)) } aria-label="All machines, by rack or pool" {
+            p.legend { @for (state, words) in counts(tiles) { span { i class=(letter(state)) {} (words) } " " } }
+            div.racks { @for group in &groups { (rack(view, group, &mut positions)) } }
+        }
+    }
+}
+
+fn rack(records: &Records, group: &Group, positions: &mut impl Iterator<Item = Option<usize>>) -> Markup {
+    let tiles: Vec<(&Tile, Option<usize>)> = group.tiles.iter().zip(positions).collect();
+    let runs = tiles.chunk_by(|(_, one), (_, next)| one.is_some_and(|one| *next == Some(one + 1)));
+    let states: String = group.tiles.iter().map(|tile| letter(tile.state)).collect();
+    let words: Vec<String> = counts(group.tiles.iter()).into_iter().map(|(_, words)| words).collect();
+    let words = format!("{}: {}", group.title, words.join(", "));
+    let link = serde_urlencoded::to_string(&group.search).unwrap_or_default();
+    html! {
+        div #{ "rack-" (link) } .rack .{ "of-" (columns(group).unwrap_or(0)) } .dark[states.contains('a')] {
+            a href={ "/?" (link) } title=(words) aria-label=(words) { (group.title) }
+            // For keyboards and screen readers, the title leads to a table of the same machines.
+            div.tiles aria-hidden="true" data-states=(states) {
+                @for run in runs { @match run.first() {
+                    Some((_, Some(from))) => { i data-from=(from) data-count=(run.len()) {} }
+                    Some((tile, None)) => {
+                        a class=(letter(tile.state)) tabindex="-1" href={ "/machine/" (short(records, &tile.id)) } title=(tile.name) {}
+                    }
+                    None => {}
+                } }
+            }
+        }
+    }
+}

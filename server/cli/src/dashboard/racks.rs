@@ -1,0 +1,218 @@
+//! The fleet as a picture, before it is drawn: one tile for each machine, grouped by rack.
+//!
+//! A machine's rack is the label `rack` of its pool, or else the label that its agent gives. Its
+//! place in the rack is its label `unit`, or else its place in the cluster file or inventory, or
+//! else follows from its name. Machines without a rack are grouped by pool.
+//!
+//! Absent on purpose: a rule for a tile's state. That is the verdict's.
+
+use std::collections::BTreeMap;
+
+use muster_proto::admin::v1::Node;
+use muster_proto::enrolment::v1::Phase;
+
+use super::board::Records;
+use super::machines::{Search, called};
+use crate::console::plain;
+use crate::show;
+use crate::verdict::{MachineState, Verdict};
+
+/// With more racks than this, their names leave no room for tiles, and pools are shown instead.
+const RACKS_MAX: usize = 120;
+/// Labels that say where in its rack a machine is. The first that it has counts.
+const PLACES: [&str; 3] = ["unit", "slot", "position"];
+
+/// All states with their words, in the order of a legend.
+pub(super) const STATES: [(MachineState, &str); 5] = [
+    (MachineState::Ready, "ready"),
+    (MachineState::Joining, "joining"),
+    (MachineState::NeedsPerson, "waiting for you"),
+    (MachineState::Away, "away"),
+    (MachineState::Denied, "denied"),
+];
+
+/// One machine in the picture.
+pub(super) struct Tile {
+    pub(super) id: String,
+    /// Safe for a terminal.
+    pub(super) name: String,
+    pub(super) state: MachineState,
+}
+
+/// The machines of a rack or a pool, or those that are not let in. Never empty.
+pub(super) struct Group {
+    /// Safe for a terminal.
+    pub(super) title: String,
+    /// Finds its machines in the table.
+    pub(super) search: Search,
+    pub(super) tiles: Vec<Tile>,
+}
+
+/// What a group is. The picture is in this order.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Home<'a> {
+    Rack(&'a str),
+    /// Cluster and pool.
+    Pool(&'a str, &'a str),
+    /// What such a machine says of its rack is not believed yet.
+    NotLetIn(Phase),
+}
+
+/// What the cluster files say about where machines are.
+pub(super) struct Racks {
+    /// By cluster, then pool: its rack, and the position of each node that it names.
+    pools: BTreeMap<String, BTreeMap<String, PoolPlaces>>,
+}
+
+type PoolPlaces = (Option<String>, BTreeMap<String, usize>);
+
+impl Racks {
+    pub(super) fn of(records: &Records) -> Self {
+        let of_pool = |pool: &muster_cluster::Pool| {
+            let names = pool.nodes.iter().enumerate().map(|(at, node)| (node.name.to_string(), at));
+            (pool.name.clone(), (label(&pool.labels, "rack").map(str::to_owned), names.collect()))
+        };
+        let specs = records.clusters.values().map(show::spec);
+        Self { pools: specs.map(|spec| (spec.name.clone(), spec.pools.iter().map(of_pool).collect())).collect() }
+    }
+
+    fn pool(&self, node: &Node) -> Option<&PoolPlaces> {
+        self.pools.get(&node.cluster)?.get(&node.pool)
+    }
+
+    /// The rack of a machine that was let in, if a label names one.
+    pub(super) fn rack<'a>(&'a self, node: &'a Node) -> Option<&'a str> {
+        let of_pool = self.pool(node).and_then(|(rack, _)| rack.as_deref());
+        of_pool.or_else(|| label(&node.facts.as_ref()?.labels, "rack")).filter(|_| is_let_in(node))
+    }
+
+    /// A key that sorts the machines of a group.
+    fn place(&self, node: &Node, name: &str) -> (bool, String, usize, String) {
+        let unit = node.facts.as_ref().and_then(|facts| PLACES.iter().find_map(|key| label(&facts.labels, key)));
+        let listed = self.pool(node).and_then(|(_, names)| names.get(&node.name).copied());
+        (unit.is_none(), natural(unit.unwrap_or_default()), listed.unwrap_or(usize::MAX), natural(name))
+    }
+
+    fn homes<'a>(&'a self, records: &'a Records, by_rack: bool) -> BTreeMap<Home<'a>, Vec<&'a Node>> {
+        let mut homes: BTreeMap<Home<'a>, Vec<&Node>> = BTreeMap::new();
+        for node in records.nodes.values() {
+            let home = match self.rack(node).filter(|_| by_rack) {
+                Some(rack) => Home::Rack(rack),
+                None if is_let_in(node) => Home::Pool(&node.cluster, &node.pool),
+                None => Home::NotLetIn(node.phase()),
+            };
+            homes.entry(home).or_default().push(node);
+        }
+        homes
+    }
+}
+
+fn is_let_in(node: &Node) -> bool {
+    !node.pool.is_empty() && !matches!(node.phase(), Phase::PendingApproval | Phase::Denied)
+}
+
+/// The value of a label, which may have a prefix, as in `topology.example.org/rack`.
+fn label<'a>(labels: &'a BTreeMap<String, String>, name: &str) -> Option<&'a str> {
+    let found = labels.iter().find(|(key, value)| key.rsplit('/').next() == Some(name) && !value.is_empty());
+    found.map(|(_, value)| value.as_str())
+}
+
+/// A key by which `r2` comes before `r10`: each number is preceded by its length.
+pub(super) fn natural(text: &str) -> String {
+    let mut key = String::with_capacity(text.len() + 4);
+    for run in text.as_bytes().chunk_by(|a, b| a.is_ascii_digit() == b.is_ascii_digit()) {
+        if run.first().is_some_and(u8::is_ascii_digit) {
+            key.push(char::from(u8::try_from(run.len()).unwrap_or(u8::MAX)));
+        }
+        key.push_str(&String::from_utf8_lossy(run));
+    }
+    key
+}
+
+/// All machines: racks first, then pools, then those that are not let in.
+pub(super) fn groups(records: &Records, verdict: &Verdict) -> Vec<Group> {
+    let racks = Racks::of(records);
+    let mut homes = racks.homes(records, true);
+    if homes.keys().filter(|home| matches!(home, Home::Rack(_))).count() > RACKS_MAX {
+        homes = racks.homes(records, false);
+    }
+    let group = |(home, nodes): (Home<'_>, Vec<&Node>)| {
+        let mut named: Vec<(&Node, String)> = nodes.into_iter().map(|node| (node, called(node))).collect();
+        named.sort_by_cached_key(|(node, name)| racks.place(node, name));
+        let tiles =
+            named.into_iter().map(|(node, name)| Tile { id: node.id.clone(), name, state: verdict.state(node) });
+        let mut search = Search::default();
+        let title = match home {
+            Home::Rack(rack) => search.rack.insert(rack.to_owned()).clone(),
+            Home::Pool(cluster, pool) => {
+                (search.cluster, search.pool) = (cluster.to_owned(), Some(pool.to_owned()));
+                if records.clusters.len() > 1 { format!("{cluster}/{pool}") } else { pool.to_owned() }
+            }
+            Home::NotLetIn(phase) => {
+                search.phase = phase.as_str_name().to_owned();
+                if phase == Phase::PendingApproval { "new".to_owned() } else { search.phase.to_lowercase() }
+            }
+        };
+        Group { title: plain(&title), search, tiles: tiles.collect() }
+    };
+    let mut groups: Vec<Group> = homes.into_iter().map(group).collect();
+    groups.sort_by_cached_key(|group| (group.search.rack.is_none(), group.search.rack.as_deref().map(natural)));
+    groups
+}
+
+/// How many tiles are in each state, in the order of [`STATES`]. States without any are left out.
+pub(super) fn counts<'a>(tiles: impl Iterator<Item = &'a Tile> + Clone) -> Vec<(MachineState, String)> {
+    let count = |(state, word): (MachineState, &str)| {
+        let count = tiles.clone().filter(|tile| tile.state == state).count();
+        (count > 0).then(|| (state, format!("{count} {word}")))
+    };
+    STATES.into_iter().filter_map(count).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use muster_cluster::{Pool, Role};
+
+    use super::*;
+    use crate::dashboard::Board;
+    use crate::dashboard::tests::{add, add_with, mk_node, mk_racked};
+
+    fn picture(board: &Board) -> Vec<String> {
+        let ids = |group: &Group| group.tiles.iter().map(|tile| format!(" {}", &tile.id[5..])).collect::<String>();
+        let records = board.look();
+        groups(&records, &records.verdict()).iter().map(|group| format!("{}:{}", group.title, ids(group))).collect()
+    }
+
+    #[test]
+    fn tiles_stand_by_rack_and_unit_and_else_by_pool() {
+        let board = Board::default();
+        let mut gpu = Pool::new("gpu", Role::Worker);
+        gpu.labels.insert("example.org/rack".into(), "r3".into());
+        let nodes = [
+            mk_racked(1, "r10", 1),
+            mk_racked(2, "r2", 10),
+            mk_racked(3, "r2", 9),
+            Node { pool: "gpu".into(), ..mk_racked(4, "its pool knows better", 1) },
+            mk_node(5, "Ready"),
+            Node { phase: Phase::PendingApproval.into(), ..mk_racked(6, "a stranger's word", 1) },
+        ];
+        add_with(&board, vec![gpu, Pool::new("w", Role::Worker)], nodes);
+        assert_eq!(picture(&board), ["r2: 3 2", "r3: 4", "r10: 1", "w: 5", "new: 6"]);
+    }
+
+    #[test]
+    fn an_inventory_gives_the_order_where_no_label_does() {
+        let board = Board::default();
+        let mut pool = Pool::new("w", Role::Worker);
+        pool.nodes = serde_json::from_str(r#"[{"name": "w-000003"}, {"name": "w-000001"}]"#).unwrap();
+        add_with(&board, vec![pool], (1..4).map(|number| mk_node(number, "Ready")));
+        assert_eq!(picture(&board), ["w: 3 1 2"]);
+    }
+
+    #[test]
+    fn machines_that_each_name_a_rack_of_their_own_are_shown_by_pool() {
+        let board = Board::default();
+        add(&board, (0..=RACKS_MAX).map(|number| mk_racked(number, &format!("r{number}"), 1)));
+        assert_eq!(picture(&board).len(), 1);
+    }
+}

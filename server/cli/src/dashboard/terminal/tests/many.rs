@@ -1,0 +1,69 @@
+//! Many machines at once: their picture, letting them in, and taking that back.
+
+use ratatui::style::Modifier;
+
+use super::*;
+use crate::command::NodeAction;
+use crate::dashboard::actions::Undo;
+use crate::dashboard::tests::mk_racked;
+
+#[test]
+fn two_thousand_machines_fit_a_small_terminal_and_the_one_that_failed_is_found() {
+    let mut nodes: Vec<Node> = (0..2000).map(|at| mk_racked(at, &format!("r{}", at / 40 + 1), at % 40)).collect();
+    nodes[1999].set_phase(muster_proto::enrolment::v1::Phase::Failed);
+    let mut seat = mk_seat(nodes, (80, 24));
+    assert!(seat.text().contains("■?\n"), "the first page has it too: {}", seat.text());
+    seat.keys("4");
+    let text = seat.text();
+    assert!((1..=50).all(|rack| text.contains(&format!("r{rack} ■"))) && text.contains("■?\n"), "{text}");
+    assert!(text.contains("1999 ready") && text.contains("cell: worst of"), "{text}");
+    seat.keys(" ");
+    assert!(seat.text().contains("w-001999 in r50: waiting for you"), "{}", seat.text());
+    seat.press(KeyCode::Enter);
+    assert!(seat.text().contains("w-001999  ✕ Failed"), "{}", seat.text());
+    seat.press(KeyCode::Esc);
+    assert!(seat.text().contains("w-001999 in r50"), "back where one was: {}", seat.text());
+}
+
+#[test]
+fn new_workers_are_let_in_by_ticks_or_by_saying_that_no_key_was_compared() {
+    let mut seat = mk_seat((1..=40).map(|number| Node { pool: String::new(), ..mk_waiting(number) }), (80, 24));
+    seat.keys("A");
+    assert!(seat.press(KeyCode::Enter).is_none() && seat.text().contains("No machine is ticked"), "{}", seat.text());
+    seat.keys(" j ");
+    assert!(seat.text().contains(KEY), "{}", seat.text());
+    seat.press(KeyCode::Enter);
+    let Action::Approve(all) = seat.does() else { panic!("another action") };
+    assert_eq!(
+        all.iter().map(|one| format!("{} {}", one.node, one.pool)).collect::<Vec<_>>(),
+        ["000001 w", "000003 w"]
+    );
+    seat.keys("A!");
+    assert!(seat.text().contains("Let these 40 machines in without comparing keys"), "{}", seat.text());
+    assert!(matches!(seat.does(), Action::Approve(all) if all.len() == 40));
+}
+
+#[test]
+fn a_lock_is_taken_back_after_a_question() {
+    let mut seat = mk_seat([mk_node(1, "Locked")], (80, 24));
+    let undo = Some(Undo { done: Some(NodeAction::Lock), nodes: vec!["000001".into()] });
+    seat.screen.take(Ok(ActionOutcome { words: vec!["It was locked.".into()], undo, ..ActionOutcome::default() }));
+    assert!(seat.text().contains("u takes the last action back"), "{}", seat.text());
+    seat.keys("u");
+    assert!(matches!(seat.does(), Action::Decide(NodeAction::Unlock, all) if all[0].node == "000001"));
+}
+
+#[test]
+fn an_old_screen_is_grey_and_says_from_when_it_is() {
+    let mut seat = mk_seat([mk_node(1, "Ready")], (80, 24));
+    let is_grey = |seat: &mut Seat| {
+        seat.refresh();
+        seat.text();
+        let mut marks =
+            seat.terminal.backend().buffer().content().iter().filter(|cell| ["■", "✓"].contains(&cell.symbol()));
+        marks.all(|cell| cell.fg == Color::Reset && cell.modifier.contains(Modifier::DIM))
+    };
+    assert!(!is_grey(&mut seat));
+    seat.board.change(|records| (records.status.stale, records.confirmed) = (true, Some(jiff::Timestamp::UNIX_EPOCH)));
+    assert!(is_grey(&mut seat) && seat.text().contains("00:00:00"), "{}", seat.text());
+}

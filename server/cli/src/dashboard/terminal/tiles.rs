@@ -1,0 +1,174 @@
+//! The picture of the fleet in a terminal. If there are more machines than cells, one cell stands
+//! for several neighbours, and shows the worst of them.
+
+use ratatui::crossterm::event::KeyCode;
+use ratatui::style::{Color, Style};
+use ratatui::text::{Line, Span};
+
+use super::text::{CHOSEN, Paint, QUIET, STRONG, cut, cut_middle, width};
+use crate::dashboard::board::Records;
+use crate::dashboard::racks::{Group, STATES, Tile, counts, groups};
+use crate::verdict::{MachineState, Verdict};
+
+/// The widest title of a group.
+const TITLE_MAX: usize = 14;
+/// Titles are left out if a cell would have to stand for more machines than this.
+const TITLED_MAX: usize = 8;
+
+/// The picture as of the last [`Tiles::refresh`], and the chosen cell.
+#[derive(Default)]
+pub(super) struct Tiles {
+    groups: Vec<Group>,
+    /// The cells of the last drawing.
+    cells: Vec<Cell>,
+    /// The id of a machine in the chosen cell.
+    chosen: String,
+}
+
+struct Cell {
+    x: usize,
+    y: usize,
+    /// The title that stands before it.
+    title: Option<String>,
+    /// Its machines, as positions among all tiles.
+    tiles: std::ops::Range<usize>,
+}
+
+/// Each state has a shape of its own, for terminals and people without colours.
+fn look(state: MachineState, paint: Paint) -> Span<'static> {
+    let (mark, colour) = match state {
+        MachineState::Ready => ("■", Color::Green),
+        MachineState::Joining => ("▸", Color::Blue),
+        MachineState::NeedsPerson => ("?", Color::Yellow),
+        MachineState::Away => ("✕", Color::Red),
+        MachineState::Denied => ("·", Color::DarkGray),
+    };
+    Span::styled(mark, paint.colour(colour))
+}
+
+/// Cells for `each` machines, in lines of `room` columns, after the title of their group.
+fn titled(groups: &[Group], each: usize, room: usize) -> Vec<Cell> {
+    // The titles of racks have one width, so that racks stand in columns.
+    let racks = groups.iter().filter(|group| group.search.rack.is_some());
+    let of_racks = racks.map(|group| width(&group.title)).max().unwrap_or(0);
+    let (mut cells, mut x, mut y, mut first) = (Vec::new(), 0, 0, 0);
+    for group in groups {
+        let titles = width(&group.title).max(of_racks).min(TITLE_MAX) + 1;
+        let end = first + group.tiles.len();
+        if x > 0 && x + titles + group.tiles.len().div_ceil(each) > room {
+            (x, y) = (0, y + 1);
+        }
+        x += titles;
+        for from in (first..end).step_by(each) {
+            if x >= room {
+                (x, y) = (titles, y + 1);
+            }
+            let title = (from == first).then(|| cut_middle(&group.title, titles - 1) + " ");
+            cells.push(Cell { x, y, title, tiles: from..end.min(from + each) });
+            x += 1;
+        }
+        (x, first) = (x + 2, end);
+    }
+    cells
+}
+
+/// The cells that fit into the room, and how many machines each stands for.
+fn lay_out(groups: &[Group], room: usize, height: usize) -> (Vec<Cell>, usize) {
+    let (all, room) = (groups.iter().map(|group| group.tiles.len()).sum::<usize>(), room.max(1));
+    let least = all.div_ceil(room * height.max(1)).max(1);
+    let with_titles = (least..=TITLED_MAX).map(|each| (titled(groups, each, room), each));
+    let fits = |(cells, _): &(Vec<Cell>, usize)| cells.iter().all(|cell| cell.y < height && cell.x < room);
+    with_titles.into_iter().find(fits).unwrap_or_else(|| {
+        let cell = |(at, from): (usize, usize)| Cell {
+            x: at % room,
+            y: at / room,
+            title: None,
+            tiles: from..all.min(from + least),
+        };
+        ((0..all).step_by(least).enumerate().map(cell).collect(), least)
+    })
+}
+
+impl Tiles {
+    pub(super) fn refresh(&mut self, records: &Records, verdict: &Verdict) {
+        self.groups = groups(records, verdict);
+    }
+
+    fn all(&self) -> Vec<(&Group, &Tile)> {
+        self.groups.iter().flat_map(|group| group.tiles.iter().map(move |tile| (group, tile))).collect()
+    }
+
+    fn chosen_cell(&self, all: &[(&Group, &Tile)]) -> usize {
+        let position = all.iter().position(|(_, tile)| tile.id == self.chosen).unwrap_or(0);
+        self.cells.iter().position(|cell| cell.tiles.contains(&position)).unwrap_or(0)
+    }
+
+    /// The id of the worst machine in the chosen cell.
+    pub(super) fn machine(&self) -> Option<&str> {
+        let all = self.all();
+        worst(&all, self.cells.get(self.chosen_cell(&all))?).map(|(_, tile)| tile.id.as_str())
+    }
+
+    /// Moves the choice. Returns false if that key does not.
+    pub(super) fn press(&mut self, key: KeyCode) -> bool {
+        let all = self.all();
+        let at = self.chosen_cell(&all);
+        let Some(here) = self.cells.get(at) else { return false };
+        let nearest =
+            |y: usize| self.cells.iter().filter(|cell| cell.y == y).min_by_key(|cell| cell.x.abs_diff(here.x));
+        let is_unwell = |cell: &&Cell| worst(&all, cell).is_some_and(|(_, tile)| tile.state < MachineState::Joining);
+        let next = match key {
+            KeyCode::Left | KeyCode::Char('h') => self.cells.get(at.saturating_sub(1)),
+            KeyCode::Right | KeyCode::Char('l') => self.cells.get(at + 1),
+            KeyCode::Up | KeyCode::Char('k') => nearest(here.y.saturating_sub(1)),
+            KeyCode::Down | KeyCode::Char('j') => nearest(here.y + 1),
+            KeyCode::Char(' ') => self.cells.iter().cycle().skip(at + 1).take(self.cells.len()).find(is_unwell),
+            _ => return false,
+        };
+        if let Some(id) = next.and_then(|cell| worst(&all, cell)).map(|(_, tile)| tile.id.clone()) {
+            self.chosen = id;
+        }
+        true
+    }
+
+    /// The legend and the picture in at most `height` lines. With `chooses`, the chosen cell is
+    /// marked, and the last line names its worst machine.
+    pub(super) fn lines(&mut self, paint: Paint, (room, height): (usize, usize), chooses: bool) -> Vec<Line<'static>> {
+        let each;
+        (self.cells, each) = lay_out(&self.groups, room, height.saturating_sub(if chooses { 2 } else { 1 }));
+        let all = self.all();
+        let chosen = chooses.then(|| self.chosen_cell(&all));
+        let mut legend = Line::default();
+        for (state, words) in counts(all.iter().map(|(_, tile)| *tile)) {
+            legend.extend([look(state, paint), Span::raw(format!(" {words}  "))]);
+        }
+        if each > 1 {
+            legend.push_span(Span::styled(format!("cell: worst of {each}"), QUIET));
+        }
+        let (mut lines, mut used) = (vec![legend], 0);
+        for (number, cell) in self.cells.iter().enumerate() {
+            if lines.len() < cell.y + 2 {
+                lines.push(Line::default());
+                used = 0;
+            }
+            let (Some(line), Some((_, tile))) = (lines.last_mut(), worst(&all, cell)) else { continue };
+            let title = cell.title.as_deref().unwrap_or_default();
+            if cell.x > used {
+                let gap = " ".repeat((cell.x - used).saturating_sub(width(title)));
+                line.push_span(Span::styled(gap + title, QUIET));
+            }
+            let mark = if chosen == Some(number) { CHOSEN } else { Style::new() };
+            line.push_span(look(tile.state, paint).patch_style(mark));
+            used = cell.x + 1;
+        }
+        if let Some((group, tile)) = chosen.and_then(|at| worst(&all, self.cells.get(at)?)) {
+            let state = STATES.iter().find(|(state, _)| *state == tile.state).map_or("", |(_, word)| word);
+            lines.push(Line::styled(cut(&format!("{} in {}: {state}", tile.name, group.title), room), STRONG));
+        }
+        lines
+    }
+}
+
+fn worst<'a>(all: &[(&'a Group, &'a Tile)], cell: &Cell) -> Option<(&'a Group, &'a Tile)> {
+    all.get(cell.tiles.clone())?.iter().copied().min_by_key(|(_, tile)| tile.state)
+}

@@ -1,0 +1,36 @@
+//! What the forms ask for, and where they lead.
+
+use super::*;
+
+/// Sends a form that is refused before any server is asked. Returns the page that it leads to.
+pub(super) async fn refused(pages: &Pages, path: &str, form: &str) -> (String, String) {
+    let (status, headers, _) = pages.post(path, form, &pages.origin()).await;
+    assert_eq!(status, 303);
+    let next = headers[header::LOCATION].to_str().unwrap().to_owned();
+    (pages.get(&next).await.2, next)
+}
+
+#[tokio::test]
+async fn a_form_leads_back_to_its_page_and_never_to_another_site() {
+    let pages = mk_open().await;
+    let (text, next) = refused(&pages, "/approve", "back=%2F%3Fq%3Dr7").await;
+    assert!(next.starts_with("/?q=r7&done=") && text.contains("No machine was ticked"), "{next}: {text}");
+    assert!(pages.get(&next).await.2.contains("No machine was ticked"), "also after a reload");
+    assert!(!mk_open().await.get(&next).await.2.contains("No machine"), "and for nobody else");
+    for elsewhere in ["//evil.example", "/%5Cevil.example", "https://evil.example", "/%09/evil.example"] {
+        assert!(refused(&pages, "/approve", &format!("back={elsewhere}")).await.1.starts_with("/?done="));
+    }
+}
+
+#[tokio::test]
+async fn only_plain_workers_are_offered_together_and_none_is_ticked() {
+    let pages = mk_open().await;
+    let waits = |number| mk_node(number, "PendingApproval");
+    add(
+        &pages.board,
+        [waits(1), Node { role: "control-plane".into(), ..waits(2) }, Node { has_twin: true, ..waits(3) }],
+    );
+    let (_, _, text) = pages.get("/approve").await;
+    let form = text.split_once(r#"<form id="strangers""#).unwrap().1;
+    assert!(form.matches(r#"name="stranger""#).count() == 1 && form.contains("w-000001") && !form.contains("checked"));
+}
