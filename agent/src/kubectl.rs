@@ -3,6 +3,7 @@
 
 mod endpoint;
 mod labels;
+mod manifests;
 mod requests;
 
 use std::time::Duration;

@@ -15,11 +15,12 @@ const FILES: [&str; 5] = [
 
 /// Messages that carry a secret, or what may be one: their `Debug` is written by hand in
 /// `proto/src/redacted.rs`.
-const SECRET: [&str; 12] = [
+const SECRET: [&str; 13] = [
     ".muster.enrolment.v1.Proof",
     ".muster.join.v1.StepPayload",
     ".muster.join.v1.File",
     ".muster.admin.v1.PkiFile",
+    ".muster.admin.v1.ManifestFile",
     ".muster.admin.v1.ImportClusterRequest",
     ".muster.admin.v1.SetClusterCredentialsRequest",
     ".muster.admin.v1.JoinCommand",

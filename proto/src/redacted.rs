@@ -17,6 +17,7 @@ redact!(
     crate::join::v1::StepPayload,
     crate::join::v1::File,
     crate::admin::v1::PkiFile,
+    crate::admin::v1::ManifestFile,
     crate::admin::v1::ImportClusterRequest,
     crate::admin::v1::SetClusterCredentialsRequest,
     crate::admin::v1::JoinCommand,

@@ -7,9 +7,10 @@
 //! that joining nodes need). It connects to the endpoint, or else to a joined control plane
 //! (`transport`). Until an error occurs (`link`), it creates, deletes and checks bootstrap tokens
 //! (`tokens`, `signatures`, `compare`), decides on certificate requests (`requests`, `claim`), and
-//! records the status of Nodes (`nodes`). An error is classified (`trouble`), shown in the
-//! cluster's record, and followed by a growing back-off. Independently of the link, the leader
-//! monitors the cluster's etcd and removes members as decided in the log (`etcd`).
+//! records the status of Nodes (`nodes`). In an imported cluster it also applies `manifests`. An
+//! error is classified (`trouble`), shown in the cluster's record, and followed by a growing
+//! back-off. Independently of the link, the leader monitors the cluster's etcd and removes members
+//! as decided in the log (`etcd`).
 //!
 //! Every action is decided in the log first and carried out afterwards, and is safe to repeat or to
 //! run late, because Kubernetes knows nothing of Raft terms. Each link begins with a list, so it
@@ -27,6 +28,7 @@ mod compare;
 mod etcd;
 mod follow;
 mod link;
+mod manifests;
 mod nodes;
 mod pace;
 mod requests;
@@ -41,6 +43,7 @@ mod tokens;
 mod transport;
 mod trouble;
 
+pub use manifests::bind_operators;
 use muster_state::{Change, ClusterId};
 pub use survey::{confirm_endpoint, survey};
 pub use task::run;

@@ -2,11 +2,13 @@
 # leaving.sh: when Muster goes the cluster stays well, on real Kubernetes. Needs root.
 #
 # The only control plane is removed by mistake and let in again as it was. Then the cluster is deleted and the server ended, and a
-# kubelet asks for its next certificate: the cluster must approve that itself.
+# kubelet asks for its next certificate: the cluster must approve that itself. On the way it does what access.sh says.
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd)
 # shellcheck source=tests/lab/lab.sh
 . "$HERE/lab.sh"
+# shellcheck source=tests/lab/access.sh
+. "$HERE/access.sh"
 renewal() { # NODE: asks as its kubelet does, with that kubelet's certificate; prints who has approved it
   local request
   request=$(openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout /dev/null \
@@ -25,8 +27,9 @@ say "one control plane"
 machine n1; IMAGES=pause machine n3
 serve
 apply "$HERE/cluster.yaml" n1 n3
-agent n1
-muster wait cluster/lab --for control-planes=1 --timeout 4m
+start_without_network_plugin
+set_kubectl_up
+bring_network_plugin
 
 say "it is removed by mistake, and let in again"
 MADE=$(kubectl get namespace kube-system -o jsonpath='{.metadata.uid}')
@@ -38,6 +41,7 @@ agent n3
 muster wait cluster/lab --for control-planes=1,workers=1 --timeout 4m
 holds "a worker joins the same cluster" "$(kubectl get namespace kube-system -o jsonpath='{.metadata.uid}')" "$MADE"
 approvals_hold
+kubectl_goes_on
 
 say "Muster goes"
 muster cluster delete lab --force --yes

@@ -5,10 +5,13 @@
 # worker has a kubelet's certificate of an earlier cluster, which the kubelet would prefer to any token. Muster names both, gives them no
 # secret, and lets them join as soon as somebody has cleaned them. On a worker that has joined, a power cut leaves the kubelet's new
 # certificate empty: the agent puts the one before it in its place. The first kubelet's certificate is one that is renewed.
+# The cluster is linked, and on the way it does what access.sh says.
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd)
 # shellcheck source=tests/lab/lab.sh
 . "$HERE/lab.sh"
+# shellcheck source=tests/lab/access.sh
+. "$HERE/access.sh"
 MANIFESTS=/etc/kubernetes/manifests PKI=/var/lib/kubelet/pki
 waits_for() { # NODE WORD: whether it is held back, and says so with that word
   local said
@@ -26,9 +29,11 @@ say "four machines, two of them with something from an earlier life"
 for n in n1 n2; do machine $n; done
 for n in n3 n4; do IMAGES=pause machine $n; done
 serve
-apply "$HERE/cluster.yaml" n1 n2 n3 n4
-agent n1
-muster wait cluster/lab --for control-planes=1 --timeout 4m
+sed 's/^    endpoint:.*/&\n    access: linked/' "$HERE/cluster.yaml" >"$WORK/linked.yaml"
+apply "$WORK/linked.yaml" n1 n2 n3 n4
+start_without_network_plugin
+set_kubectl_up
+bring_network_plugin
 node exec n1 sed 's/192\.0\.2\.11/192.0.2.12/g; s/n1/n2/g; s/tier: control-plane/&\n    life: earlier/' "$MANIFESTS/etcd.yaml" |
   node exec n2 sh -c "mkdir -p $MANIFESTS; cat >$MANIFESTS/etcd.yaml.bak"
 node exec n3 sh -c "mkdir -p $PKI; cd $PKI; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 30 \
@@ -46,6 +51,7 @@ muster wait cluster/lab --for control-planes=2,workers=2 --timeout 6m
 holds "the new etcd runs" "$(kubectl -n kube-system get pod etcd-n2 -o jsonpath='{.metadata.labels.life}')" ""
 holds "the first kubelet renews its certificate" "$(node exec n1 grep -c kubelet-client-current.pem /etc/kubernetes/kubelet.conf)" 2
 approvals_hold
+kubectl_goes_on
 
 say "a power cut leaves half a certificate on n4"
 node exec n4 sh -c "pkill -KILL -x muster-agent; systemctl stop kubelet; : >$PKI/kubelet-client-2027-01-01-00-00-00.pem

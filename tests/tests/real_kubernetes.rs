@@ -43,11 +43,13 @@ fn kubernetes_1_33_forms_although_an_agent_and_the_server_are_killed() -> Result
 }
 
 /// Copies of static Pods, certificates of an earlier cluster, and half of one after a power cut.
+/// Also manifests and kubectl, in a linked cluster.
 #[test]
 fn what_a_machine_had_before_never_wins_over_its_join() -> Result<()> {
     all_holds("1.34.3", "leftovers.sh").map(drop)
 }
 
+/// Also manifests and kubectl, in a detached cluster.
 #[test]
 fn a_cluster_that_muster_has_left_renews_the_certificates_of_its_kubelets() -> Result<()> {
     all_holds("1.33.4", "leaving.sh").map(drop)

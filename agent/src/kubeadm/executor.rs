@@ -77,7 +77,10 @@ impl Kubeadm {
             | JobKind::JoinWorker => self.join(job, feed).await,
             JobKind::WaitReady => kubectl::wait_ready(self.host.as_ref(), &job, feed).await,
             JobKind::Reset => self.reset_on_demand(&job, feed).await,
-            JobKind::Custodian | JobKind::ApplyTokens | JobKind::RestoreRenewals => kubectl.apply(&job.payload).await,
+            JobKind::Custodian | JobKind::ApplyTokens | JobKind::RestoreRenewals | JobKind::BindOperators => {
+                kubectl.apply(&job.payload).await
+            }
+            JobKind::ApplyManifests => kubectl.apply_manifests(&job.payload.manifest).await,
             JobKind::DeleteTokens => kubectl.delete(&job.payload.delete).await,
             JobKind::UploadCertificates => self.upload_certs(&job, feed).await,
             JobKind::ListEtcdMembers => self.list_members().await,

@@ -49,7 +49,15 @@ pub enum JobKind {
     LabelNodes,
     /// Run the preflight checks now, and report versions and findings anew.
     Inspect,
+    /// Apply the cluster's manifests.
+    ApplyManifests,
+    /// Bind the groups of operators' certificates to their ClusterRoles.
+    BindOperators,
 }
+
+/// The kinds of objects that [`JobKind::ApplyManifests`] applies before all others, which may need
+/// them.
+pub const APPLIED_FIRST: [&str; 2] = ["Namespace", "CustomResourceDefinition"];
 
 /// Whom a kind of job serves, and with that who starts it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,6 +110,8 @@ impl JobKind {
             | Self::ConcludeRequests
             | Self::ConfirmEndpoint
             | Self::RestoreRenewals
+            | Self::ApplyManifests
+            | Self::BindOperators
             | Self::LabelNodes => (JobScope::Cluster, 5),
             Self::Inspect => (JobScope::Node(Orderable { needs_administrator: false, argument: None }), 5),
         }

@@ -58,6 +58,10 @@ pub struct ClusterSpec {
     /// Fields that are merged into kubeadm's files.
     #[serde(skip_serializing_if = "is_default")]
     pub kubeadm: KubeadmFields,
+    /// Paths of files with Kubernetes objects, relative to the cluster file. Only a cluster file
+    /// has them: the command line sends the files' content beside the spec, which is not sealed.
+    #[serde(skip_serializing)]
+    pub manifests: Option<Vec<String>>,
 }
 
 /// What Kubernetes itself has to know of a cluster.
@@ -70,10 +74,11 @@ pub struct Kubernetes {
     /// `HOST:PORT` of the control plane, which must not change with a single machine.
     #[serde(skip_serializing_if = "is_default")]
     pub endpoint: String,
-    /// Addresses of pods, one network or one of each family; empty for kubeadm's default.
+    /// Addresses of pods, one network or one of each family. Empty: kubeadm is given none. The
+    /// server writes its default in here when it creates a cluster.
     #[serde(skip_serializing_if = "is_default")]
     pub pod_subnet: String,
-    /// Addresses of services, likewise.
+    /// Addresses of services, one network or one of each family; empty for kubeadm's default.
     #[serde(skip_serializing_if = "is_default")]
     pub service_subnet: String,
     /// Empty for kubeadm's default.

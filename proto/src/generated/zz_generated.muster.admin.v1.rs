@@ -217,12 +217,180 @@ pub struct ClusterSpec {
     #[prost(string, tag = "1")]
     pub json: ::prost::alloc::string::String,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct CreateClusterRequest {
     #[prost(string, tag = "1")]
     pub request_id: ::prost::alloc::string::String,
     #[prost(message, optional, tag = "2")]
     pub spec: ::core::option::Option<ClusterSpec>,
+    /// To be applied when the first control plane is up.
+    #[prost(message, optional, tag = "3")]
+    pub manifests: ::core::option::Option<ManifestFiles>,
+}
+/// Kubernetes objects that Muster applies to a cluster, such as its network plugin. They may hold
+/// secrets: they are sealed before they are stored, and no call gives them back.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ManifestFiles {
+    /// In the order in which they are applied; 3 MiB in all.
+    #[prost(message, repeated, tag = "1")]
+    pub files: ::prost::alloc::vec::Vec<ManifestFile>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[prost(skip_debug)]
+pub struct ManifestFile {
+    /// For people: the file's name without its folder.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// YAML with one or more documents, or JSON.
+    #[prost(string, tag = "2")]
+    pub content: ::prost::alloc::string::String,
+}
+/// What became of a cluster's manifests.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ManifestsStatus {
+    /// Names of the files, in their order.
+    #[prost(string, repeated, tag = "1")]
+    pub files: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Kubernetes objects in all of them.
+    #[prost(uint32, tag = "2")]
+    pub objects: u32,
+    #[prost(enumeration = "manifests_status::State", tag = "3")]
+    pub state: i32,
+    /// What they wait for, or why they failed.
+    #[prost(string, tag = "4")]
+    pub message: ::prost::alloc::string::String,
+    /// When they were stored, or tried last.
+    #[prost(message, optional, tag = "5")]
+    pub since: ::core::option::Option<crate::Timestamp>,
+}
+/// Nested message and enum types in `ManifestsStatus`.
+pub mod manifests_status {
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum State {
+        Unspecified = 0,
+        /// Not tried yet as they are now.
+        Waiting = 1,
+        Applied = 2,
+        /// The last try failed. They are tried again.
+        Failed = 3,
+    }
+    impl State {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Unspecified => "Unspecified",
+                Self::Waiting => "Waiting",
+                Self::Applied => "Applied",
+                Self::Failed => "Failed",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "Unspecified" => Some(Self::Unspecified),
+                "Waiting" => Some(Self::Waiting),
+                "Applied" => Some(Self::Applied),
+                "Failed" => Some(Self::Failed),
+                _ => None,
+            }
+        }
+    }
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct IssueClusterCertificateRequest {
+    /// Name, id or unique prefix of an id.
+    #[prost(string, tag = "1")]
+    pub cluster: ::prost::alloc::string::String,
+    /// PKCS#10, signed with a P-256 key of the caller's. It must name nobody: the server chooses user
+    /// and group.
+    #[prost(bytes = "vec", tag = "2")]
+    pub csr_der: ::prost::alloc::vec::Vec<u8>,
+    /// From 5 to 3600; 0: 3600.
+    #[prost(uint32, tag = "3")]
+    pub ttl_seconds: u32,
+    #[prost(enumeration = "issue_cluster_certificate_request::Bindings", tag = "4")]
+    pub bindings: i32,
+}
+/// Nested message and enum types in `IssueClusterCertificateRequest`.
+pub mod issue_cluster_certificate_request {
+    /// Whether the cluster is given the ClusterRoleBindings of the operators' groups.
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Bindings {
+        /// It is left as it is.
+        Unspecified = 0,
+        /// Only if Muster has never made them there. In an imported cluster that takes an administrator.
+        Once = 1,
+        /// Also if somebody has deleted them. That takes an administrator.
+        Restore = 2,
+    }
+    impl Bindings {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Unspecified => "Unspecified",
+                Self::Once => "Once",
+                Self::Restore => "Restore",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "Unspecified" => Some(Self::Unspecified),
+                "Once" => Some(Self::Once),
+                "Restore" => Some(Self::Restore),
+                _ => None,
+            }
+        }
+    }
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ClusterCertificate {
+    #[prost(string, tag = "1")]
+    pub certificate_pem: ::prost::alloc::string::String,
+    /// The server's time at this answer, for a caller whose clock differs.
+    #[prost(message, optional, tag = "2")]
+    pub server_time: ::core::option::Option<crate::Timestamp>,
+    #[prost(message, optional, tag = "3")]
+    pub not_after: ::core::option::Option<crate::Timestamp>,
+    /// Who the caller is for Kubernetes.
+    #[prost(string, tag = "4")]
+    pub user: ::prost::alloc::string::String,
+    #[prost(string, tag = "5")]
+    pub group: ::prost::alloc::string::String,
+    /// The ClusterRole that the group is bound to: view or cluster-admin.
+    #[prost(string, tag = "6")]
+    pub cluster_role: ::prost::alloc::string::String,
+    /// Why the bindings that were asked for could not be made, in a sentence; empty otherwise.
+    #[prost(string, tag = "7")]
+    pub bindings_problem: ::prost::alloc::string::String,
 }
 /// A PEM file of a kubeadm pki directory. Keys among them are sealed before anything is stored.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -295,6 +463,10 @@ pub struct ApplyClusterRequest {
     /// NeedsForce.
     #[prost(bool, tag = "7")]
     pub force: bool,
+    /// They replace those that the cluster has. Absent: those stay. Without files: Muster forgets
+    /// them, and deletes nothing from the cluster.
+    #[prost(message, optional, tag = "20")]
+    pub manifests: ::core::option::Option<ManifestFiles>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct NodeToken {
@@ -426,6 +598,12 @@ pub struct Cluster {
     /// In the answer to DeleteCluster: the cluster approves them itself again.
     #[prost(bool, tag = "34")]
     pub renewals_restored: bool,
+    /// Absent if it has none.
+    #[prost(message, optional, tag = "50")]
+    pub manifests: ::core::option::Option<ManifestsStatus>,
+    /// IssueClusterCertificate works for it: it is up, and Muster has the key of its CA.
+    #[prost(bool, tag = "51")]
+    pub issues_certificates: bool,
 }
 /// Nested message and enum types in `Cluster`.
 pub mod cluster {
@@ -731,6 +909,9 @@ pub struct Node {
     /// removed or denied.
     #[prost(bool, tag = "41")]
     pub like_removed: bool,
+    /// Why its Node is NotReady, where Muster knows the cause. `message` then says what helps.
+    #[prost(enumeration = "NotReadyReason", tag = "70")]
+    pub not_ready_reason: i32,
 }
 /// Nested message and enum types in `Node`.
 pub mod node {
@@ -2117,6 +2298,21 @@ pub struct Operator {
     /// what the caller made. Only after a revocation, and where a list was asked for it.
     #[prost(message, repeated, tag = "6")]
     pub grants: ::prost::alloc::vec::Vec<Grant>,
+    /// Its certificates for kubectl that have not ended, and those of revoked operators whom it
+    /// added. Filled like `grants`.
+    #[prost(message, repeated, tag = "7")]
+    pub cluster_certificates: ::prost::alloc::vec::Vec<LiveCertificate>,
+}
+/// The last certificate that an operator got for a cluster. Kubernetes can't revoke it.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LiveCertificate {
+    #[prost(string, tag = "1")]
+    pub operator: ::prost::alloc::string::String,
+    /// Name of the cluster.
+    #[prost(string, tag = "2")]
+    pub cluster: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "3")]
+    pub not_after: ::core::option::Option<crate::Timestamp>,
 }
 /// Something that outlives the operator who made it.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2242,6 +2438,33 @@ impl Kind {
             "KIND_SERVER" => Some(Self::Server),
             "KIND_OPERATOR" => Some(Self::Operator),
             "KIND_STATUS" => Some(Self::Status),
+            _ => None,
+        }
+    }
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum NotReadyReason {
+    Unspecified = 0,
+    /// Its container runtime has no network configuration: no network plugin runs on it.
+    NoNetworkPlugin = 1,
+}
+impl NotReadyReason {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "NOT_READY_REASON_UNSPECIFIED",
+            Self::NoNetworkPlugin => "NOT_READY_REASON_NO_NETWORK_PLUGIN",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "NOT_READY_REASON_UNSPECIFIED" => Some(Self::Unspecified),
+            "NOT_READY_REASON_NO_NETWORK_PLUGIN" => Some(Self::NoNetworkPlugin),
             _ => None,
         }
     }
@@ -2582,6 +2805,37 @@ pub mod admin_service_client {
             req.extensions_mut()
                 .insert(
                     GrpcMethod::new("muster.admin.v1.AdminService", "RemoveEtcdMember"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// A short-lived client certificate with which the caller uses a cluster's Kubernetes API:
+        /// docs/kubectl.md. Each call is one audit record and one certificate. Answered by voters only.
+        pub async fn issue_cluster_certificate(
+            &mut self,
+            request: impl tonic::IntoRequest<super::IssueClusterCertificateRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ClusterCertificate>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.AdminService/IssueClusterCertificate",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new(
+                        "muster.admin.v1.AdminService",
+                        "IssueClusterCertificate",
+                    ),
                 );
             self.inner.unary(req, path, codec).await
         }
@@ -3610,6 +3864,15 @@ pub mod admin_service_server {
             &self,
             request: tonic::Request<super::RemoveEtcdMemberRequest>,
         ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status>;
+        /// A short-lived client certificate with which the caller uses a cluster's Kubernetes API:
+        /// docs/kubectl.md. Each call is one audit record and one certificate. Answered by voters only.
+        async fn issue_cluster_certificate(
+            &self,
+            request: tonic::Request<super::IssueClusterCertificateRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ClusterCertificate>,
+            tonic::Status,
+        >;
         async fn list_nodes(
             &self,
             request: tonic::Request<super::ListNodesRequest>,
@@ -4331,6 +4594,57 @@ pub mod admin_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RemoveEtcdMemberSvc(inner);
+                        let codec = crate::codec::SmallBuffers::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.AdminService/IssueClusterCertificate" => {
+                    #[allow(non_camel_case_types)]
+                    struct IssueClusterCertificateSvc<T: AdminService>(pub Arc<T>);
+                    impl<
+                        T: AdminService,
+                    > tonic::server::UnaryService<super::IssueClusterCertificateRequest>
+                    for IssueClusterCertificateSvc<T> {
+                        type Response = super::ClusterCertificate;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<
+                                super::IssueClusterCertificateRequest,
+                            >,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as AdminService>::issue_cluster_certificate(
+                                        &inner,
+                                        request,
+                                    )
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = IssueClusterCertificateSvc(inner);
                         let codec = crate::codec::SmallBuffers::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

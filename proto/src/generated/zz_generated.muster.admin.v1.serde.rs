@@ -177,6 +177,9 @@ impl serde::Serialize for ApplyClusterRequest {
         if self.force {
             len += 1;
         }
+        if self.manifests.is_some() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ApplyClusterRequest", len)?;
         if !self.request_id.is_empty() {
             struct_ser.serialize_field("requestId", &self.request_id)?;
@@ -201,6 +204,9 @@ impl serde::Serialize for ApplyClusterRequest {
         if self.force {
             struct_ser.serialize_field("force", &self.force)?;
         }
+        if let Some(v) = self.manifests.as_ref() {
+            struct_ser.serialize_field("manifests", v)?;
+        }
         struct_ser.end()
     }
 }
@@ -222,6 +228,7 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
             "replace_tokens",
             "replaceTokens",
             "force",
+            "manifests",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -233,6 +240,7 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
             TokenTtlSeconds,
             ReplaceTokens,
             Force,
+            Manifests,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -261,6 +269,7 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
                             "tokenTtlSeconds" | "token_ttl_seconds" => Ok(GeneratedField::TokenTtlSeconds),
                             "replaceTokens" | "replace_tokens" => Ok(GeneratedField::ReplaceTokens),
                             "force" => Ok(GeneratedField::Force),
+                            "manifests" => Ok(GeneratedField::Manifests),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -287,6 +296,7 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
                 let mut token_ttl_seconds__ = None;
                 let mut replace_tokens__ = None;
                 let mut force__ = None;
+                let mut manifests__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::RequestId => {
@@ -333,6 +343,12 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
                             }
                             force__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Manifests => {
+                            if manifests__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("manifests"));
+                            }
+                            manifests__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(ApplyClusterRequest {
@@ -343,6 +359,7 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
                     token_ttl_seconds: token_ttl_seconds__.unwrap_or_default(),
                     replace_tokens: replace_tokens__.unwrap_or_default(),
                     force: force__.unwrap_or_default(),
+                    manifests: manifests__,
                 })
             }
         }
@@ -2009,6 +2026,12 @@ impl serde::Serialize for Cluster {
         if self.renewals_restored {
             len += 1;
         }
+        if self.manifests.is_some() {
+            len += 1;
+        }
+        if self.issues_certificates {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Cluster", len)?;
         if !self.id.is_empty() {
             struct_ser.serialize_field("id", &self.id)?;
@@ -2095,6 +2118,12 @@ impl serde::Serialize for Cluster {
         if self.renewals_restored {
             struct_ser.serialize_field("renewalsRestored", &self.renewals_restored)?;
         }
+        if let Some(v) = self.manifests.as_ref() {
+            struct_ser.serialize_field("manifests", v)?;
+        }
+        if self.issues_certificates {
+            struct_ser.serialize_field("issuesCertificates", &self.issues_certificates)?;
+        }
         struct_ser.end()
     }
 }
@@ -2146,6 +2175,9 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             "needsMusterForRenewals",
             "renewals_restored",
             "renewalsRestored",
+            "manifests",
+            "issues_certificates",
+            "issuesCertificates",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -2177,6 +2209,8 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             Etcd,
             NeedsMusterForRenewals,
             RenewalsRestored,
+            Manifests,
+            IssuesCertificates,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -2225,6 +2259,8 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             "etcd" => Ok(GeneratedField::Etcd),
                             "needsMusterForRenewals" | "needs_muster_for_renewals" => Ok(GeneratedField::NeedsMusterForRenewals),
                             "renewalsRestored" | "renewals_restored" => Ok(GeneratedField::RenewalsRestored),
+                            "manifests" => Ok(GeneratedField::Manifests),
+                            "issuesCertificates" | "issues_certificates" => Ok(GeneratedField::IssuesCertificates),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -2271,6 +2307,8 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                 let mut etcd__ = None;
                 let mut needs_muster_for_renewals__ = None;
                 let mut renewals_restored__ = None;
+                let mut manifests__ = None;
+                let mut issues_certificates__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Id => {
@@ -2449,6 +2487,18 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             }
                             renewals_restored__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Manifests => {
+                            if manifests__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("manifests"));
+                            }
+                            manifests__ = map_.next_value()?;
+                        }
+                        GeneratedField::IssuesCertificates => {
+                            if issues_certificates__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("issuesCertificates"));
+                            }
+                            issues_certificates__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Cluster {
@@ -2479,6 +2529,8 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                     etcd: etcd__,
                     needs_muster_for_renewals: needs_muster_for_renewals__.unwrap_or_default(),
                     renewals_restored: renewals_restored__.unwrap_or_default(),
+                    manifests: manifests__,
+                    issues_certificates: issues_certificates__.unwrap_or_default(),
                 })
             }
         }
@@ -2575,6 +2627,204 @@ impl<'de> serde::Deserialize<'de> for cluster::Link {
             }
         }
         deserializer.deserialize_any(GeneratedVisitor)
+    }
+}
+impl serde::Serialize for ClusterCertificate {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.certificate_pem.is_empty() {
+            len += 1;
+        }
+        if self.server_time.is_some() {
+            len += 1;
+        }
+        if self.not_after.is_some() {
+            len += 1;
+        }
+        if !self.user.is_empty() {
+            len += 1;
+        }
+        if !self.group.is_empty() {
+            len += 1;
+        }
+        if !self.cluster_role.is_empty() {
+            len += 1;
+        }
+        if !self.bindings_problem.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ClusterCertificate", len)?;
+        if !self.certificate_pem.is_empty() {
+            struct_ser.serialize_field("certificatePem", &self.certificate_pem)?;
+        }
+        if let Some(v) = self.server_time.as_ref() {
+            struct_ser.serialize_field("serverTime", v)?;
+        }
+        if let Some(v) = self.not_after.as_ref() {
+            struct_ser.serialize_field("notAfter", v)?;
+        }
+        if !self.user.is_empty() {
+            struct_ser.serialize_field("user", &self.user)?;
+        }
+        if !self.group.is_empty() {
+            struct_ser.serialize_field("group", &self.group)?;
+        }
+        if !self.cluster_role.is_empty() {
+            struct_ser.serialize_field("clusterRole", &self.cluster_role)?;
+        }
+        if !self.bindings_problem.is_empty() {
+            struct_ser.serialize_field("bindingsProblem", &self.bindings_problem)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ClusterCertificate {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "certificate_pem",
+            "certificatePem",
+            "server_time",
+            "serverTime",
+            "not_after",
+            "notAfter",
+            "user",
+            "group",
+            "cluster_role",
+            "clusterRole",
+            "bindings_problem",
+            "bindingsProblem",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            CertificatePem,
+            ServerTime,
+            NotAfter,
+            User,
+            Group,
+            ClusterRole,
+            BindingsProblem,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "certificatePem" | "certificate_pem" => Ok(GeneratedField::CertificatePem),
+                            "serverTime" | "server_time" => Ok(GeneratedField::ServerTime),
+                            "notAfter" | "not_after" => Ok(GeneratedField::NotAfter),
+                            "user" => Ok(GeneratedField::User),
+                            "group" => Ok(GeneratedField::Group),
+                            "clusterRole" | "cluster_role" => Ok(GeneratedField::ClusterRole),
+                            "bindingsProblem" | "bindings_problem" => Ok(GeneratedField::BindingsProblem),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ClusterCertificate;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.ClusterCertificate")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ClusterCertificate, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut certificate_pem__ = None;
+                let mut server_time__ = None;
+                let mut not_after__ = None;
+                let mut user__ = None;
+                let mut group__ = None;
+                let mut cluster_role__ = None;
+                let mut bindings_problem__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::CertificatePem => {
+                            if certificate_pem__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("certificatePem"));
+                            }
+                            certificate_pem__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::ServerTime => {
+                            if server_time__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("serverTime"));
+                            }
+                            server_time__ = map_.next_value()?;
+                        }
+                        GeneratedField::NotAfter => {
+                            if not_after__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("notAfter"));
+                            }
+                            not_after__ = map_.next_value()?;
+                        }
+                        GeneratedField::User => {
+                            if user__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("user"));
+                            }
+                            user__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Group => {
+                            if group__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("group"));
+                            }
+                            group__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::ClusterRole => {
+                            if cluster_role__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("clusterRole"));
+                            }
+                            cluster_role__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::BindingsProblem => {
+                            if bindings_problem__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("bindingsProblem"));
+                            }
+                            bindings_problem__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(ClusterCertificate {
+                    certificate_pem: certificate_pem__.unwrap_or_default(),
+                    server_time: server_time__,
+                    not_after: not_after__,
+                    user: user__.unwrap_or_default(),
+                    group: group__.unwrap_or_default(),
+                    cluster_role: cluster_role__.unwrap_or_default(),
+                    bindings_problem: bindings_problem__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.ClusterCertificate", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for ClusterCredentials {
@@ -2808,12 +3058,18 @@ impl serde::Serialize for CreateClusterRequest {
         if self.spec.is_some() {
             len += 1;
         }
+        if self.manifests.is_some() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.CreateClusterRequest", len)?;
         if !self.request_id.is_empty() {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
         if let Some(v) = self.spec.as_ref() {
             struct_ser.serialize_field("spec", v)?;
+        }
+        if let Some(v) = self.manifests.as_ref() {
+            struct_ser.serialize_field("manifests", v)?;
         }
         struct_ser.end()
     }
@@ -2828,12 +3084,14 @@ impl<'de> serde::Deserialize<'de> for CreateClusterRequest {
             "request_id",
             "requestId",
             "spec",
+            "manifests",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             RequestId,
             Spec,
+            Manifests,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -2857,6 +3115,7 @@ impl<'de> serde::Deserialize<'de> for CreateClusterRequest {
                         match value {
                             "requestId" | "request_id" => Ok(GeneratedField::RequestId),
                             "spec" => Ok(GeneratedField::Spec),
+                            "manifests" => Ok(GeneratedField::Manifests),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -2878,6 +3137,7 @@ impl<'de> serde::Deserialize<'de> for CreateClusterRequest {
             {
                 let mut request_id__ = None;
                 let mut spec__ = None;
+                let mut manifests__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::RequestId => {
@@ -2892,11 +3152,18 @@ impl<'de> serde::Deserialize<'de> for CreateClusterRequest {
                             }
                             spec__ = map_.next_value()?;
                         }
+                        GeneratedField::Manifests => {
+                            if manifests__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("manifests"));
+                            }
+                            manifests__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(CreateClusterRequest {
                     request_id: request_id__.unwrap_or_default(),
                     spec: spec__,
+                    manifests: manifests__,
                 })
             }
         }
@@ -6246,6 +6513,232 @@ impl<'de> serde::Deserialize<'de> for ImportClusterRequest {
         deserializer.deserialize_struct("muster.admin.v1.ImportClusterRequest", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for IssueClusterCertificateRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.cluster.is_empty() {
+            len += 1;
+        }
+        if !self.csr_der.is_empty() {
+            len += 1;
+        }
+        if self.ttl_seconds != 0 {
+            len += 1;
+        }
+        if self.bindings != 0 {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.IssueClusterCertificateRequest", len)?;
+        if !self.cluster.is_empty() {
+            struct_ser.serialize_field("cluster", &self.cluster)?;
+        }
+        if !self.csr_der.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("csrDer", pbjson::private::base64::encode(&self.csr_der).as_str())?;
+        }
+        if self.ttl_seconds != 0 {
+            struct_ser.serialize_field("ttlSeconds", &self.ttl_seconds)?;
+        }
+        if self.bindings != 0 {
+            let v = issue_cluster_certificate_request::Bindings::try_from(self.bindings)
+                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.bindings)))?;
+            struct_ser.serialize_field("bindings", &v)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for IssueClusterCertificateRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "cluster",
+            "csr_der",
+            "csrDer",
+            "ttl_seconds",
+            "ttlSeconds",
+            "bindings",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Cluster,
+            CsrDer,
+            TtlSeconds,
+            Bindings,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "cluster" => Ok(GeneratedField::Cluster),
+                            "csrDer" | "csr_der" => Ok(GeneratedField::CsrDer),
+                            "ttlSeconds" | "ttl_seconds" => Ok(GeneratedField::TtlSeconds),
+                            "bindings" => Ok(GeneratedField::Bindings),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = IssueClusterCertificateRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.IssueClusterCertificateRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<IssueClusterCertificateRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut cluster__ = None;
+                let mut csr_der__ = None;
+                let mut ttl_seconds__ = None;
+                let mut bindings__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Cluster => {
+                            if cluster__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("cluster"));
+                            }
+                            cluster__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::CsrDer => {
+                            if csr_der__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("csrDer"));
+                            }
+                            csr_der__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::TtlSeconds => {
+                            if ttl_seconds__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("ttlSeconds"));
+                            }
+                            ttl_seconds__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Bindings => {
+                            if bindings__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("bindings"));
+                            }
+                            bindings__ = Some(map_.next_value::<issue_cluster_certificate_request::Bindings>()? as i32);
+                        }
+                    }
+                }
+                Ok(IssueClusterCertificateRequest {
+                    cluster: cluster__.unwrap_or_default(),
+                    csr_der: csr_der__.unwrap_or_default(),
+                    ttl_seconds: ttl_seconds__.unwrap_or_default(),
+                    bindings: bindings__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.IssueClusterCertificateRequest", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for issue_cluster_certificate_request::Bindings {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        let variant = match self {
+            Self::Unspecified => "Unspecified",
+            Self::Once => "Once",
+            Self::Restore => "Restore",
+        };
+        serializer.serialize_str(variant)
+    }
+}
+impl<'de> serde::Deserialize<'de> for issue_cluster_certificate_request::Bindings {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "Unspecified",
+            "Once",
+            "Restore",
+        ];
+
+        struct GeneratedVisitor;
+
+        impl serde::de::Visitor<'_> for GeneratedVisitor {
+            type Value = issue_cluster_certificate_request::Bindings;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                write!(formatter, "expected one of: {:?}", &FIELDS)
+            }
+
+            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
+                    })
+            }
+
+            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
+                    })
+            }
+
+            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                match value {
+                    "Unspecified" => Ok(issue_cluster_certificate_request::Bindings::Unspecified),
+                    "Once" => Ok(issue_cluster_certificate_request::Bindings::Once),
+                    "Restore" => Ok(issue_cluster_certificate_request::Bindings::Restore),
+                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
+                }
+            }
+        }
+        deserializer.deserialize_any(GeneratedVisitor)
+    }
+}
 impl serde::Serialize for Job {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -8329,6 +8822,132 @@ impl<'de> serde::Deserialize<'de> for ListTokensRequest {
         deserializer.deserialize_struct("muster.admin.v1.ListTokensRequest", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for LiveCertificate {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.operator.is_empty() {
+            len += 1;
+        }
+        if !self.cluster.is_empty() {
+            len += 1;
+        }
+        if self.not_after.is_some() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.LiveCertificate", len)?;
+        if !self.operator.is_empty() {
+            struct_ser.serialize_field("operator", &self.operator)?;
+        }
+        if !self.cluster.is_empty() {
+            struct_ser.serialize_field("cluster", &self.cluster)?;
+        }
+        if let Some(v) = self.not_after.as_ref() {
+            struct_ser.serialize_field("notAfter", v)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for LiveCertificate {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "operator",
+            "cluster",
+            "not_after",
+            "notAfter",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Operator,
+            Cluster,
+            NotAfter,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "operator" => Ok(GeneratedField::Operator),
+                            "cluster" => Ok(GeneratedField::Cluster),
+                            "notAfter" | "not_after" => Ok(GeneratedField::NotAfter),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = LiveCertificate;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.LiveCertificate")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<LiveCertificate, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut operator__ = None;
+                let mut cluster__ = None;
+                let mut not_after__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Operator => {
+                            if operator__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("operator"));
+                            }
+                            operator__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Cluster => {
+                            if cluster__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("cluster"));
+                            }
+                            cluster__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::NotAfter => {
+                            if not_after__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("notAfter"));
+                            }
+                            not_after__ = map_.next_value()?;
+                        }
+                    }
+                }
+                Ok(LiveCertificate {
+                    operator: operator__.unwrap_or_default(),
+                    cluster: cluster__.unwrap_or_default(),
+                    not_after: not_after__,
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.LiveCertificate", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for LogLine {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -8452,6 +9071,445 @@ impl<'de> serde::Deserialize<'de> for LogLine {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.LogLine", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for ManifestFile {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.name.is_empty() {
+            len += 1;
+        }
+        if !self.content.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ManifestFile", len)?;
+        if !self.name.is_empty() {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        if !self.content.is_empty() {
+            struct_ser.serialize_field("content", &self.content)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ManifestFile {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "name",
+            "content",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Name,
+            Content,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "name" => Ok(GeneratedField::Name),
+                            "content" => Ok(GeneratedField::Content),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ManifestFile;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.ManifestFile")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ManifestFile, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut name__ = None;
+                let mut content__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Content => {
+                            if content__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("content"));
+                            }
+                            content__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(ManifestFile {
+                    name: name__.unwrap_or_default(),
+                    content: content__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.ManifestFile", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for ManifestFiles {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.files.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ManifestFiles", len)?;
+        if !self.files.is_empty() {
+            struct_ser.serialize_field("files", &self.files)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ManifestFiles {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "files",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Files,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "files" => Ok(GeneratedField::Files),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ManifestFiles;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.ManifestFiles")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ManifestFiles, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut files__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Files => {
+                            if files__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("files"));
+                            }
+                            files__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(ManifestFiles {
+                    files: files__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.ManifestFiles", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for ManifestsStatus {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.files.is_empty() {
+            len += 1;
+        }
+        if self.objects != 0 {
+            len += 1;
+        }
+        if self.state != 0 {
+            len += 1;
+        }
+        if !self.message.is_empty() {
+            len += 1;
+        }
+        if self.since.is_some() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ManifestsStatus", len)?;
+        if !self.files.is_empty() {
+            struct_ser.serialize_field("files", &self.files)?;
+        }
+        if self.objects != 0 {
+            struct_ser.serialize_field("objects", &self.objects)?;
+        }
+        if self.state != 0 {
+            let v = manifests_status::State::try_from(self.state)
+                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.state)))?;
+            struct_ser.serialize_field("state", &v)?;
+        }
+        if !self.message.is_empty() {
+            struct_ser.serialize_field("message", &self.message)?;
+        }
+        if let Some(v) = self.since.as_ref() {
+            struct_ser.serialize_field("since", v)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ManifestsStatus {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "files",
+            "objects",
+            "state",
+            "message",
+            "since",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Files,
+            Objects,
+            State,
+            Message,
+            Since,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "files" => Ok(GeneratedField::Files),
+                            "objects" => Ok(GeneratedField::Objects),
+                            "state" => Ok(GeneratedField::State),
+                            "message" => Ok(GeneratedField::Message),
+                            "since" => Ok(GeneratedField::Since),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ManifestsStatus;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.ManifestsStatus")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ManifestsStatus, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut files__ = None;
+                let mut objects__ = None;
+                let mut state__ = None;
+                let mut message__ = None;
+                let mut since__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Files => {
+                            if files__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("files"));
+                            }
+                            files__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Objects => {
+                            if objects__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("objects"));
+                            }
+                            objects__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::State => {
+                            if state__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("state"));
+                            }
+                            state__ = Some(map_.next_value::<manifests_status::State>()? as i32);
+                        }
+                        GeneratedField::Message => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("message"));
+                            }
+                            message__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Since => {
+                            if since__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("since"));
+                            }
+                            since__ = map_.next_value()?;
+                        }
+                    }
+                }
+                Ok(ManifestsStatus {
+                    files: files__.unwrap_or_default(),
+                    objects: objects__.unwrap_or_default(),
+                    state: state__.unwrap_or_default(),
+                    message: message__.unwrap_or_default(),
+                    since: since__,
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.ManifestsStatus", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for manifests_status::State {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        let variant = match self {
+            Self::Unspecified => "Unspecified",
+            Self::Waiting => "Waiting",
+            Self::Applied => "Applied",
+            Self::Failed => "Failed",
+        };
+        serializer.serialize_str(variant)
+    }
+}
+impl<'de> serde::Deserialize<'de> for manifests_status::State {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "Unspecified",
+            "Waiting",
+            "Applied",
+            "Failed",
+        ];
+
+        struct GeneratedVisitor;
+
+        impl serde::de::Visitor<'_> for GeneratedVisitor {
+            type Value = manifests_status::State;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                write!(formatter, "expected one of: {:?}", &FIELDS)
+            }
+
+            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
+                    })
+            }
+
+            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
+                    })
+            }
+
+            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                match value {
+                    "Unspecified" => Ok(manifests_status::State::Unspecified),
+                    "Waiting" => Ok(manifests_status::State::Waiting),
+                    "Applied" => Ok(manifests_status::State::Applied),
+                    "Failed" => Ok(manifests_status::State::Failed),
+                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
+                }
+            }
+        }
+        deserializer.deserialize_any(GeneratedVisitor)
     }
 }
 impl serde::Serialize for Node {
@@ -8589,6 +9647,9 @@ impl serde::Serialize for Node {
             len += 1;
         }
         if self.like_removed {
+            len += 1;
+        }
+        if self.not_ready_reason != 0 {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Node", len)?;
@@ -8729,6 +9790,11 @@ impl serde::Serialize for Node {
         if self.like_removed {
             struct_ser.serialize_field("likeRemoved", &self.like_removed)?;
         }
+        if self.not_ready_reason != 0 {
+            let v = NotReadyReason::try_from(self.not_ready_reason)
+                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.not_ready_reason)))?;
+            struct_ser.serialize_field("notReadyReason", &v)?;
+        }
         struct_ser.end()
     }
 }
@@ -8800,6 +9866,8 @@ impl<'de> serde::Deserialize<'de> for Node {
             "onlyControlPlane",
             "like_removed",
             "likeRemoved",
+            "not_ready_reason",
+            "notReadyReason",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -8847,6 +9915,7 @@ impl<'de> serde::Deserialize<'de> for Node {
             UndoAs,
             OnlyControlPlane,
             LikeRemoved,
+            NotReadyReason,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -8911,6 +9980,7 @@ impl<'de> serde::Deserialize<'de> for Node {
                             "undoAs" | "undo_as" => Ok(GeneratedField::UndoAs),
                             "onlyControlPlane" | "only_control_plane" => Ok(GeneratedField::OnlyControlPlane),
                             "likeRemoved" | "like_removed" => Ok(GeneratedField::LikeRemoved),
+                            "notReadyReason" | "not_ready_reason" => Ok(GeneratedField::NotReadyReason),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -8973,6 +10043,7 @@ impl<'de> serde::Deserialize<'de> for Node {
                 let mut undo_as__ = None;
                 let mut only_control_plane__ = None;
                 let mut like_removed__ = None;
+                let mut not_ready_reason__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Id => {
@@ -9239,6 +10310,12 @@ impl<'de> serde::Deserialize<'de> for Node {
                             }
                             like_removed__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::NotReadyReason => {
+                            if not_ready_reason__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("notReadyReason"));
+                            }
+                            not_ready_reason__ = Some(map_.next_value::<NotReadyReason>()? as i32);
+                        }
                     }
                 }
                 Ok(Node {
@@ -9285,6 +10362,7 @@ impl<'de> serde::Deserialize<'de> for Node {
                     undo_as: undo_as__.unwrap_or_default(),
                     only_control_plane: only_control_plane__.unwrap_or_default(),
                     like_removed: like_removed__.unwrap_or_default(),
+                    not_ready_reason: not_ready_reason__.unwrap_or_default(),
                 })
             }
         }
@@ -9735,6 +10813,77 @@ impl<'de> serde::Deserialize<'de> for NodeToken {
         deserializer.deserialize_struct("muster.admin.v1.NodeToken", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for NotReadyReason {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        let variant = match self {
+            Self::Unspecified => "NOT_READY_REASON_UNSPECIFIED",
+            Self::NoNetworkPlugin => "NOT_READY_REASON_NO_NETWORK_PLUGIN",
+        };
+        serializer.serialize_str(variant)
+    }
+}
+impl<'de> serde::Deserialize<'de> for NotReadyReason {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "NOT_READY_REASON_UNSPECIFIED",
+            "NOT_READY_REASON_NO_NETWORK_PLUGIN",
+        ];
+
+        struct GeneratedVisitor;
+
+        impl serde::de::Visitor<'_> for GeneratedVisitor {
+            type Value = NotReadyReason;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                write!(formatter, "expected one of: {:?}", &FIELDS)
+            }
+
+            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
+                    })
+            }
+
+            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
+                    })
+            }
+
+            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                match value {
+                    "NOT_READY_REASON_UNSPECIFIED" => Ok(NotReadyReason::Unspecified),
+                    "NOT_READY_REASON_NO_NETWORK_PLUGIN" => Ok(NotReadyReason::NoNetworkPlugin),
+                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
+                }
+            }
+        }
+        deserializer.deserialize_any(GeneratedVisitor)
+    }
+}
 impl serde::Serialize for Operator {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -9761,6 +10910,9 @@ impl serde::Serialize for Operator {
         if !self.grants.is_empty() {
             len += 1;
         }
+        if !self.cluster_certificates.is_empty() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Operator", len)?;
         if !self.name.is_empty() {
             struct_ser.serialize_field("name", &self.name)?;
@@ -9782,6 +10934,9 @@ impl serde::Serialize for Operator {
         if !self.grants.is_empty() {
             struct_ser.serialize_field("grants", &self.grants)?;
         }
+        if !self.cluster_certificates.is_empty() {
+            struct_ser.serialize_field("clusterCertificates", &self.cluster_certificates)?;
+        }
         struct_ser.end()
     }
 }
@@ -9799,6 +10954,8 @@ impl<'de> serde::Deserialize<'de> for Operator {
             "added",
             "revoked",
             "grants",
+            "cluster_certificates",
+            "clusterCertificates",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -9809,6 +10966,7 @@ impl<'de> serde::Deserialize<'de> for Operator {
             Added,
             Revoked,
             Grants,
+            ClusterCertificates,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -9836,6 +10994,7 @@ impl<'de> serde::Deserialize<'de> for Operator {
                             "added" => Ok(GeneratedField::Added),
                             "revoked" => Ok(GeneratedField::Revoked),
                             "grants" => Ok(GeneratedField::Grants),
+                            "clusterCertificates" | "cluster_certificates" => Ok(GeneratedField::ClusterCertificates),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -9861,6 +11020,7 @@ impl<'de> serde::Deserialize<'de> for Operator {
                 let mut added__ = None;
                 let mut revoked__ = None;
                 let mut grants__ = None;
+                let mut cluster_certificates__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Name => {
@@ -9899,6 +11059,12 @@ impl<'de> serde::Deserialize<'de> for Operator {
                             }
                             grants__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::ClusterCertificates => {
+                            if cluster_certificates__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("clusterCertificates"));
+                            }
+                            cluster_certificates__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Operator {
@@ -9908,6 +11074,7 @@ impl<'de> serde::Deserialize<'de> for Operator {
                     added: added__,
                     revoked: revoked__,
                     grants: grants__.unwrap_or_default(),
+                    cluster_certificates: cluster_certificates__.unwrap_or_default(),
                 })
             }
         }

@@ -7,6 +7,7 @@ mod context;
 mod doctor;
 pub(crate) mod help;
 mod job;
+mod kubeconfig;
 mod local;
 mod node;
 mod read;
@@ -32,6 +33,7 @@ pub use context::ContextCommand;
 pub use doctor::{DoctorArgs, SupportArgs};
 pub use help::definition;
 pub use job::{FreePermitArgs, JobCommand, PermitCommand};
+pub use kubeconfig::KubeconfigArgs;
 pub use local::{
     CompletionArgs, DashboardArgs, Fault, HelpArgs, LeadAloneArgs, ManualArgs, PinArgs, RehearseArgs, ServeArgs,
     SnippetArgs, SnippetKind, StoppedArgs, StoppedBackupArgs, StorageCommand, VersionArgs,
@@ -146,6 +148,8 @@ pub enum Command {
     /// Create, import, apply, list and describe clusters
     #[command(subcommand)]
     Cluster(ClusterCommand),
+    /// Set kubectl up for a cluster; it then gets short-lived certificates by itself
+    Kubeconfig(KubeconfigArgs),
     /// List the members of a linked cluster's etcd, and take one out
     #[command(subcommand)]
     Etcd(EtcdCommand),

@@ -16,6 +16,7 @@ mod get;
 mod help;
 mod job;
 mod join_command;
+mod kubeconfig;
 mod node;
 mod operator;
 mod permit;
@@ -91,15 +92,20 @@ pub(super) async fn run(
             // Do not renew through a relay, or after an operator command, which may have revoked
             // the caller.
             let may_renew = accept == Accept::Voters && !matches!(command, Command::Operator(_));
+            let is_for_kubectl = matches!(&command, Command::Kubeconfig(args) if args.credential);
             let outcome = match command {
                 Command::Operator(command) => operator::run(command, &context, &session, console).await,
+                Command::Kubeconfig(args) => {
+                    Box::pin(kubeconfig::run(&args, (globals, environment), &context, &session, console)).await
+                }
                 command => call(command, &session, globals, console).await,
             };
             if let Err(error) = context::learn(globals, environment, &session.told(), &session.url()) {
                 console.detail(&format!("the fleet's servers were not written down: {error}"));
             }
-            // Renew after the command, so that it is not delayed.
-            if may_renew && outcome.is_ok() {
+            // Renew after the command, so that it is not delayed. kubectl must not wait for a fleet
+            // that was not asked, or is away.
+            if may_renew && outcome.is_ok() && !(is_for_kubectl && session.told().servers.is_empty()) {
                 match session.next_pin() {
                     Some(pin) => follow_root(globals, environment, &context, (&session, pin), console).await,
                     None => renewal::when_due(&context, &session, console).await,
@@ -173,6 +179,7 @@ async fn call(command: Command, session: &Session, globals: &Globals, console: &
         | Command::Rehearse(_)
         | Command::Storage(_)
         | Command::Operator(_)
+        | Command::Kubeconfig(_)
         | Command::Context(_)
         | Command::Restore(_)
         | Command::Doctor(_)

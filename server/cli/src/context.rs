@@ -140,6 +140,15 @@ pub(super) fn file(globals: &Globals, environment: &Environment) -> Result<PathB
         .ok_or_else(|| invalid("HOME is not set, so there is no configuration file; give one with --config"))
 }
 
+/// The name of the context that this command uses.
+///
+/// # Errors
+/// As [`choose`].
+pub(super) fn name(globals: &Globals, environment: &Environment) -> Result<String, Failure> {
+    let path = file(globals, environment)?;
+    name_of(globals, &read(&path)?, &path)
+}
+
 /// The current context of the file `path`, its paths made absolute.
 ///
 /// # Errors

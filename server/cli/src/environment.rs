@@ -10,6 +10,8 @@ pub(super) struct Environment {
     pub(super) home: Option<PathBuf>,
     /// `MUSTER_CONFIG`: where the contexts are.
     pub(super) config: Option<PathBuf>,
+    /// The first file of `KUBECONFIG`.
+    pub(super) kubeconfig: Option<PathBuf>,
     /// `NO_COLOR` is set to something, or `TERM` is `dumb`.
     pub(super) no_colour: bool,
     /// `TERM` is `dumb`: the cursor can't be moved.
@@ -25,6 +27,8 @@ impl Environment {
         Self {
             home: set("HOME").map(PathBuf::from),
             config: set("MUSTER_CONFIG").map(PathBuf::from),
+            kubeconfig: set("KUBECONFIG")
+                .and_then(|files| std::env::split_paths(&files).find(|file| !file.as_os_str().is_empty())),
             no_colour: set("NO_COLOR").is_some() || is_dumb,
             is_dumb,
         }

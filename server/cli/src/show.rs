@@ -13,7 +13,7 @@ mod status;
 mod token;
 mod voters;
 
-pub(super) use cluster::{cluster_fields, cluster_name, cluster_table, spec};
+pub(super) use cluster::{cluster_fields, cluster_name, cluster_table, kubeconfig_command, spec};
 pub(super) use etcd::{etcd_problem, etcd_table};
 pub(super) use event::{event_table, events_below};
 pub(super) use fields::Fields;

@@ -8,7 +8,8 @@
 //! `jws`, `rbac`, `link_rbac`), the configuration files (`config`, `cluster_spec`, `spec_secrets`
 //! and `subnets` for what an operator may write, `cluster_configuration` for what a cluster has of
 //! its own), the way back from a file that people have (`kubeadm_file`), and the plain line for
-//! machines without an agent (`join_command`).
+//! machines without an agent (`join_command`). Beside kubeadm: what else a cluster is given
+//! (`manifests`, `operator_rbac`).
 //!
 //! Deliberately absent: running kubeadm (the agent does that), and talking to an API server.
 
@@ -25,6 +26,8 @@ pub mod jws;
 pub mod kubeadm_file;
 pub mod labels;
 pub mod link_rbac;
+pub mod manifests;
+pub mod operator_rbac;
 pub mod pin;
 pub mod rbac;
 pub mod redacted;

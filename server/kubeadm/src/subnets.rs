@@ -2,14 +2,17 @@
 //!
 //! Source: `ValidateNetworking` in kubeadm's `apis/kubeadm/validation/validation.go` of 1.36.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 
+use ipnet::{IpNet, Ipv4Net};
 use muster_cluster::{ClusterSpec, KubeadmFields, check::Faults, names::check_subnets};
 
 use crate::config::controller_manager_flag;
 
 /// Services where the file says nothing (kubeadm's `DefaultServicesSubnet`).
 const DEFAULT_OF_SERVICES: &str = "10.96.0.0/12";
+/// Pods of a new cluster whose file says nothing. kubeadm has no default; Flannel expects this one.
+const DEFAULT_OF_PODS: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 244, 0, 0), 16);
 /// Minimum host bits: kubeadm requires at least 10 service addresses.
 const SERVICE_BITS_MIN: u8 = 4;
 /// The API server holds a bitmap of all services.
@@ -33,6 +36,11 @@ impl<'a> Subnet<'a> {
         Some(Self { text, is_ipv6: address.parse::<IpAddr>().ok()?.is_ipv6(), prefix: prefix.parse().ok()? })
     }
 
+    /// The controller manager's flag for the prefix length of one node's part, and its default.
+    const fn mask_flag(&self) -> (&'static str, u8) {
+        if self.is_ipv6 { ("node-cidr-mask-size-ipv6", 64) } else { ("node-cidr-mask-size-ipv4", 24) }
+    }
+
     /// Bits that are left for addresses in it.
     const fn bits(&self) -> u8 {
         let all: u8 = if self.is_ipv6 { 128 } else { 32 };
@@ -45,6 +53,44 @@ impl<'a> Subnet<'a> {
 pub fn of_services(spec: &ClusterSpec) -> &str {
     let [_, services] = written(spec);
     services.map_or(DEFAULT_OF_SERVICES, |(_, text)| text)
+}
+
+/// Gives a spec that names no Pod subnet the default one, unless that can't work with the rest:
+/// services with IPv6, addresses that lie in it, or more nodes than it has room for.
+pub fn add_default_of_pods(spec: &mut ClusterSpec) {
+    let default = IpNet::V4(DEFAULT_OF_PODS);
+    let is_apart = |other: Ipv4Net| !other.contains(&DEFAULT_OF_PODS) && !DEFAULT_OF_PODS.contains(&other);
+    let named = spec.named_nodes().flat_map(|(_, node)| node.addresses());
+    let is_used = named.chain(spec.endpoint_host().parse::<IpAddr>()).any(|address| default.contains(&address));
+    if written(spec)[0].is_some() || is_used || !of_services(spec).parse().is_ok_and(is_apart) {
+        return;
+    }
+    spec.kubernetes.pod_subnet = default.to_string();
+    let mut faults = Faults::default();
+    check(spec, &mut faults);
+    if !faults.0.is_empty() || too_few_parts(spec, 0).is_some() {
+        spec.kubernetes.pod_subnet.clear();
+    }
+}
+
+/// A warning if the Pod subnet has fewer parts than there are nodes: `nodes`, or as many as the
+/// pools want. A Node without a part gets no addresses for its Pods from most network plugins.
+#[must_use]
+pub fn too_few_parts(spec: &ClusterSpec, nodes: usize) -> Option<String> {
+    let wanted = spec.pools.iter().map(|pool| u64::from(pool.count).max(pool.nodes.len() as u64));
+    let nodes = wanted.sum::<u64>().max(nodes as u64);
+    let (_, text) = written(spec)[0]?;
+    if controller_manager_flag(&spec.kubeadm, "allocate-node-cidrs").as_deref() == Some("false") {
+        return None;
+    }
+    text.split(',').filter_map(Subnet::parse).find_map(|subnet| {
+        let (flag, usual) = subnet.mask_flag();
+        let mask = controller_manager_flag(&spec.kubeadm, flag).and_then(|value| value.parse().ok()).unwrap_or(usual);
+        let parts = 1_u64 << mask.checked_sub(subnet.prefix)?.min(NODE_BITS_MAX);
+        (nodes > parts).then(|| {
+            format!("the Pod subnet {} has addresses for {parts} nodes, not for {nodes} (docs/kubectl.md)", subnet.text)
+        })
+    })
 }
 
 /// The pod and service subnets in the file, each with its field. kubeadm's own fields take
@@ -101,14 +147,14 @@ fn problem_of_services(subnet: &Subnet<'_>) -> Option<String> {
 /// Each node gets a part of the pods' subnet, /24 or /64 unless a flag of the controller manager
 /// says otherwise.
 fn problem_of_pods(subnet: &Subnet<'_>, fields: &KubeadmFields) -> Option<String> {
-    let Subnet { text, is_ipv6, prefix } = *subnet;
+    let Subnet { text, prefix, .. } = *subnet;
     if subnet.bits() < POD_BITS_MIN {
         return Some(format!("{text} is too small for pods: they need 50 addresses"));
     }
     if controller_manager_flag(fields, "allocate-node-cidrs").as_deref() == Some("false") {
         return None;
     }
-    let (flag, usual) = if is_ipv6 { ("node-cidr-mask-size-ipv6", 64) } else { ("node-cidr-mask-size-ipv4", 24) };
+    let (flag, usual) = subnet.mask_flag();
     let place = "spec.kubeadm.cluster.controllerManager.extraArgs";
     let node: u8 = match controller_manager_flag(fields, flag).filter(|value| !value.is_empty()) {
         None => usual,
@@ -196,5 +242,29 @@ mod tests {
         assert!(said(good, networking("10.1.0.0")).contains("is no subnet"));
         let spec = ClusterSpec::from_json(r#"{"name":"p","kubernetes":{"serviceSubnet":"fd00::/108"}}"#).unwrap();
         assert_eq!((of_services(&spec), of_services(&ClusterSpec::default())), ("fd00::/108", DEFAULT_OF_SERVICES));
+    }
+
+    #[test]
+    fn pods_get_the_default_subnet_only_where_it_can_work() {
+        let with_default = |spec: Value| {
+            let mut spec = ClusterSpec::from_json(&spec.to_string()).unwrap();
+            add_default_of_pods(&mut spec);
+            spec
+        };
+        let workers = |count: u32| json!({ "pools": [{ "name": "w", "role": "worker", "count": count }] });
+        let full = with_default(workers(256));
+        assert_eq!(full.kubernetes.pod_subnet, "10.244.0.0/16");
+        assert_eq!(too_few_parts(&full, 256), None);
+        assert!(too_few_parts(&full, 257).unwrap().contains("for 256 nodes, not for 257"));
+        for spec in [
+            workers(257),
+            json!({ "kubernetes": { "serviceSubnet": "fd00::/112" } }),
+            json!({ "kubernetes": { "serviceSubnet": "10.96.0.0/16,fd00::/112" } }),
+            json!({ "kubernetes": { "serviceSubnet": "10.240.0.0/12" } }),
+            json!({ "kubernetes": { "endpoint": "10.244.0.9:6443" } }),
+            json!({ "kubeadm": { "cluster": { "networking": { "podSubnet": "10.1.0.0/16" } } } }),
+        ] {
+            assert_eq!(with_default(spec.clone()).kubernetes.pod_subnet, "", "{spec}");
+        }
     }
 }

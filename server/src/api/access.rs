@@ -31,6 +31,7 @@ const TABLE: &[(&str, Listener)] = &[
     ("/muster.admin.v1.AdminService/ListClusters", Listener::Operators),
     ("/muster.admin.v1.AdminService/DeleteCluster", Listener::Operators),
     ("/muster.admin.v1.AdminService/RemoveEtcdMember", Listener::Operators),
+    ("/muster.admin.v1.AdminService/IssueClusterCertificate", Listener::Operators),
     ("/muster.admin.v1.AdminService/ListNodes", Listener::Operators),
     ("/muster.admin.v1.AdminService/ApproveNode", Listener::Operators),
     ("/muster.admin.v1.AdminService/DenyNode", Listener::Operators),
@@ -100,6 +101,8 @@ const ROLES: &[(OperatorRole, &[&str])] = &[
             // These two affect only the caller.
             "RenewOperator",
             "CreateDashboardLink",
+            // The rights of the certificate follow from the role.
+            "IssueClusterCertificate",
         ],
     ),
     // The kind of a job may ask for more.

@@ -8,6 +8,7 @@ mod clusters;
 mod events;
 mod import;
 mod jobs;
+mod kubectl;
 mod logs;
 mod nodes;
 mod operators;
@@ -22,17 +23,18 @@ mod watch_events;
 
 use muster_proto::admin::v1::{
     AddOperatorRequest, ApplyClusterRequest, ApplyClusterResponse, ApproveNodeRequest, ApproveServerRequest, AuditLine,
-    Authorities, BackupPart, CancelJobRequest, Cluster, ClusterList, CreateClusterRequest, CreateDashboardLinkRequest,
-    CreateJoinCommandRequest, CreateServerTokenRequest, CreateTokenRequest, DashboardLink, DeleteClusterRequest, Event,
-    EventList, ExportAuditRequest, FinishRotationRequest, FinishUpgradeRequest, FollowLogsRequest, FreePermitRequest,
-    FreePermitResponse, GetAuthoritiesRequest, GetSealRequest, GetStatusRequest, ImportClusterRequest, Job, JobList,
-    JoinCommand, ListClustersRequest, ListEventsRequest, ListJobsRequest, ListNodesRequest, ListOperatorsRequest,
-    ListPermitsRequest, ListServersRequest, ListTokensRequest, LogLine, Node, NodeList, NodeRequest, Operator,
-    OperatorCertificate, OperatorList, OrderJobRequest, PermitList, RemoveEtcdMemberRequest, RemoveServerRequest,
-    RemoveWaitingRequest, RemoveWaitingResponse, RenewOperatorRequest, RenewTokenRequest, RevokeOperatorRequest,
-    RevokeTokenRequest, RotateAuthoritiesRequest, RotateDataKeyRequest, Seal, Server as ServerView, ServerList,
-    ServerRequest, SetClusterCredentialsRequest, Status as Overview, TakeBackupRequest, TakeSnapshotRequest,
-    TakeSnapshotResponse, Token, TokenList, TransferLeaderRequest, TransferLeaderResponse, WatchRequest, WatchResponse,
+    Authorities, BackupPart, CancelJobRequest, Cluster, ClusterCertificate, ClusterList, CreateClusterRequest,
+    CreateDashboardLinkRequest, CreateJoinCommandRequest, CreateServerTokenRequest, CreateTokenRequest, DashboardLink,
+    DeleteClusterRequest, Event, EventList, ExportAuditRequest, FinishRotationRequest, FinishUpgradeRequest,
+    FollowLogsRequest, FreePermitRequest, FreePermitResponse, GetAuthoritiesRequest, GetSealRequest, GetStatusRequest,
+    ImportClusterRequest, IssueClusterCertificateRequest, Job, JobList, JoinCommand, ListClustersRequest,
+    ListEventsRequest, ListJobsRequest, ListNodesRequest, ListOperatorsRequest, ListPermitsRequest, ListServersRequest,
+    ListTokensRequest, LogLine, Node, NodeList, NodeRequest, Operator, OperatorCertificate, OperatorList,
+    OrderJobRequest, PermitList, RemoveEtcdMemberRequest, RemoveServerRequest, RemoveWaitingRequest,
+    RemoveWaitingResponse, RenewOperatorRequest, RenewTokenRequest, RevokeOperatorRequest, RevokeTokenRequest,
+    RotateAuthoritiesRequest, RotateDataKeyRequest, Seal, Server as ServerView, ServerList, ServerRequest,
+    SetClusterCredentialsRequest, Status as Overview, TakeBackupRequest, TakeSnapshotRequest, TakeSnapshotResponse,
+    Token, TokenList, TransferLeaderRequest, TransferLeaderResponse, WatchRequest, WatchResponse,
     admin_service_server::AdminService,
 };
 use tonic::{Request, Response, Status};
@@ -91,6 +93,13 @@ impl AdminService for Admin {
 
     async fn remove_etcd_member(&self, request: Request<RemoveEtcdMemberRequest>) -> RpcResult<Cluster> {
         clusters::remove_etcd_member(&self.server, request).await
+    }
+
+    async fn issue_cluster_certificate(
+        &self,
+        request: Request<IssueClusterCertificateRequest>,
+    ) -> RpcResult<ClusterCertificate> {
+        kubectl::issue(&self.server, request).await
     }
 
     async fn list_nodes(&self, request: Request<ListNodesRequest>) -> RpcResult<NodeList> {

@@ -16,7 +16,7 @@ use super::{
     call::answer,
     certificates, cluster_info, compare,
     follow::InitialLists,
-    nodes, of_cluster,
+    manifests, nodes, of_cluster,
     pace::Pace,
     requests, rights, tokens,
     transport::{self, Target},
@@ -86,6 +86,7 @@ async fn session(server: &Server, id: &ClusterId, relabel: &mut Option<Relabel>)
             only_if(makes_secrets, tokens::keep(client.clone(), server, id)),
             only_if(makes_secrets, certificates::keep(client.clone(), server, id)),
             only_if(makes_secrets, compare::keep(client.clone(), server, id)),
+            only_if(cluster.credentials.is_some(), Box::pin(manifests::keep(client.clone(), server, id))),
             heartbeat(&client),
             async {
                 listed.wait(kinds).await;
@@ -127,7 +128,7 @@ async fn heartbeat(client: &Client) -> Result<Infallible, Trouble> {
 }
 
 /// A client with the link's certificate, and one without any.
-fn connect(server: &Server, cluster: &Cluster) -> Result<(Client, Client), Trouble> {
+pub(super) fn connect(server: &Server, cluster: &Cluster) -> Result<(Client, Client), Trouble> {
     let failing = |err: anyhow::Error| Trouble::down(LinkCondition::Failing, format!("{err:#}"));
     let Some(identity) = link_identity::issue(server, cluster).map_err(failing)? else {
         return Err(Trouble::down(

@@ -61,7 +61,8 @@ fn path(binding: &Value) -> String {
     }
 }
 
-async fn put(client: &Client, path: &str, binding: &Value) -> Result<(), Trouble> {
+/// Applies an object server-side.
+pub(super) async fn put(client: &Client, path: &str, binding: &Value) -> Result<(), Trouble> {
     let body = Zeroizing::new(binding.to_string().into_bytes());
     raw(client, Method::PATCH, &format!("{path}?{OWNER}"), Some(("application/apply-patch+yaml", body))).await.map(drop)
 }

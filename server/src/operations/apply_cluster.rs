@@ -3,6 +3,7 @@
 
 mod left_behind;
 
+use muster_kubeadm::subnets;
 use muster_state::{
     ClusterId, NodeTokens, Refusal, Request, State,
     command::{CreateCluster, UpdateCluster},
@@ -116,12 +117,20 @@ fn others_there(state: &State, endpoint: &str) -> Option<String> {
     ))
 }
 
-/// Fills in what the spec leaves out: the existing pools and, for an imported cluster, the settings
-/// found at import.
+/// Fills in what the spec leaves out: the existing pools, the Pod subnet and, for an imported
+/// cluster, the settings found at import.
 fn inherit(spec: &mut ClusterSpec, cluster: &Cluster) {
     // A file without pools leaves the pools unchanged.
     if spec.pools.is_empty() {
         spec.pools.clone_from(&cluster.spec.pools);
+    }
+    // A cluster that was created without a Pod subnet stays without one.
+    let known_pods = &cluster.spec.kubernetes.pod_subnet;
+    if cluster.origin == Origin::Created && !known_pods.is_empty() {
+        if cluster.initialised && spec.kubernetes.pod_subnet.is_empty() {
+            spec.kubernetes.pod_subnet.clone_from(known_pods);
+        }
+        subnets::add_default_of_pods(spec);
     }
     if cluster.origin != Origin::Imported {
         return;

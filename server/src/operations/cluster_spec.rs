@@ -8,7 +8,7 @@ use muster_kubeadm::{
     version::KubernetesVersion,
 };
 use muster_secrets::pki::file;
-use muster_state::record::{Cluster, ClusterSpec, Discovery};
+use muster_state::record::{Cluster, ClusterSpec, Discovery, ManifestsOutcome};
 
 use super::OperationError;
 
@@ -73,6 +73,10 @@ pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
         warnings.push(format!("pool {}: machines join without verifying the CA (unsafeSkipCAVerification)", pool.name));
     }
     warnings.extend(credentials_warning(cluster, now_ms));
+    if cluster.manifests().is_some_and(|manifests| matches!(manifests.outcome, ManifestsOutcome::Failed(_))) {
+        let name = &cluster.spec.name;
+        warnings.push(format!("its manifests could not be applied: `muster describe cluster {name}` says why"));
+    }
     if !cluster.workers_only.is_empty() {
         warnings.push(format!("only workers can be added: {}", cluster.workers_only));
     } else if !cluster.keys.contains_key("ca.key") {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, anyhow};
-use muster_kubeadm::{certificate_key::CertificateKey, config::authority_lifetime, token::BootstrapToken};
+use muster_kubeadm::{certificate_key::CertificateKey, config::authority_lifetime, subnets, token::BootstrapToken};
 use muster_secrets::pki::{ClusterPki, import, kubeconfig::Kubeconfig};
 use muster_state::{
     ClusterId, NodeTokens, Request, TokenId,
@@ -55,6 +55,9 @@ pub async fn run(
     pki: Pki,
 ) -> Result<ClusterId, OperationError> {
     cluster_spec::check(&mut spec)?;
+    if matches!(pki, Pki::Made) {
+        subnets::add_default_of_pods(&mut spec);
+    }
     let custodian_secrets = matches!(pki, Pki::Made) && cluster_spec::needs_custodian_for_secrets(&spec, None);
     let Ready { pki, origin, kubeconfig, workers_only } = ready(&spec, pki, server.ledger.clock_ms()).await?;
     let id = ClusterId(uuid::Uuid::new_v4().to_string());

@@ -67,8 +67,20 @@ struct Records {
 
 /// Whether a job of that kind has a payload.
 pub(super) fn is_needed(kind: JobKind) -> bool {
-    use JobKind::{ApplyTokens, Custodian, DeleteTokens, RestoreRenewals, UploadCertificates};
-    kind.is_join_call() || matches!(kind, Custodian | ApplyTokens | DeleteTokens | UploadCertificates | RestoreRenewals)
+    use JobKind::{
+        ApplyManifests, ApplyTokens, BindOperators, Custodian, DeleteTokens, RestoreRenewals, UploadCertificates,
+    };
+    kind.is_join_call()
+        || matches!(
+            kind,
+            Custodian
+                | ApplyTokens
+                | DeleteTokens
+                | UploadCertificates
+                | RestoreRenewals
+                | ApplyManifests
+                | BindOperators
+        )
 }
 
 /// The payload of one job of a node.

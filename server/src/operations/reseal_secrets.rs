@@ -2,7 +2,7 @@
 //! in this process's memory.
 
 use anyhow::Context as _;
-use muster_secrets::seal::{StoredDataKey, WrapContext};
+use muster_secrets::seal::{SECRET_BYTES_MAX, StoredDataKey, WrapContext};
 use muster_state::{
     Bytes, Digest, SecretName, State,
     command::{ReplaceDataKeyCopies, ResealSecrets, Resealed},
@@ -41,11 +41,20 @@ pub async fn run(server: &Server) -> Result<(), OperationError> {
     }
 }
 
-/// One batch of secrets that are sealed with an older data key.
+/// One batch of secrets that are sealed with an older data key. It fits one entry of the log,
+/// because it is one secret, or no longer than the longest secret.
 fn old(state: &State) -> Vec<(SecretName, SealedSecret)> {
     let present = state.fleet.as_ref().map_or(0, |fleet| fleet.epoch);
     let old = state.secrets().filter(|(_, secret)| secret.sealed.epoch < present);
-    old.take(limits::RESEALED_MAX).map(|(name, secret)| (name, secret.clone())).collect()
+    let (mut batch, mut bytes) = (Vec::new(), 0);
+    for (name, secret) in old.take(limits::RESEALED_MAX) {
+        bytes += secret.sealed.bytes.0.len();
+        if bytes > SECRET_BYTES_MAX && !batch.is_empty() {
+            break;
+        }
+        batch.push((name, secret.clone()));
+    }
+    batch
 }
 
 /// Re-wraps this server's copies of the data keys if any still needs the previous seal key. Returns

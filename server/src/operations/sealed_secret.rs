@@ -20,6 +20,8 @@ pub enum Secret<'a> {
     Credentials(&'a ClusterId),
     /// The secret part of a bootstrap token.
     BootstrapToken(&'a ClusterId, &'a TokenId),
+    /// The manifests of a cluster.
+    Manifests(&'a ClusterId),
 }
 
 impl<'a> From<&'a SecretName> for Secret<'a> {
@@ -30,6 +32,7 @@ impl<'a> From<&'a SecretName> for Secret<'a> {
             SecretName::CertificateKey(cluster) => Self::CertificateKey(cluster),
             SecretName::Credentials(cluster) => Self::Credentials(cluster),
             SecretName::BootstrapToken(cluster, token) => Self::BootstrapToken(cluster, token),
+            SecretName::Manifests(cluster) => Self::Manifests(cluster),
         }
     }
 }
@@ -42,6 +45,7 @@ impl Secret<'_> {
             Self::CertificateKey(cluster) => (cluster.as_str(), "certificate-key", "certificate-key"),
             Self::Credentials(cluster) => (cluster.as_str(), "credentials", "kubeconfig"),
             Self::BootstrapToken(cluster, token) => (cluster.as_str(), "bootstrap-token", token.as_str()),
+            Self::Manifests(cluster) => (cluster.as_str(), "manifests", "manifests"),
         };
         SecretContext { cluster, kind, object, revision }
     }

@@ -39,6 +39,11 @@ impl Action {
             Command::UpdateCluster(it) => format!("cluster {}", cluster(&it.id)),
             Command::DeleteCluster(it) => format!("cluster {}", cluster(&it.id)),
             Command::SetCredentials(it) => format!("cluster {}", cluster(&it.cluster)),
+            Command::SetManifests(it) => format!("manifests {:?} of cluster {}", it.files, cluster(&it.cluster)),
+            Command::ReleaseClusterCertificate(it) => {
+                by.clone_from(&it.caller);
+                it.words(&cluster(&it.cluster), state.now_ms)
+            }
             Command::RemoveEtcdMember(it) => format!("etcd member {} of cluster {}", it.member, cluster(&it.cluster)),
             Command::CreateEnrolmentToken(it) => {
                 let name = it.node_name.as_ref().map(|name| format!(" for node {name}")).unwrap_or_default();
@@ -99,6 +104,7 @@ impl Action {
             | Command::OpenTask(_)
             | Command::Report(_)
             | Command::RecordLabels(_)
+            | Command::RecordTask(_)
             | Command::ReplaceCertificateKey(_)
             | Command::RecordTokenMisuse(_)
             | Command::Sweep(_)

@@ -51,9 +51,11 @@ mod record_labels;
 mod record_link;
 mod record_rollback;
 mod record_server;
+mod record_task;
 mod record_token_misuse;
 mod release;
 mod release_backup;
+mod release_cluster_certificate;
 mod release_join_command;
 mod remove_etcd_member;
 mod remove_node;
@@ -73,6 +75,7 @@ mod revoke_operator;
 mod revoke_token;
 mod rotate_authorities;
 mod set_credentials;
+mod set_manifests;
 mod start_epoch;
 mod sweep;
 mod unlock_node;
@@ -275,6 +278,9 @@ commands! {
     compare_tokens::CompareTokens: Changes -> (),
     move_certificates::MoveCertificates: Changes -> (),
     set_credentials::SetCredentials: Changes -> (),
+    set_manifests::SetManifests: Adds -> (),
+    record_task::RecordTask: Changes -> (),
+    release_cluster_certificate::ReleaseClusterCertificate: Changes -> (),
     delete_cluster::DeleteCluster: Spares -> (),
     renew_authorities::RenewAuthorities: Changes -> (),
     rotate_authorities::RotateAuthorities: Spares -> (),

@@ -30,6 +30,24 @@ impl State {
         control_planes.flat_map(|node| &node.jobs).filter_map(|job| Some((job, job.task()?)))
     }
 
+    /// The custodian for a kind of task: among those whose agent knows the kind, and for which
+    /// `is_there` holds.
+    pub fn custodian_for<'a>(
+        &'a self,
+        cluster: &'a ClusterId,
+        kind: JobKind,
+        is_there: impl Fn(&Node) -> bool,
+    ) -> Option<&'a Node> {
+        self.custodian_among(cluster, |node| node.job_kinds.contains(kind) && is_there(node))
+    }
+
+    /// Whether manifests and bindings go through the link. That is so in an imported cluster until
+    /// one of Muster's control planes has joined it. Elsewhere a custodian applies them, so that
+    /// the link never needs an administrator's rights.
+    pub fn applies_through_link(&self, cluster: &Cluster) -> bool {
+        cluster.is_linked_from_outside() && self.custodian(&cluster.id).is_none()
+    }
+
     /// Whether the custodian can be given this task: its agent knows the kind, and no other task of
     /// the same things is in the way.
     pub fn may_open(&self, cluster: &ClusterId, task: &Task, custodian: &NodeId, now_ms: u64) -> bool {

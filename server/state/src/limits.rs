@@ -181,6 +181,8 @@ pub const CERTIFICATES_FRESH_MS: u64 = 90 * 60 * 1000;
 /// A kubeconfig with one server and one user, sealed, bytes: with a bundle of authorities and an
 /// RSA-4096 key it has 20 KiB.
 pub const CREDENTIALS_MAX: usize = 64 * 1024;
+/// Files in the manifests of one cluster. Their names are in its record.
+pub const MANIFEST_FILES_MAX: usize = 64;
 
 /// The slowest join by kubeadm's own limits takes 23 minutes: a token that somebody needs is
 /// renewed when it has less than this.

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::{
-    Command, NodeTokens, Request, State, TokenId,
+    ClusterId, Command, NodeTokens, Request, State, TokenId,
     record::{BootstrapToken, BootstrapTokenState, Made, TokenStanding},
 };
 
@@ -87,6 +87,22 @@ impl State {
             found.extend(grants.map(|grant| (grant, maker.to_owned())));
         }
         found.sort();
+        found
+    }
+
+    /// The certificates for clusters' APIs that still work, of `name` and of the revoked operators
+    /// that it added, directly or not. Each with its operator, its cluster, and its end in
+    /// milliseconds since 1970.
+    pub fn live_certificates<'a>(&'a self, name: &'a str, now_ms: u64) -> Vec<(&'a str, &'a ClusterId, u64)> {
+        let (mut seen, mut open, mut found) = (BTreeSet::from([name]), vec![name], Vec::new());
+        while let Some(holder) = open.pop() {
+            let Some(operator) = self.operators.get(holder) else { continue };
+            open.extend(operator.made.operators.iter().map(String::as_str).filter(|added| seen.insert(added)));
+            if holder == name || operator.revoked_ms.is_some() {
+                let live = operator.made.certified_until_ms.iter().filter(|(_, end_ms)| **end_ms > now_ms);
+                found.extend(live.map(|(cluster, end_ms)| (holder, cluster, *end_ms)));
+            }
+        }
         found
     }
 

@@ -11,6 +11,7 @@ pub mod event;
 pub mod fleet;
 pub mod job;
 pub mod link;
+pub mod manifests;
 pub mod node;
 pub mod observation;
 pub mod operator;
@@ -29,6 +30,7 @@ pub use event::Event;
 pub use fleet::{Fleet, FormerAuthorities, Rollback, SealedSecret};
 pub use job::{Evidence, Job, JobInput, JobState};
 pub use link::{Hold, JudgedRequest, LinkCondition, LinkStatus};
+pub use manifests::{Manifests, ManifestsOutcome};
 pub use muster_cluster::{
     Access, Admission, Certificates, ClusterInfo, ClusterSpec, CsrApproval, Discovery, JobKind, JobKinds, KeyAlgorithm,
     Kubernetes, Labelling, NamedNode, PermitKind, Pool, Relabel, Role,

@@ -20,6 +20,8 @@ pub enum SecretName {
     Credentials(ClusterId),
     /// The secret part of a bootstrap token.
     BootstrapToken(ClusterId, TokenId),
+    /// The manifests of a cluster.
+    Manifests(ClusterId),
 }
 
 impl fmt::Display for SecretName {
@@ -30,6 +32,7 @@ impl fmt::Display for SecretName {
             Self::CertificateKey(cluster) => write!(f, "certificate key of cluster {cluster}"),
             Self::Credentials(cluster) => write!(f, "credentials for the API of cluster {cluster}"),
             Self::BootstrapToken(_, token) => write!(f, "bootstrap token {token}"),
+            Self::Manifests(cluster) => write!(f, "manifests of cluster {cluster}"),
         }
     }
 }
@@ -45,7 +48,9 @@ impl State {
             let keys = keys.map(move |(name, secret)| (SecretName::ClusterKey(id(), name.clone()), secret));
             let credentials = cluster.credentials.iter();
             let credentials = credentials.map(move |given| (SecretName::Credentials(id()), &given.secret));
-            keys.chain([(SecretName::CertificateKey(id()), &cluster.certificate_key)]).chain(credentials)
+            let manifests = cluster.manifests.iter().map(move |given| (SecretName::Manifests(id()), &given.secret));
+            let certificate_key = [(SecretName::CertificateKey(id()), &cluster.certificate_key)];
+            keys.chain(certificate_key).chain(credentials).chain(manifests)
         });
         let tokens = self.bootstrap_tokens.values();
         let tokens =
@@ -74,6 +79,7 @@ impl State {
             SecretName::ClusterKey(cluster, name) => self.clusters.get_mut(cluster)?.keys.get_mut(name),
             SecretName::CertificateKey(cluster) => Some(&mut self.clusters.get_mut(cluster)?.certificate_key),
             SecretName::Credentials(cluster) => Some(&mut self.clusters.get_mut(cluster)?.credentials.as_mut()?.secret),
+            SecretName::Manifests(cluster) => Some(&mut self.clusters.get_mut(cluster)?.manifests.as_mut()?.secret),
             SecretName::BootstrapToken(cluster, token) => {
                 let token = self.bootstrap_tokens.get_mut(token).filter(|token| token.cluster == *cluster)?;
                 Some(&mut token.secret)

@@ -12,7 +12,8 @@ use std::{collections::BTreeSet, fmt};
 use serde::{Deserialize, Serialize};
 
 use crate::facts::{Facts, Preflight};
-use crate::{Command, Refusal, State, record::ServerRecord};
+use crate::record::{ServerRecord, Task};
+use crate::{Command, Refusal, State};
 
 /// A version. Zero: none yet, before a fleet is founded.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -35,14 +36,23 @@ const NEWEST: Version = Version(6);
 /// From this version on the state keeps how an agent's stream ended, and a node whose kubelet does
 /// not run is not Ready.
 pub const HEALTH: Version = Version(6);
+/// From this version on clusters have manifests, and operators get certificates for them.
+pub const KUBECTL: Version = Version(6);
 
 /// Does a command use what belongs to a version?
 type Uses = fn(&Command) -> bool;
 
 /// What each version introduced, oldest first. A line is never removed: it determines which version
 /// a log entry requires of its reader.
-const CAME_WITH: &[(Version, Uses)] =
-    &[(HEALTH, |command| matches!(command, Command::RecordDetached(ended) if !crate::is_default(&ended.how)))];
+const CAME_WITH: &[(Version, Uses)] = &[
+    (HEALTH, |command| matches!(command, Command::RecordDetached(ended) if !crate::is_default(&ended.how))),
+    (KUBECTL, is_of_kubectl),
+];
+
+fn is_of_kubectl(command: &Command) -> bool {
+    matches!(command, Command::SetManifests(_) | Command::RecordTask(_) | Command::ReleaseClusterCertificate(_))
+        || matches!(command, Command::OpenTask(open) if matches!(open.task, Task::ApplyManifests(_) | Task::BindOperators))
+}
 
 /// Empties the fields of facts and of a preflight report that belong to a version.
 type Clears = fn(&mut Facts, &mut Preflight);

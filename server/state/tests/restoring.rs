@@ -67,6 +67,7 @@ fn every_sealed_secret_has_a_name_and_is_sealed_anew() {
     assert_eq!(names.len(), count_sealed(&serde_json::to_value(&state).unwrap()), "one of them is in no list");
     assert!(names.iter().any(|name| matches!(name, SecretName::BootstrapToken(..))));
     assert!(names.contains(&SecretName::Credentials("c9".into())));
+    assert!(names.contains(&SecretName::Manifests("c1".into())));
     let restored = restore_as_new(state);
     assert!(restored.secrets().count() > 5);
     for (name, secret) in restored.secrets() {

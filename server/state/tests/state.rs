@@ -13,6 +13,7 @@ mod importing;
 mod jobs;
 mod join_windows;
 mod joining;
+mod kubectl;
 mod kubelets;
 mod lines;
 mod linking;

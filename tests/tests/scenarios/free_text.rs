@@ -40,7 +40,7 @@ async fn a_server_takes_no_spec_with_a_secret_and_does_not_repeat_it() -> Result
         content: fs::read(root().join("tests/vectors/cluster-rsa/pki/ca.crt"))?,
     }];
     let apply = ApplyClusterRequest { request_id: "a".into(), spec: spec(), ..Default::default() };
-    let create = CreateClusterRequest { request_id: "b".into(), spec: spec() };
+    let create = CreateClusterRequest { request_id: "b".into(), spec: spec(), manifests: None };
     let import = ImportClusterRequest { request_id: "c".into(), spec: spec(), pki, ..Default::default() };
     for refused in [
         client.apply_cluster(apply).await.err(),

@@ -15,6 +15,7 @@ mod fleet;
 mod free_text;
 mod identities;
 mod jobs;
+mod kubectl;
 mod lost_majority;
 mod lying;
 mod machine_life;

@@ -73,7 +73,7 @@ pub struct CreateArgs {
     /// RSA-2048, RSA-3072, RSA-4096 or ECDSA-P256 [default: the server's, RSA-2048]
     #[arg(long, value_name = "ALGORITHM")]
     pub key_algorithm: Option<String>,
-    /// Addresses of pods, e.g. 10.244.0.0/16
+    /// Addresses of pods [default: 10.244.0.0/16]
     #[arg(long, value_name = "CIDR")]
     pub pod_subnet: Option<String>,
     /// Addresses of services, e.g. 10.96.0.0/12
@@ -82,6 +82,10 @@ pub struct CreateArgs {
     /// DNS domain of the cluster, e.g. cluster.local
     #[arg(long, value_name = "DOMAIN")]
     pub dns_domain: Option<String>,
+    /// Kubernetes objects to apply once the first control plane is up, such as a network plugin;
+    /// may be given several times
+    #[arg(long, value_name = "FILE")]
+    pub manifest: Vec<PathBuf>,
 }
 
 /// What is needed to extend a cluster that exists.

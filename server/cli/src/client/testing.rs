@@ -352,6 +352,13 @@ impl AdminService for Fake {
         self.asked().map(|_| Response::new(DashboardLink { url: "https://m/sign-in?code=1".into(), expires: None }))
     }
 
+    async fn issue_cluster_certificate(
+        &self,
+        _: Request<IssueClusterCertificateRequest>,
+    ) -> RpcResult<ClusterCertificate> {
+        self.asked().map(|_| Response::new(ClusterCertificate::default()))
+    }
+
     async fn list_operators(&self, _: Request<ListOperatorsRequest>) -> RpcResult<OperatorList> {
         drop(self.asked()?);
         let ann = Operator { name: "ann".into(), role: OperatorRole::Approve.into(), ..Operator::default() };

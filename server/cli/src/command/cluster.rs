@@ -4,6 +4,7 @@ mod apply;
 mod create;
 mod delete;
 pub(super) mod import;
+mod manifests;
 mod named;
 mod rbac;
 

@@ -146,8 +146,9 @@ fn next_for(cluster: &Cluster) -> String {
     } else if short(cluster.control_planes_ready, cluster.control_planes_wanted)
         || short(cluster.workers_ready, cluster.workers_wanted)
     {
-        format!("muster get nodes --cluster {name}")
+        let kubectl = show::kubeconfig_command(cluster).map(|command| format!("; for kubectl: {command}"));
+        format!("muster get nodes --cluster {name}{}", kubectl.unwrap_or_default())
     } else {
-        String::new()
+        show::kubeconfig_command(cluster).unwrap_or_default()
     }
 }

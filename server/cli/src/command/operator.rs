@@ -3,10 +3,11 @@
 use std::fs;
 
 use muster_common::files;
+use muster_kubeadm::operator_rbac::{ADMINISTRATORS, VIEWERS};
 use muster_proto::Timestamp;
 use muster_proto::admin::v1::{
-    AddOperatorRequest, Grant, ListOperatorsRequest, Operator, OperatorCertificate, OperatorRole as WireRole,
-    RevokeOperatorRequest,
+    AddOperatorRequest, Grant, ListOperatorsRequest, LiveCertificate, Operator, OperatorCertificate,
+    OperatorRole as WireRole, RevokeOperatorRequest,
 };
 use muster_secrets::pki::certificates_to_pem;
 use rcgen::KeyPair;
@@ -16,7 +17,7 @@ use zeroize::Zeroizing;
 
 use crate::args::{AddOperatorArgs, OperatorCommand, OperatorRole, RevokeOperatorArgs};
 use crate::client::{Session, renewal, request_id};
-use crate::console::{Console, Document, Table, plain, stamp};
+use crate::console::{Console, Document, Table, plain, span, stamp};
 use crate::context::{Context, write_first_context};
 use crate::exit::{Exit, Failure};
 
@@ -59,7 +60,7 @@ async fn list(session: &Session, console: &mut Console) -> Result<(), Failure> {
         return console.document(&Document::new("OperatorList", &operators));
     }
     let mut table = Table::new(["NAME", "ROLE", "ADDED", "REVOKED", "KEY"]);
-    for Operator { name, role, key_fingerprint, added, revoked, grants: _ } in &operators.items {
+    for Operator { name, role, key_fingerprint, added, revoked, .. } in &operators.items {
         let role = match WireRole::try_from(*role) {
             Ok(WireRole::Look) => "look",
             Ok(WireRole::Approve) => "approve",
@@ -149,7 +150,26 @@ async fn revoke(args: &RevokeOperatorArgs, session: &Session, console: &mut Cons
     }
     console.data(&format!("operator/{name} revoked"))?;
     ending.iter().try_for_each(|grant| console.data(&format!("{} revoked", named(grant))))?;
+    show_certificates(&revoked.cluster_certificates, console)?;
     show_grants(&name, &revoked.grants, console)
+}
+
+/// Says how long kubectl still works for those who were revoked.
+fn show_certificates(live: &[LiveCertificate], console: &mut Console) -> Result<(), Failure> {
+    for LiveCertificate { operator, cluster, not_after } in live {
+        let left = not_after.as_ref().map_or(0, |end| end.seconds.saturating_sub(console.now().as_second()));
+        let (left, end) = (span(u64::try_from(left).unwrap_or_default()), stamp(not_after.as_ref()));
+        console
+            .data(&plain(&format!("kubectl of {operator} still works in cluster {cluster} for {left}, until {end}")))?;
+    }
+    if !live.is_empty() {
+        console.say(&format!(
+            "Kubernetes can't revoke a certificate. To lock all operators out of a cluster now: kubectl delete \
+             clusterrolebinding {} {}. After that time: muster kubeconfig CLUSTER --restore-bindings",
+            VIEWERS.name, ADMINISTRATORS.name
+        ));
+    }
+    Ok(())
 }
 
 fn show_grants(name: &str, grants: &[Grant], console: &mut Console) -> Result<(), Failure> {

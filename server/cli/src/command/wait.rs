@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use muster_proto::admin::v1::{Cluster, Kind, ListNodesRequest, Node, WatchRequest, put::Item};
+use muster_proto::admin::v1::{Cluster, Kind, ListNodesRequest, Node, NotReadyReason, WatchRequest, put::Item};
 use muster_proto::enrolment::v1::Phase;
 
 use crate::args::{Condition, Globals, Subject, WaitArgs};
@@ -99,7 +99,15 @@ async fn node(
                 // The last phase of a machine that is away may long be untrue.
                 if node.phase() == phase && (phase != Phase::Ready || node.away.is_none()) {
                     let name = plain(&show::node_name(&node));
-                    return console.answer("Node", &node, &name, &format!("{name} is {}", show::shown_phase(&node)));
+                    console.answer("Node", &node, &name, &format!("{name} is {}", show::shown_phase(&node)))?;
+                    // Only advice: the wait has succeeded, whatever this call says.
+                    if !node.rehearsed
+                        && phase == Phase::Ready
+                        && let Ok(cluster) = session.cluster(&node.cluster).await
+                    {
+                        console.next(&show::kubeconfig_command(&cluster).unwrap_or_default());
+                    }
+                    return Ok(());
                 }
                 if seen.replace(progress_of(&node)) != progress_of(&node) {
                     console.say(&progress_of(&node));
@@ -159,8 +167,11 @@ async fn cluster(
                 Update::Put(id, item) => match *item {
                     Item::Node(node) => {
                         rehearsed = if node.rehearsed { " (rehearsed)" } else { rehearsed };
-                        let now = (node.phase, node.away.is_some());
-                        if phases.insert(id, now) != Some(now) {
+                        // The reason comes later than the phase, and its message says what helps.
+                        let advice =
+                            (node.not_ready_reason() != NotReadyReason::Unspecified).then(|| node.message.clone());
+                        let now = (node.phase, node.away.is_some(), advice);
+                        if phases.insert(id, now.clone()) != Some(now) {
                             bar.suspend(|| console.say(&progress_of(&node)));
                         }
                     }
@@ -182,5 +193,12 @@ async fn cluster(
     let ended = watching.await;
     bar.finish_and_clear();
     ended?;
-    console.answer("Cluster", &cluster, &name, &format!("{name} is Ready{rehearsed}: {}", wanted.progress(&cluster)))
+    console.answer(
+        "Cluster",
+        &cluster,
+        &name,
+        &format!("{name} is Ready{rehearsed}: {}", wanted.progress(&cluster)),
+    )?;
+    console.next(&show::kubeconfig_command(&cluster).filter(|_| rehearsed.is_empty()).unwrap_or_default());
+    Ok(())
 }

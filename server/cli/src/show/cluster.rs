@@ -2,10 +2,10 @@
 
 use jiff::Timestamp;
 use muster_cluster::ClusterSpec;
-use muster_proto::admin::v1::{Cluster, cluster::Link};
+use muster_proto::admin::v1::{Cluster, cluster::Link, manifests_status::State as ManifestsState};
 
 use super::{Columns, Fields, etcd_problem, etcd_table, pool};
-use crate::console::{Table, age, stamp};
+use crate::console::{Table, age, plain, stamp};
 
 const COLUMNS: Columns = Columns {
     all: "NAME VERSION ENDPOINT CONTROL-PLANES WORKERS AGE ID ORIGIN MODE CUSTODIAN REVISION PIN",
@@ -59,6 +59,23 @@ pub(crate) fn spec(cluster: &Cluster) -> ClusterSpec {
 /// The cluster's own name.
 pub(crate) fn cluster_name(cluster: &Cluster) -> String {
     Some(spec(cluster).name).filter(|name| !name.is_empty()).unwrap_or_else(|| cluster.id.clone())
+}
+
+/// The command that sets kubectl up for the cluster, if it works now.
+pub(crate) fn kubeconfig_command(cluster: &Cluster) -> Option<String> {
+    cluster.issues_certificates.then(|| format!("muster kubeconfig {}", plain(&cluster_name(cluster))))
+}
+
+/// `calico.yaml (38 objects): applied …`; nothing if it has none.
+fn manifests(cluster: &Cluster) -> String {
+    let Some(manifests) = &cluster.manifests else { return String::new() };
+    let (since, why) = (stamp(manifests.since.as_ref()), &manifests.message);
+    let outcome = match manifests.state() {
+        ManifestsState::Applied => format!("applied {since}"),
+        ManifestsState::Failed => format!("failed {since}, and tried again: {why}"),
+        ManifestsState::Waiting | ManifestsState::Unspecified => format!("waiting: {why}"),
+    };
+    format!("{} ({} objects): {outcome}", manifests.files.join(", "), manifests.objects)
 }
 
 /// `Unreachable since …: why`; nothing for a detached cluster.
@@ -115,6 +132,7 @@ pub(crate) fn cluster_fields(cluster: &Cluster) -> Fields {
         .add("Pod subnet", spec.kubernetes.pod_subnet.clone())
         .add("Service subnet", spec.kubernetes.service_subnet.clone())
         .add("DNS domain", spec.kubernetes.dns_domain.clone())
+        .add("Manifests", manifests(cluster))
         .add("Key algorithm", word(spec.key_algorithm))
         .add("Admission", word(spec.admission))
         .add("Revision", cluster.revision.to_string())

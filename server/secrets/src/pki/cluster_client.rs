@@ -1,14 +1,15 @@
-//! Client certificates with which the leader authenticates to a cluster's API server. They name one
-//! group, last an hour, and are never stored.
+//! Client certificates with which the leader or an operator authenticates to a cluster's API
+//! server. They name one group, last an hour at most, and are never stored.
 
 mod issuer_name;
 
 use muster_trust::{NotACertificate, TlsIdentity};
-use rcgen::{DnType, ExtendedKeyUsagePurpose, Issuer, KeyPair, KeyUsagePurpose};
+use rcgen::{DnType, ExtendedKeyUsagePurpose, Issuer, KeyPair, KeyUsagePurpose, PublicKeyData};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, pem::PemObject};
 
 use super::certificate::{self, BACKDATE_MS};
 use super::error::PkiError;
+use super::request::CertificateRequest;
 
 /// The lifetime of such a certificate. The leader issues a new one before it expires.
 pub const LINK_LIFETIME_MS: u64 = 3600 * 1000;
@@ -28,12 +29,41 @@ pub struct LinkTerms<'a> {
 /// # Errors
 /// If the two can't be read, do not belong together or are out of date.
 pub fn issue_for_link(authority: &str, key: &[u8], terms: LinkTerms<'_>, now_ms: u64) -> Result<TlsIdentity, PkiError> {
+    let own = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
+    let certificate = sign((authority, key), &own, terms, now_ms, now_ms.saturating_add(LINK_LIFETIME_MS))?;
+    let own = PrivatePkcs8KeyDer::from(own.serialized_der().to_vec());
+    Ok(TlsIdentity { chain: vec![certificate], key: PrivateKeyDer::Pkcs8(own) })
+}
+
+/// Certifies the key of a request with a cluster's authority, given as `ca.crt` and `ca.key`.
+/// Nothing else is taken from the request. The certificate ends at `until_ms`, or with the
+/// authority if that is earlier.
+///
+/// # Errors
+/// As [`issue_for_link`].
+pub fn issue_for_request(
+    authority: (&str, &[u8]),
+    request: &CertificateRequest,
+    terms: LinkTerms<'_>,
+    now_ms: u64,
+    until_ms: u64,
+) -> Result<CertificateDer<'static>, PkiError> {
+    sign(authority, request.public_key(), terms, now_ms, until_ms)
+}
+
+fn sign(
+    (authority, key): (&str, &[u8]),
+    holder: &impl PublicKeyData,
+    terms: LinkTerms<'_>,
+    now_ms: u64,
+    wanted_until_ms: u64,
+) -> Result<CertificateDer<'static>, PkiError> {
     let ca = CertificateDer::from_pem_slice(authority.as_bytes()).map_err(|_| NotACertificate)?;
     let key = PrivateKeyDer::from_pem_slice(key)
         .map_err(|_| PkiError::Mismatch { what: "the key of a cluster's authority can't be read" })?;
     let key = KeyPair::try_from(&key)?;
     let parsed = certificate::parse(&ca)?;
-    if parsed.public_key().raw != rcgen::PublicKeyData::subject_public_key_info(&key) {
+    if parsed.public_key().raw != key.subject_public_key_info() {
         return Err(PkiError::Mismatch { what: "the key of a cluster's authority does not belong to its certificate" });
     }
     let (from_ms, until_ms) = certificate::dates_ms(&parsed);
@@ -41,17 +71,14 @@ pub fn issue_for_link(authority: &str, key: &[u8], terms: LinkTerms<'_>, now_ms:
         return Err(PkiError::Mismatch { what: "the authority of a cluster has expired or is not valid yet" });
     }
     let issuer = Issuer::from_ca_cert_der(&ca, &key)?;
-    let own = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
-    let until_ms = now_ms.saturating_add(LINK_LIFETIME_MS).min(until_ms);
+    let until_ms = wanted_until_ms.min(until_ms);
     let mut params = certificate::params(terms.user, now_ms.saturating_sub(BACKDATE_MS).max(from_ms), until_ms)?;
     params.distinguished_name.push(DnType::OrganizationName, terms.group);
     params.use_authority_key_identifier_extension = true;
     params.is_ca = rcgen::IsCa::ExplicitNoCa;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-    let certificate = issuer_name::exactly(params.signed_by(&own, &issuer)?.into(), parsed.subject().as_raw(), &key)?;
-    let own = PrivatePkcs8KeyDer::from(own.serialized_der().to_vec());
-    Ok(TlsIdentity { chain: vec![certificate], key: PrivateKeyDer::Pkcs8(own) })
+    issuer_name::exactly(params.signed_by(holder, &issuer)?.into(), parsed.subject().as_raw(), &key)
 }
 
 #[cfg(test)]

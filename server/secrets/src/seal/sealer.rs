@@ -12,9 +12,9 @@ const DOMAIN: &str = "muster/secret/v1";
 /// Layout of a sealed secret's bytes: nonce (12), ciphertext, tag (16), AES-256-GCM-SIV.
 const FORMAT: u8 = 1;
 
-/// Longest secret, in bytes. Storage refuses values over 64 KiB, and a sealed secret shares its
-/// value with its record.
-pub const SECRET_BYTES_MAX: usize = 48 * 1024;
+/// Longest secret, in bytes: a cluster's compressed manifests. In base64 it must fit one entry of
+/// the log, which holds 1 MiB.
+pub const SECRET_BYTES_MAX: usize = 512 * 1024;
 
 /// What a secret is and where it belongs. A secret opens only with the context it was sealed with,
 /// so an attacker who can write to storage cannot swap secrets or replay an old one.

@@ -3,7 +3,7 @@
 use muster_kubeadm::endpoint::Endpoint;
 use muster_proto::admin::v1::{
     ApplyClusterRequest, ApplyClusterResponse, Cluster, ClusterList, CreateClusterRequest, DeleteClusterRequest,
-    ListClustersRequest, ListPermitsRequest, PermitList, RemoveEtcdMemberRequest,
+    ListClustersRequest, ListPermitsRequest, ManifestFiles, PermitList, RemoveEtcdMemberRequest,
 };
 use muster_state::{
     ClusterId, NodeName, NodeTokens,
@@ -11,6 +11,7 @@ use muster_state::{
     record::{Cluster as Record, ClusterSpec, Task},
 };
 use tonic::{Request, Response};
+use zeroize::Zeroizing;
 
 use super::{
     RpcResult,
@@ -29,15 +30,26 @@ use crate::{
         ask_custodian,
         create_cluster::{self, Pki},
         delete_cluster,
+        manifests::{self, Checked},
     },
 };
 
 pub(super) async fn create(server: &Server, request: Request<CreateClusterRequest>) -> RpcResult<Cluster> {
     let (request, body) = changing(server, request)?;
     let spec = wire::cluster::parse_spec(body.spec).map_err(of_operation)?;
-    let id =
-        create_cluster::run(server, request, spec, NodeTokens::default(), Pki::Made).await.map_err(of_operation)?;
+    let manifests = checked(server, body.manifests).await.map_err(of_operation)?;
+    let id = create_cluster::run(server, request.clone(), spec, NodeTokens::default(), Pki::Made);
+    let id = id.await.map_err(of_operation)?;
+    if let Some(manifests) = manifests {
+        manifests.store(server, request, &id).await.map_err(of_operation)?;
+    }
     Ok(Response::new(view(server, &id)))
+}
+
+async fn checked(server: &Server, given: Option<ManifestFiles>) -> Result<Option<Checked>, OperationError> {
+    let Some(ManifestFiles { files }) = given else { return Ok(None) };
+    let files = files.into_iter().map(|file| (file.name, Zeroizing::new(file.content)));
+    manifests::check(server, files.collect()).await.map(Some)
 }
 
 pub(super) async fn apply(server: &Server, request: Request<ApplyClusterRequest>) -> RpcResult<ApplyClusterResponse> {
@@ -48,7 +60,11 @@ pub(super) async fn apply(server: &Server, request: Request<ApplyClusterRequest>
     let made = (&spec).into();
     let endpoint_confirmed = has_moved(server, &spec).await.map_err(of_operation)?;
     let order = ApplyOrder { spec, tokens, dry_run: body.dry_run, force: body.force, endpoint_confirmed };
-    let applied = apply_cluster::run(server, request, order).await.map_err(of_operation)?;
+    let manifests = checked(server, body.manifests).await.map_err(of_operation)?;
+    let mut applied = apply_cluster::run(server, request.clone(), order).await.map_err(of_operation)?;
+    if let Some(manifests) = manifests {
+        manifests.apply(server, request, &mut applied, body.dry_run).await.map_err(of_operation)?;
+    }
     let Applied { cluster, outcome, changes, notes } = applied;
     let now_ms = server.ledger.now_ms();
     let live = cluster.as_ref().filter(|_| !nodes.is_empty());

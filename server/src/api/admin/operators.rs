@@ -2,8 +2,8 @@
 
 use muster_proto::admin::v1::{
     AddOperatorRequest, CreateDashboardLinkRequest, DashboardLink, Grant as WireGrant, ListOperatorsRequest,
-    Operator as WireOperator, OperatorCertificate, OperatorList, OperatorRole as WireRole, RenewOperatorRequest,
-    RevokeOperatorRequest,
+    LiveCertificate, Operator as WireOperator, OperatorCertificate, OperatorList, OperatorRole as WireRole,
+    RenewOperatorRequest, RevokeOperatorRequest,
 };
 use muster_secrets::pki::Certified;
 use muster_state::{
@@ -35,6 +35,7 @@ pub(super) fn list(server: &Server, request: Request<ListOperatorsRequest>) -> R
         server.ledger.read(|state| state.operators.iter().map(|(name, known)| shown(name, known)).collect());
     if let Some(wanted) = items.iter_mut().find(|operator| operator.name == grants_of) {
         wanted.grants = grants(server, &grants_of, &asker);
+        wanted.cluster_certificates = live_certificates(server, &grants_of);
     }
     Ok(Response::new(OperatorList { items }))
 }
@@ -67,7 +68,8 @@ pub(super) async fn revoke(server: &Server, request: Request<RevokeOperatorReque
     let command = RevokeOperator { name: name.clone(), with_all_but: with_all.then(|| asker.clone()) };
     server.ledger.propose_for(request, command).await.map_err(of_propose)?;
     let found = server.ledger.read(|state| state.operators.get(&name).map(|known| shown(&name, known)));
-    let found = found.map(|found| WireOperator { grants: grants(server, &name, &asker), ..found });
+    let (grants, cluster_certificates) = (grants(server, &name, &asker), live_certificates(server, &name));
+    let found = found.map(|found| WireOperator { grants, cluster_certificates, ..found });
     found.map(Response::new).ok_or_else(|| of_propose(Refusal::not_found("operator", name).into()))
 }
 
@@ -102,12 +104,26 @@ pub(super) fn shown(name: &str, known: &Operator) -> WireOperator {
         added: timestamp(known.added_ms),
         revoked: known.revoked_ms.and_then(timestamp),
         grants: Vec::new(),
+        cluster_certificates: Vec::new(),
     }
 }
 
 fn grants(server: &Server, name: &str, asker: &str) -> Vec<WireGrant> {
     let now_ms = server.ledger.now_ms();
     server.ledger.read(|state| state.grants_of(name, asker, now_ms)).into_iter().map(shown_grant).collect()
+}
+
+fn live_certificates(server: &Server, name: &str) -> Vec<LiveCertificate> {
+    let now_ms = server.ledger.clock_ms();
+    server.ledger.read(|state| {
+        let live = state.live_certificates(name, now_ms).into_iter().map(|(operator, id, end_ms)| LiveCertificate {
+            operator: operator.to_owned(),
+            // A cluster that Muster has forgotten may still run.
+            cluster: state.clusters.get(id).map_or_else(|| id.to_string(), |cluster| cluster.spec.name.clone()),
+            not_after: timestamp(end_ms),
+        });
+        live.collect()
+    })
 }
 
 fn shown_grant((grant, made_by): (Grant, String)) -> WireGrant {

@@ -1,16 +1,18 @@
 //! Clusters as operators write and see them.
 
+use muster_kubeadm::subnets;
 use muster_proto::admin::v1::{
-    CertificateExpiry, Cluster as Wire, ClusterCredentials, ClusterSpec as WireSpec, cluster::Link,
+    CertificateExpiry, Cluster as Wire, ClusterCredentials, ClusterSpec as WireSpec, ManifestsStatus, cluster::Link,
+    manifests_status::State as ManifestsState,
 };
 use muster_secrets::pki::file::CA_CRT;
 use muster_state::{
     ClusterId, State,
-    record::{Cluster, ClusterSpec, Credentials, LinkCondition, Node, Role},
+    record::{Cluster, ClusterSpec, Credentials, JobKind, LinkCondition, ManifestsOutcome, Node, Role},
 };
 
 use super::time::timestamp;
-use crate::operations::{OperationError, cluster_spec, cluster_version};
+use crate::operations::{OperationError, ask_custodian, cluster_spec, cluster_version};
 
 /// How a cluster without a link to its API is served: a custodian acts for it.
 const DETACHED: &str = "Detached";
@@ -23,6 +25,9 @@ pub fn parse_spec(wire: Option<WireSpec>) -> Result<ClusterSpec, OperationError>
     let json = wire.map(|spec| spec.json).filter(|json| !json.is_empty());
     let json = json.ok_or_else(|| OperationError::invalid("spec", "is needed"))?;
     let spec = ClusterSpec::from_json(&json).map_err(|fault| OperationError::invalid(fault.field, fault.problem))?;
+    if spec.manifests.is_some() {
+        return Err(OperationError::invalid("spec.manifests", "send the files' content, in the request's `manifests`"));
+    }
     // These must be mappings: an imported cluster's own configuration is merged into them before
     // the spec is checked.
     for (field, value) in [("", &spec.kubeadm.cluster), (".featureGates", &spec.kubeadm.cluster["featureGates"])] {
@@ -43,7 +48,8 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
         name: certificate.name.clone(),
         not_after: timestamp(certificate.not_after_ms),
     });
-    let warnings = cluster_spec::warnings(cluster, now_ms).into_iter();
+    let too_few = subnets::too_few_parts(&cluster.spec, state.nodes_of(&cluster.id).count());
+    let warnings = cluster_spec::warnings(cluster, now_ms).into_iter().chain(too_few);
     Wire {
         id: cluster.id.to_string(),
         spec: Some((&cluster.spec).into()),
@@ -76,7 +82,30 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
         needs_muster_for_renewals: cluster.needs_muster_for_renewals(),
         renewals_restored: false,
         workers_only: cluster.workers_only.clone(),
+        manifests: manifests(state, cluster),
+        issues_certificates: cluster.issues_certificates(),
     }
+}
+
+/// Shows the names of the manifests' files and their outcome, never their content.
+fn manifests(state: &State, cluster: &Cluster) -> Option<ManifestsStatus> {
+    let manifests = cluster.manifests()?;
+    let (outcome, message) = match &manifests.outcome {
+        ManifestsOutcome::Applied => (ManifestsState::Applied, String::new()),
+        ManifestsOutcome::Failed(why) => (ManifestsState::Failed, why.clone()),
+        ManifestsOutcome::Waiting if !cluster.initialised => {
+            (ManifestsState::Waiting, "the cluster has no control plane yet".to_owned())
+        }
+        ManifestsOutcome::Waiting if state.applies_through_link(cluster) => {
+            (ManifestsState::Waiting, "the link applies them".to_owned())
+        }
+        ManifestsOutcome::Waiting => {
+            let nobody = ask_custodian::choose(state, &cluster.id, JobKind::ApplyManifests).err();
+            (ManifestsState::Waiting, nobody.unwrap_or_else(|| "a custodian applies them".to_owned()))
+        }
+    };
+    let (files, objects, since) = (manifests.files.clone(), manifests.objects, timestamp(manifests.since_ms));
+    Some(ManifestsStatus { files, objects, state: outcome.into(), message, since })
 }
 
 /// The control plane that acts for the cluster; while no agent of one is attached, the one that

@@ -1,6 +1,7 @@
 //! Machines as operators see them. Nothing here is secret: of tokens there is the public part, of
 //! keys the fingerprint.
 
+mod network;
 mod waiting;
 
 use muster_proto::admin::v1::{
@@ -64,7 +65,11 @@ pub fn render(state: &State, node: &Node) -> Wire {
         only_control_plane: state.is_only_control_plane(node),
         ..Wire::default()
     };
-    if node.phase == Phase::PendingApproval { waiting::render(state, node, shown) } else { shown }
+    if node.phase == Phase::PendingApproval {
+        waiting::render(state, node, shown)
+    } else {
+        network::explain(state, node, shown)
+    }
 }
 
 /// The phase of the same name; a test sees to it that each has one.

@@ -4,12 +4,12 @@
 use muster_cluster::Cause;
 use muster_state::{
     NodeId,
-    command::{DropEtcdLearner, GrantPermit, OpenTask},
+    command::{DropEtcdLearner, GrantPermit},
     etcd::{comes_after, left_behind},
     record::{Cluster, JobState, Node, Permit, PermitKind, Task},
 };
 
-use super::{Planned, View, tasks::custodian};
+use super::{Planned, View, tasks};
 
 /// Pause between two looks at etcd for the same evidence.
 const EVIDENCE_PAUSE_MS: u64 = 10_000;
@@ -52,9 +52,7 @@ fn list_members(view: View<'_>, cluster: &Cluster, about: NodeId) -> Option<Plan
     if asked_ms.is_some_and(|asked_ms| view.now_ms.saturating_sub(asked_ms) < EVIDENCE_PAUSE_MS) {
         return None;
     }
-    let custodian = custodian(view, cluster)?.id.clone();
-    let free = view.state.may_open(&cluster.id, &task, &custodian, view.now_ms);
-    free.then(|| Planned::propose(OpenTask { cluster: cluster.id.clone(), task, custodian }))
+    tasks::open(view, cluster, task)
 }
 
 fn grant(cluster: &Cluster, node: &Node) -> Planned {

@@ -1,5 +1,5 @@
 //! What custodians have to do: make tokens known, delete them, keep `kubeadm-certs` alive, label
-//! Nodes.
+//! Nodes, apply manifests.
 
 use std::collections::BTreeSet;
 
@@ -21,33 +21,50 @@ const AWAY_MS: u64 = 15_000;
 /// every change of its instruction resends all of them. So one task per token would be too many
 /// with ten thousand machines. New work goes into the next task.
 pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Vec<Planned> {
-    let Some(custodian) = custodian(view, cluster) else { return Vec::new() };
-    // Collected once: with ten thousand tokens, a search through all tasks for each of them takes
-    // seconds.
-    let in_the_way = view.state.tasks_in_the_way(&cluster.id, &custodian.id, view.now_ms);
-    let taken: BTreeSet<&TokenId> = in_the_way.flat_map(Task::tokens).collect();
-    let is_at = |kind| custodian.open_jobs().any(|job| job.kind == kind);
-    let (is_making, is_deleting) = (is_at(JobKind::ApplyTokens), is_at(JobKind::DeleteTokens));
-    let some = |tokens: &mut dyn Iterator<Item = &TokenId>| {
-        let free = tokens.filter(|id| !taken.contains(id));
-        let tokens: Vec<TokenId> = free.take(limits::TASK_TOKENS_MAX).cloned().collect();
-        // Where the leader makes tokens through its link, no custodian sees them.
-        Some(tokens).filter(|tokens| !tokens.is_empty() && cluster.secrets_by_custodian())
+    let Some(first) = view.state.custodian_among(&cluster.id, |node| view.attached.contains(&node.id)) else {
+        return Vec::new();
     };
     let to_make = &mut view.state.tokens_to_make(cluster, view.now_ms).chain(to_renew(view, cluster));
+    let to_delete = &mut view.state.tokens_to_delete(cluster);
     let tasks = [
-        if is_making { None } else { some(to_make).map(Task::ApplyTokens) },
-        if is_deleting { None } else { some(&mut view.state.tokens_to_delete(cluster)).map(Task::DeleteTokens) },
+        next_tokens(view, cluster, JobKind::ApplyTokens, to_make).map(Task::ApplyTokens),
+        next_tokens(view, cluster, JobKind::DeleteTokens, to_delete).map(Task::DeleteTokens),
         upload_is_due(view, cluster).then_some(Task::UploadCertificates),
         requests::plan(view, cluster),
         // Through a link the leader does it itself.
         (view.sweeps && !cluster.spec.is_linked()).then(|| relabel(view, cluster)).flatten().map(Task::LabelNodes),
+        cluster.manifests_due().map(Task::ApplyManifests),
     ];
-    let is_free = |task: &Task| view.state.may_open(&cluster.id, task, &custodian.id, view.now_ms);
-    let open = |task| Planned::propose(OpenTask { cluster: cluster.id.clone(), task, custodian: custodian.id.clone() });
-    let opened = tasks.into_iter().flatten().filter(is_free).map(open);
+    let opened = tasks.into_iter().flatten().filter_map(|task| open(view, cluster, task));
     let give_up = |job| Planned::give_up(job, 0, Cause::TimedOut, "its custodian's agent is away");
-    opened.chain(left_alone(view, cluster, &custodian.id).map(give_up)).collect()
+    opened.chain(left_alone(view, cluster, &first.id).map(give_up)).collect()
+}
+
+/// Gives the task to a custodian, if there is one for its kind and no other task is in the way.
+pub(super) fn open(view: View<'_>, cluster: &Cluster, task: Task) -> Option<Planned> {
+    let custodian = custodian(view, cluster, task.kind())?.id.clone();
+    let is_free = view.state.may_open(&cluster.id, &task, &custodian, view.now_ms);
+    is_free.then(|| Planned::propose(OpenTask { cluster: cluster.id.clone(), task, custodian }))
+}
+
+/// Those of `tokens` that go into the next task of that kind; `None` if no task is due.
+fn next_tokens(
+    view: View<'_>,
+    cluster: &Cluster,
+    kind: JobKind,
+    tokens: &mut dyn Iterator<Item = &TokenId>,
+) -> Option<Vec<TokenId>> {
+    let custodian = custodian(view, cluster, kind)?;
+    // Where the leader makes tokens through its link, no custodian sees them.
+    if !cluster.secrets_by_custodian() || custodian.open_jobs().any(|job| job.kind == kind) {
+        return None;
+    }
+    // Collected once: with ten thousand tokens, a search through all tasks for each of them takes
+    // seconds.
+    let in_the_way = view.state.tasks_in_the_way(&cluster.id, &custodian.id, view.now_ms);
+    let taken: BTreeSet<&TokenId> = in_the_way.flat_map(Task::tokens).collect();
+    let free: Vec<TokenId> = tokens.filter(|id| !taken.contains(id)).take(limits::TASK_TOKENS_MAX).cloned().collect();
+    (!free.is_empty()).then_some(free)
 }
 
 /// The open tasks of other custodians whose agents are away.
@@ -90,10 +107,10 @@ pub(super) fn out_of_date<'a>(view: View<'a>, cluster: &'a Cluster) -> impl Iter
         })
 }
 
-/// The joined control plane that acts: of those attached, the one that left the fewest tasks
-/// undone.
-pub(super) fn custodian<'a>(view: View<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
-    view.state.custodian_among(&cluster.id, |node| view.attached.contains(&node.id))
+/// The joined control plane that acts: of those whose agent is attached and knows the kind, the one
+/// that left the fewest tasks undone.
+fn custodian<'a>(view: View<'a>, cluster: &'a Cluster, kind: JobKind) -> Option<&'a Node> {
+    view.state.custodian_for(&cluster.id, kind, |node| view.attached.contains(&node.id))
 }
 
 /// The tokens that would expire before their node has joined. They are applied again with a later

@@ -8,7 +8,7 @@ use muster_secrets::pki::kubeconfig::{Kubeconfig, Login};
 use muster_state::fixture::CLUSTER;
 use muster_state::{
     ClusterId, Request,
-    record::{BootstrapTokenState, LinkCondition},
+    record::{BootstrapTokenState, LinkCondition, ManifestsOutcome},
 };
 use serde_json::{Value, json};
 
@@ -16,7 +16,10 @@ use super::{
     real::{Lab, lab_at},
     world::{World, pkcs10, pki_of, until},
 };
-use crate::{kubernetes::survey, operations::set_credentials};
+use crate::{
+    kubernetes::{bind_operators, survey},
+    operations::{manifests, set_credentials},
+};
 
 const PORT: u16 = 17_463;
 
@@ -44,16 +47,61 @@ fn limited(lab: &Lab) -> String {
     lab.kubectl(None, &asked, &Value::Null).unwrap()["status"]["token"].as_str().unwrap().to_owned()
 }
 
+/// A custom resource stands before its definition and its Namespace.
+const MANIFESTS: &str = "
+{ apiVersion: example.com/v1, kind: Pool, metadata: { name: pods, namespace: plugin } }
+---
+{ apiVersion: v1, kind: Secret, metadata: { name: plugin }, stringData: { key: hunter2 } }
+---
+{ apiVersion: v1, kind: Namespace, metadata: { name: plugin } }
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: { name: pools.example.com }
+spec:
+  group: example.com
+  scope: Namespaced
+  names: { kind: Pool, plural: pools }
+  versions: [{ name: v1, served: true, storage: true, schema: { openAPIV3Schema: { type: object } } }]
+";
+
+/// Stores manifests, and waits until the link has tried them.
+async fn outcome_of(world: &World, id: &str, text: &str) -> ManifestsOutcome {
+    let checked = manifests::check(&world.server, vec![("cni.yaml".into(), text.to_owned().into())]).await.unwrap();
+    let request = Request { caller: "ann".into(), id: id.into(), digest: muster_state::Digest([1; 32]) };
+    checked.store(&world.server, request, &CLUSTER.into()).await.unwrap();
+    let outcome =
+        || world.state(|state| state.clusters[&ClusterId::from(CLUSTER)].manifests().unwrap().outcome.clone());
+    until("the manifests", async || if outcome() == ManifestsOutcome::Waiting { Err("they wait") } else { Ok(()) })
+        .await;
+    outcome()
+}
+
+/// There is no custodian, so the link applies manifests and bindings.
+async fn the_link_applies(world: &World, lab: &Lab) {
+    let cluster = || world.state(|state| state.clusters[&ClusterId::from(CLUSTER)].clone());
+    let refused = outcome_of(world, "m1", &MANIFESTS.replace("stringData", "data")).await;
+    assert!(matches!(&refused, ManifestsOutcome::Failed(why) if why.starts_with("Secret plugin: ")), "{refused:?}");
+    lab.kubectl(None, &["-n", "plugin", "get", "pool", "pods"], &Value::Null).unwrap();
+    assert_eq!(outcome_of(world, "m2", MANIFESTS).await, ManifestsOutcome::Applied);
+    lab.kubectl(None, &["get", "secret", "plugin"], &Value::Null).unwrap();
+    bind_operators(&world.server, &cluster()).await.unwrap();
+    assert!(cluster().operators_bound && own_bindings(lab).contains(&"muster:operators:view".to_owned()));
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_real_cluster_is_brought_in_by_the_kubeconfig_that_kubeadm_wrote() {
     let Some(lab) = lab_at(PORT) else { return };
     let text = std::fs::read_to_string(lab.home().join("kube/super-admin.conf")).unwrap();
     let kubeconfig = Kubeconfig::parse(&text).unwrap();
     let found = survey(&kubeconfig).await.unwrap().unwrap();
-    assert_eq!((found.kubernetes_version.as_str(), found.endpoint()), ("v1.36.2", Some(format!("127.0.0.1:{PORT}"))));
+    let versions = lab.kubectl(None, &["version", "-o", "json"], &Value::Null).unwrap();
+    assert_eq!(found.kubernetes_version, versions["serverVersion"]["gitVersion"]);
+    assert_eq!(found.endpoint(), Some(format!("127.0.0.1:{PORT}")));
     let world = World::imported(&pki_of(&lab.home().join("pki")), &kubeconfig, "").await;
     world.until_condition(LinkCondition::Connected).await;
     assert_eq!(own_bindings(&lab).len(), 9, "{:?}", own_bindings(&lab));
+    Box::pin(the_link_applies(&world, &lab)).await;
     let (id, token) = world.worker("machine-w1", "w1").await;
     world.joins(&id, &token).await;
     lab.post(&world.whole_token(&token), "own", &pkcs10("system:node:w1", "system:nodes")).unwrap();

@@ -2,7 +2,7 @@
 
 use muster_kubeadm::{
     discovery::{CLUSTER_INFO_BINDING, CLUSTER_INFO_NAMESPACE},
-    link_rbac,
+    link_rbac, operator_rbac,
     rbac::{CsrApproval, KUBEADMS_APPROVALS, renewals_binding, rights},
     token_secret::{NAMESPACE, object_name},
 };
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
 use super::{File, Payload, Records, init};
-use crate::operations::{Server, token_object};
+use crate::operations::{Server, manifests, token_object};
 
 pub(super) fn render(server: &Server, records: &Records, task: &Task) -> anyhow::Result<Payload> {
     match task {
@@ -21,6 +21,12 @@ pub(super) fn render(server: &Server, records: &Records, task: &Task) -> anyhow:
             Ok(Payload { delete: tokens.iter().map(name).collect(), ..Payload::default() })
         }
         Task::RestoreRenewals => Ok(Payload { manifest: list(vec![renewals_binding()])?, ..Payload::default() }),
+        Task::BindOperators => Ok(Payload { manifest: list(operator_rbac::bindings())?, ..Payload::default() }),
+        Task::ApplyManifests(_) => {
+            let objects = manifests::open(server, &records.cluster)?;
+            let manifest = list(objects.expose().to_vec())?;
+            Ok(Payload { manifest, scrub: objects.secret_values(), ..Payload::default() })
+        }
         Task::UploadCertificates => {
             let (rendered, scrub) = init::config(server, records)?;
             let file = File::transient(&format!("{}.yaml", records.job.id), rendered.file.expose());
@@ -35,13 +41,14 @@ pub(super) fn render(server: &Server, records: &Records, task: &Task) -> anyhow:
     }
 }
 
-/// The RBAC for Muster's bootstrap groups and, in a linked cluster, for the leader's link. With
-/// automatic approval, the cluster approves these groups' client certificates, so a token may claim
-/// any node name. If Muster approves, kubeadm's automatic approvals are deleted.
+/// The RBAC for Muster's bootstrap groups, for operators and, in a linked cluster, for the leader's
+/// link. With automatic approval, the cluster approves these groups' client certificates, so a
+/// token may claim any node name. If Muster approves, kubeadm's automatic approvals are deleted.
 pub(super) fn custodian(records: &Records) -> anyhow::Result<Payload> {
     let (spec, mut items) = (&records.cluster.spec, Vec::new());
     let approval = spec.csr_approval();
     items.extend(rights(&spec.name, true, approval)?);
+    items.extend(operator_rbac::bindings());
     if spec.is_linked() {
         items.extend(link_rbac::objects(&spec.name, !records.cluster.secrets_by_custodian())?);
     }

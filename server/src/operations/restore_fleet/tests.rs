@@ -74,7 +74,7 @@ fn the_new_fleet_opens_every_secret_with_its_own_key_and_the_old_keys_open_none(
             SecretName::CertificateKey(_) => b"the certificate key",
             SecretName::Credentials(_) => b"the kubeconfig",
             SecretName::BootstrapToken(..) => b"the token",
-            SecretName::FleetKey(_) => &plain,
+            SecretName::FleetKey(_) | SecretName::Manifests(_) => &plain,
         };
         assert_eq!(plain.as_slice(), expected, "{name}");
         assert!(Secret::from(&name).open(&old, secret).is_err(), "{name} opens with the old keys");

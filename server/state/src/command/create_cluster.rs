@@ -107,6 +107,8 @@ impl CreateCluster {
             etcd: None,
             credentials: self.credentials,
             workers_only: limits::clip(&self.workers_only),
+            manifests: None,
+            operators_bound: false,
         };
         state.clusters.insert(id.clone(), cluster);
         state.event(false, Reason::ClusterCreated, message, Some(id.clone()), None);

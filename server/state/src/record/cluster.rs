@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use muster_cluster::{ClusterSpec, PermitKind};
 use serde::{Deserialize, Serialize};
 
-use super::{DetachedRequests, EtcdView, LinkStatus, RequestsTold, SealedSecret};
+use super::{DetachedRequests, EtcdView, LinkStatus, Manifests, RequestsTold, SealedSecret};
 use crate::{ClusterId, NodeId, TokenId};
 
 /// Where a cluster's PKI comes from.
@@ -107,6 +107,13 @@ pub struct Cluster {
     pub credentials: Option<Credentials>,
     /// Why no control plane can be added, in a sentence. Empty if one can.
     pub workers_only: String,
+    /// Objects that Muster applies to it. Read them with [`Cluster::manifests`].
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub manifests: Option<Manifests>,
+    /// Muster has made the bindings for operators' certificates. If somebody deletes them, Muster
+    /// makes them again only when an administrator asks.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub operators_bound: bool,
 }
 
 impl Cluster {
@@ -132,6 +139,11 @@ impl Cluster {
     /// certificates then expire without Muster.
     pub fn needs_muster_for_renewals(&self) -> bool {
         self.initialised && self.origin == Origin::Created && self.spec.csr_approval().is_musters()
+    }
+
+    /// Whether Muster can certify operators for its API: it is up, and its CA's key is here.
+    pub fn issues_certificates(&self) -> bool {
+        self.initialised && self.keys.contains_key("ca.key")
     }
 
     /// The permit of that kind.

@@ -130,9 +130,9 @@ impl Job {
 
     /// When a task that has failed may be opened anew.
     pub fn retry_at_ms(&self) -> u64 {
-        // An operator who asks what the cluster says of itself may ask again at once.
-        let pause_ms =
-            if self.kind == JobKind::ConfirmEndpoint { 0 } else { crate::failure::backoff_ms(self.failures) };
+        // An operator waits for these, and may ask again at once.
+        let is_asked = matches!(self.kind, JobKind::ConfirmEndpoint | JobKind::BindOperators);
+        let pause_ms = if is_asked { 0 } else { crate::failure::backoff_ms(self.failures) };
         self.finished_ms.saturating_add(pause_ms)
     }
 

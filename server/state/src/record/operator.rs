@@ -1,10 +1,10 @@
 //! Who commands the fleet.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Digest, State, TokenId};
+use crate::{ClusterId, Digest, State, TokenId};
 
 /// What an operator may do. Each role may do all that the ones before it may.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -46,6 +46,9 @@ pub struct Made {
     pub servers: BTreeSet<u64>,
     /// How many backups were taken.
     pub backups: u64,
+    /// For each cluster, when the last certificate for its API ends, in milliseconds since 1970.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub certified_until_ms: BTreeMap<ClusterId, u64>,
 }
 
 impl Made {

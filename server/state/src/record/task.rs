@@ -33,6 +33,10 @@ pub enum Task {
     RestoreRenewals,
     /// Change labels and taints of these Nodes.
     LabelNodes(Relabel),
+    /// Apply the cluster's manifests, which had this revision when the task was opened.
+    ApplyManifests(u64),
+    /// Bind the groups of operators' certificates to their ClusterRoles.
+    BindOperators,
 }
 
 impl Task {
@@ -48,6 +52,8 @@ impl Task {
             Self::ConfirmEndpoint(_) => JobKind::ConfirmEndpoint,
             Self::RestoreRenewals => JobKind::RestoreRenewals,
             Self::LabelNodes(_) => JobKind::LabelNodes,
+            Self::ApplyManifests(_) => JobKind::ApplyManifests,
+            Self::BindOperators => JobKind::BindOperators,
         }
     }
 
@@ -56,6 +62,7 @@ impl Task {
     pub fn overlaps(&self, other: &Self) -> bool {
         self == other
             || matches!((self, other), (Self::LabelNodes(_), Self::LabelNodes(_)))
+            || matches!((self, other), (Self::ApplyManifests(_), Self::ApplyManifests(_)))
             || (self.is_of_requests() && other.is_of_requests())
             || self.tokens().iter().any(|token| other.tokens().contains(token))
     }

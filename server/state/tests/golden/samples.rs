@@ -1,6 +1,7 @@
 //! One of everything that is stored.
 
 mod importing;
+mod kubectl;
 pub(super) mod linking;
 pub(super) mod refusals;
 pub(crate) mod rotating;
@@ -70,6 +71,7 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     all.extend(reports());
     all.extend(servers::commands());
     all.extend(rotating::commands());
+    all.extend(kubectl::commands());
     all.extend(linking::commands().into_iter().chain(importing::commands()));
     all
 }
@@ -306,6 +308,7 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("FinishUpgrade", Reply::FinishUpgrade(Version(6))),
         ("DeleteCluster", Reply::DeleteCluster(())),
     ];
+    all.extend(kubectl::replies());
     all.extend(linking::replies().into_iter().chain(importing::replies()));
     all
 }
@@ -343,6 +346,7 @@ pub(crate) fn rich() -> State {
     world.done(OpenTask { cluster: "c1".into(), task: kind, custodian: "02node".into() });
     world.done(crate::jobs::inspect(&"02node".into()));
     servers::join(&mut world);
+    kubectl::add_to(&mut world);
     let request = Request { caller: "spiffe://fleet/operator/anna".into(), id: "r-1".into(), digest: digest(1) };
     let command = CommandEnvelope { request: Some(request), command: Sweep {}.into() };
     world.state.apply(Stamp { now_ms: world.now_ms }, command).reply.expect("swept");

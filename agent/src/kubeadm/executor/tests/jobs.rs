@@ -35,3 +35,21 @@ async fn an_inspection_hands_on_what_the_machine_runs_now() {
     assert!(seen.summary.starts_with("kubelet v1.36.9,"), "{seen:?}");
     assert!(matches!(told.try_recv(), Ok(News::Inspected(report)) if report.kubelet_version == "v1.36.9"));
 }
+
+#[tokio::test]
+async fn definitions_are_awaited_before_other_objects_and_a_refusal_shows_no_secret() {
+    const APPLY: &str = "kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout=30s apply";
+    const WAIT: &str = "kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout=30s wait";
+    let apply = async |code: i32| {
+        let answers = vec![(APPLY, code, vec!["invalid value hunter2".to_owned()]), (WAIT, 0, Vec::new())];
+        let host = Arc::new(FakeHost { answers, ..FakeHost::default() });
+        let manifest = br#"{"items":[{"kind":"Pool"},{"kind":"CustomResourceDefinition"}]}"#.to_vec().into();
+        let payload = Payload { manifest, scrub: vec!["hunter2".to_owned().into()], ..Payload::default() };
+        let ended = execute(&host, mk_job(JobKind::ApplyManifests, Mode::Fresh, payload)).await.0;
+        (ended, host.calls().iter().map(|call| call.starts_with(WAIT)).collect::<Vec<_>>())
+    };
+    let (ended, waits) = apply(0).await;
+    assert!(matches!(ended, Ended::Succeeded(_)) && waits == [false, true, false], "{ended:?} {waits:?}");
+    let (Ended::Failed(failure), waits) = apply(1).await else { panic!("it has not failed") };
+    assert_eq!((failure.message.as_str(), waits.len()), ("invalid value [redacted]", 1));
+}

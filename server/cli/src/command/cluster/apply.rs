@@ -1,11 +1,12 @@
 //! `muster cluster apply`.
 
+use muster_common::files::folder_of;
 use muster_proto::admin::v1::{ApplyClusterRequest, ApplyClusterResponse};
 use serde::Serialize;
 
 use super::super::pin::read_file;
 use super::named::{Enrolment, NodeTokens};
-use super::{made, next_machines};
+use super::{made, manifests, next_machines};
 use crate::args::{ApplyArgs, Format};
 use crate::client::{Session, request_id};
 use crate::cluster_file;
@@ -27,6 +28,8 @@ pub(super) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
     let file = if args.file.as_os_str() == "-" { "standard input".to_owned() } else { args.file.display().to_string() };
     let text = String::from_utf8(content).map_err(|_| Failure::new(Exit::Invalid, format!("{file} is not UTF-8")))?;
     let spec = cluster_file::read(&text, &file)?;
+    let manifests = spec.manifests.as_ref().map(|paths| manifests::read(folder_of(&args.file), paths, console));
+    let manifests = manifests.transpose()?;
     let tokens = if args.dry_run { NodeTokens::default() } else { NodeTokens::make(&spec, session).await? };
     let mut request = ApplyClusterRequest {
         request_id: request_id(),
@@ -36,6 +39,7 @@ pub(super) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
         token_ttl_seconds: args.ttl.as_secs(),
         replace_tokens: args.new_tokens,
         force: args.yes,
+        manifests,
     };
     let response = loop {
         match apply(&request, session, console).await? {

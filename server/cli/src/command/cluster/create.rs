@@ -1,5 +1,7 @@
 //! `muster cluster create`.
 
+use std::path::Path;
+
 use muster_cluster::{
     ClusterSpec, KeyAlgorithm, Kubernetes, Pool,
     names::{check_label, check_subnets},
@@ -8,7 +10,7 @@ use muster_cluster::{
 use muster_kubeadm::cluster_spec::{check_endpoint, check_version};
 use muster_proto::admin::v1::CreateClusterRequest;
 
-use super::{made, name_is_taken, next_machines};
+use super::{made, manifests, name_is_taken, next_machines};
 use crate::args::CreateArgs;
 use crate::client::{Session, request_id};
 use crate::console::Console;
@@ -42,7 +44,9 @@ pub(super) fn check_settings(
 
 pub(super) async fn run(args: CreateArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let key_algorithm = key_algorithm(&args)?;
-    let CreateArgs { name, endpoint, kubernetes, key_algorithm: _, pod_subnet, service_subnet, dns_domain } = args;
+    let CreateArgs { name, endpoint, kubernetes, key_algorithm: _, pod_subnet, service_subnet, dns_domain, manifest } =
+        args;
+    let manifests = Some(manifests::read(Path::new(""), &manifest, console)?).filter(|read| !read.files.is_empty());
     let kubernetes = Kubernetes {
         version: kubernetes,
         endpoint,
@@ -58,7 +62,7 @@ pub(super) async fn run(args: CreateArgs, session: &Session, console: &mut Conso
         pools: Pool::of_each_role(),
         ..ClusterSpec::default()
     };
-    let request = CreateClusterRequest { request_id: request_id(), spec: Some((&spec).into()) };
+    let request = CreateClusterRequest { request_id: request_id(), spec: Some((&spec).into()), manifests };
     let bar = console.spinner("making the cluster's keys and certificates");
     let created = session.call(async |mut client| client.create_cluster(request.clone()).await).await;
     bar.finish_and_clear();

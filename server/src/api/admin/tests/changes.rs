@@ -59,7 +59,7 @@ async fn applying_makes_a_cluster_changes_what_differs_and_leaves_the_rest() {
 async fn a_request_id_is_done_once_and_another_body_under_it_is_refused() {
     let served = Served::start().await;
     let create = async |spec: ClusterSpec| {
-        let body = CreateClusterRequest { request_id: "r1".into(), spec: Some((&spec).into()) };
+        let body = CreateClusterRequest { request_id: "r1".into(), spec: Some((&spec).into()), manifests: None };
         served.admin.create_cluster(served.ask(body)).await.map(|answer| answer.into_inner())
     };
     let first = create(spec()).await.unwrap();
@@ -68,7 +68,7 @@ async fn a_request_id_is_done_once_and_another_body_under_it_is_refused() {
     other.name = "other".into();
     let refused = create(other).await.unwrap_err();
     assert_eq!((refused.code(), word(&refused)), (Code::Aborted, "RequestReused"));
-    let body = CreateClusterRequest { request_id: String::new(), spec: Some((&spec()).into()) };
+    let body = CreateClusterRequest { request_id: String::new(), spec: Some((&spec()).into()), manifests: None };
     let refused = served.admin.create_cluster(served.ask(body)).await.unwrap_err();
     assert_eq!(refused.code(), Code::InvalidArgument);
     assert!(refused.message().starts_with("request_id: is needed"), "{refused}");

@@ -1,8 +1,12 @@
 //! How much a custodian has to do at once.
 
-use muster_state::{NodeId, record::Task};
+use muster_state::{
+    NodeId,
+    command::SetManifests,
+    record::{JobKind, Task},
+};
 
-use super::World;
+use super::{World, sealed};
 
 fn tokens_of_tasks(world: &World, custodian: &NodeId) -> Vec<usize> {
     let kinds = world.tasks_of(custodian).map(|(_, task)| task);
@@ -112,4 +116,20 @@ fn a_change_of_labels_that_was_overtaken_while_its_custodian_was_away_leaves_not
         world.machines_act();
     }
     assert_eq!(changes, [["b", "c"], ["", "c"]], "the agent may have set b before it went away");
+}
+
+#[test]
+fn a_task_goes_to_a_custodian_whose_agent_knows_its_kind() {
+    let mut world = World::new("v1.36.2", 2, 0);
+    world.run(30);
+    let first = world.state.custodian(&world.cluster).expect("a custodian").id.clone();
+    let other = world.attached.iter().find(|id| **id != first).expect("two of them").clone();
+    let older = JobKind::ALL.iter().copied().filter(|kind| *kind != JobKind::ApplyManifests);
+    world.state.nodes.get_mut(&first).expect("a node").job_kinds = older.collect();
+    let set = SetManifests { cluster: world.cluster.clone(), files: vec!["a".into()], objects: 1, secret: sealed() };
+    world.state.apply_command(world.now_ms, set).expect("manifests");
+    world.conduct();
+    assert!(world.tasks_of(&other).any(|(_, task)| *task == Task::ApplyManifests(1)));
+    world.machines_act();
+    assert_eq!(world.state.clusters[&world.cluster].manifests_due(), None);
 }

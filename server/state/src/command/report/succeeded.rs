@@ -1,7 +1,8 @@
 use super::At;
 use crate::{
     ClusterId, NodeId, Reason, State,
-    record::{BootstrapTokenState, EtcdMember, JobKind, PermitKind, Placement},
+    record::{BootstrapTokenState, EtcdMember, JobKind, PermitKind, Placement, Task},
+    version,
 };
 
 /// A step is done: lets go on who waited for it.
@@ -21,6 +22,10 @@ pub(super) fn apply(state: &mut State, at: &At<'_>, members: &[EtcdMember]) {
 }
 
 fn others_go_on(state: &mut State, at: &At<'_>, place: &Placement, members: &[EtcdMember]) {
+    if at.kind == JobKind::Custodian && state.version >= version::KUBECTL {
+        // The objects of this step include the operators' bindings.
+        state.note_applied(&place.cluster, &Task::BindOperators, None);
+    }
     if at.kind == JobKind::Init {
         initialised(state, &place.cluster, at.now_ms);
     } else if at.kind.permit() == Some(PermitKind::EtcdJoin) {

@@ -17,6 +17,7 @@ pub(super) fn apply(state: &mut State, job: &Job, task: &Task, outcome: JobOutco
     if is_done && task.is_of_requests() {
         node.jobs.retain(|other| other.id != job.id);
     }
+    state.note_applied(&cluster, task, (!is_done).then_some(job.evidence.message.as_str()));
     if let JobOutcome::Requests(seen) = outcome {
         state.decide_seen(&cluster, seen, job.created_ms, context);
     } else if is_done {
@@ -57,9 +58,10 @@ fn carry_out(state: &mut State, cluster: &ClusterId, task: &Task, members: &[Etc
         Task::ListEtcdMembers(about) => judge_members(state, cluster, about, members),
         Task::ConcludeRequests(said) => state.conclude_seen(cluster, said),
         Task::LabelNodes(relabel) => state.note_relabelled(cluster, relabel),
-        // Nothing to do: the list of requests is handled by the caller, and whoever asked for the
-        // others reads the task.
-        Task::ObserveRequests { .. } | Task::ConfirmEndpoint(_) | Task::RestoreRenewals => {}
+        // The caller has noted how these ended.
+        Task::ObserveRequests { .. } | Task::ApplyManifests(_) | Task::BindOperators => {}
+        // Whoever asked for these reads the task.
+        Task::ConfirmEndpoint(_) | Task::RestoreRenewals => {}
     }
 }
 

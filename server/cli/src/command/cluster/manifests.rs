@@ -1,0 +1,29 @@
+//! Reads the files of a cluster's manifests, for the server to check and seal.
+
+use std::path::Path;
+
+use muster_kubeadm::manifests::FILES_BYTES_MAX;
+use muster_proto::admin::v1::{ManifestFile, ManifestFiles};
+
+use super::super::pin::read_file;
+use crate::console::Console;
+use crate::exit::{Exit, Failure};
+
+/// Reads files whose paths are relative to `folder`.
+pub(super) fn read(folder: &Path, paths: &[impl AsRef<Path>], console: &mut Console) -> Result<ManifestFiles, Failure> {
+    let (mut files, mut bytes) = (Vec::new(), 0);
+    for path in paths.iter().map(AsRef::<Path>::as_ref) {
+        let invalid = |why: &str| Failure::new(Exit::Invalid, format!("manifest {}: {why}", path.display()));
+        if path.to_string_lossy().contains("://") {
+            return Err(invalid("Muster fetches nothing; download the file, and name the copy"));
+        }
+        let content = read_file(&folder.join(path), FILES_BYTES_MAX as u64, console)?;
+        bytes += content.len();
+        if bytes > FILES_BYTES_MAX {
+            return Err(invalid("with it the files have more than 3 MiB; apply some with kubectl"));
+        }
+        let content = String::from_utf8(content).map_err(|_| invalid("it is not UTF-8"))?;
+        files.push(ManifestFile { name: path.file_name().unwrap_or_default().to_string_lossy().into_owned(), content });
+    }
+    Ok(ManifestFiles { files })
+}

@@ -1,0 +1,142 @@
+//! `muster kubeconfig`: writes a kubeconfig whose `exec` entry runs this program again for each
+//! certificate (`credential`), and adds it to the user's own (`file`).
+
+mod credential;
+mod file;
+
+use std::path::Path;
+use std::time::Duration;
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use muster_kubeadm::{endpoint::Endpoint, operator_rbac};
+use muster_proto::admin::v1::{Cluster, issue_cluster_certificate_request::Bindings};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::args::{Format, Globals, KubeconfigArgs};
+use crate::client::Session;
+use crate::console::{Console, plain};
+use crate::context::{self, Context};
+use crate::environment::Environment;
+use crate::exit::{Exit, Failure};
+use crate::show;
+use credential::Source;
+
+/// How long the look at the API server's address may take.
+const REACHED_WITHIN: Duration = Duration::from_secs(2);
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Written<'a> {
+    file: &'a Path,
+    context: &'a str,
+    user: &'a str,
+    cluster_role: &'a str,
+}
+
+pub(super) async fn run(
+    args: &KubeconfigArgs,
+    (globals, environment): (&Globals, &Environment),
+    context: &Context,
+    session: &Session,
+    console: &mut Console,
+) -> Result<Exit, Failure> {
+    let named = args.name.as_deref().or(globals.cluster.as_deref());
+    if args.credential {
+        let source = Source { context, session, cluster: named.unwrap_or_default(), ttl: args.ttl };
+        return source.print(console).await.map(|()| Exit::Done);
+    }
+    let cluster = session.chosen_cluster(named).await?;
+    let spec = show::spec(&cluster);
+    let endpoint = parse_address(&spec.kubernetes.endpoint)?;
+    let address = args.address.as_deref().map_or_else(|| Ok(endpoint.clone()), parse_address)?;
+    let fleet = context::name(globals, environment)?;
+    let name = plain(&format!("muster-{fleet}-{}", spec.name));
+    let user = exec_entry(args, globals, (&context::file(globals, environment)?, &fleet), &cluster)?;
+    let own = kubeconfig(&name, &cluster, (&endpoint, &address), &user);
+    // A first certificate now shows at once whether this can work.
+    let source = Source { context, session, cluster: &cluster.id, ttl: args.ttl };
+    let issued = source.renew(if args.restore_bindings { Bindings::Restore } else { Bindings::Once }).await?;
+    let (user, cluster_role) = (plain(&issued.user), plain(&issued.cluster_role));
+    if !issued.bindings_problem.is_empty() {
+        let command = operator_rbac::binding_command(&plain(&issued.group), &cluster_role);
+        console.warn(&format!(
+            "warning: Muster could not give its operators rights in the cluster: {}\n\
+             If kubectl says Forbidden, run this again later, or have the cluster's administrator run: {command}",
+            plain(&issued.bindings_problem)
+        ));
+    }
+    warn_unless_reached(&address, console).await;
+    if args.print {
+        console.data(&if console.format == Format::Json { format!("{own:#}") } else { file::yaml(&own)? })?;
+        return Ok(Exit::Done);
+    }
+    let file = file::add(environment, &own)?;
+    let words = format!("{}: the current context is {name}; you are {user} ({cluster_role})", file.display());
+    let written = Written { file: &file, context: &name, user: &user, cluster_role: &cluster_role };
+    console.answer("Kubeconfig", &written, &name, &words)?;
+    // `view` does not include Nodes.
+    let may_see_nodes = cluster_role == operator_rbac::ADMINISTRATORS.cluster_role;
+    console.next(if may_see_nodes { "kubectl get nodes" } else { "kubectl get pods -A" });
+    Ok(Exit::Done)
+}
+
+fn parse_address(text: &str) -> Result<Endpoint, Failure> {
+    text.parse::<Endpoint>().map_err(|error| Failure::new(Exit::Invalid, plain(&error.to_string())))
+}
+
+/// The `user` of the kubeconfig. It names program, file, context and cluster in full, so that it
+/// means the same in every folder and after `muster context use`.
+fn exec_entry(
+    args: &KubeconfigArgs,
+    globals: &Globals,
+    (config, fleet): (&Path, &str),
+    cluster: &Cluster,
+) -> Result<Value, Failure> {
+    let unknown = |error: std::io::Error| Failure::new(Exit::Failed, format!("a full path can't be found: {error}"));
+    let program = std::env::current_exe().map_err(unknown)?;
+    let config = std::path::absolute(config).map_err(unknown)?;
+    let mut arguments = vec!["kubeconfig".to_owned(), cluster.id.clone(), "--credential".to_owned()];
+    arguments.extend([format!("--config={}", config.display()), format!("--context={fleet}")]);
+    arguments.extend(globals.server.iter().map(|server| format!("--server={server}")));
+    arguments.extend(args.ttl.map(|ttl| format!("--ttl={}s", ttl.as_secs())));
+    arguments.push("--timeout=10s".to_owned());
+    Ok(json!({ "exec": {
+        "apiVersion": credential::API_VERSION,
+        "command": program.display().to_string(),
+        "args": arguments,
+        "interactiveMode": "Never",
+        "installHint": "muster has moved or is gone: run `muster kubeconfig` again",
+    } }))
+}
+
+/// A kubeconfig with one cluster, user and context, all called `name`. It holds no secret.
+fn kubeconfig(name: &str, cluster: &Cluster, (endpoint, address): (&Endpoint, &Endpoint), user: &Value) -> Value {
+    let authority = STANDARD.encode(&cluster.ca_certificate_pem);
+    let mut server = json!({ "server": format!("https://{address}"), "certificate-authority-data": authority });
+    if address.host() != endpoint.host() {
+        // Every API server's certificate names the endpoint, whatever way leads to it.
+        server["tls-server-name"] = endpoint.host().into();
+    }
+    json!({
+        "apiVersion": "v1",
+        "kind": "Config",
+        "clusters": [{ "name": name, "cluster": server }],
+        "users": [{ "name": name, "user": user }],
+        "contexts": [{ "name": name, "context": { "cluster": name, "user": name } }],
+        "current-context": name,
+    })
+}
+
+async fn warn_unless_reached(address: &Endpoint, console: &mut Console) {
+    let connect = tokio::net::TcpStream::connect((address.host(), address.port()));
+    let why = match tokio::time::timeout(REACHED_WITHIN, connect).await {
+        Ok(Ok(_)) => return,
+        Ok(Err(error)) => error.to_string(),
+        Err(_) => "no answer".to_owned(),
+    };
+    console.warn(&format!(
+        "warning: this machine does not reach {address} ({why})\n\
+         If it has another way to a control plane, run this again with --address HOST:PORT"
+    ));
+}

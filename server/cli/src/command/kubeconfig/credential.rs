@@ -1,0 +1,190 @@
+//! The certificate that kubectl asks for. Its key is made here and is sent to no server.
+//!
+//! Both are kept in a file beside the operator's own key, so that kubectl neither waits for the
+//! fleet each time nor fails while the fleet is away. All times in that file are by this machine's
+//! clock, so it does not matter how far that is from the servers'.
+
+use std::fs::{self, File};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use jiff::Timestamp;
+use muster_common::files;
+use muster_proto::admin::v1::{
+    ClusterCertificate, IssueClusterCertificateRequest, issue_cluster_certificate_request::Bindings,
+};
+use rcgen::KeyPair;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use zeroize::{Zeroize as _, Zeroizing};
+
+use crate::client::{Session, renewal};
+use crate::console::{Console, span};
+use crate::context::Context;
+use crate::exit::{Exit, Failure};
+
+/// The version of kubectl's protocol for `exec` entries.
+pub(super) const API_VERSION: &str = "client.authentication.k8s.io/v1";
+
+/// How long kubectl is held up for a renewal while the old certificate still works.
+const RENEWED_WITHIN: Duration = Duration::from_secs(3);
+/// After a renewal has failed, the next one waits this long, in seconds.
+const PAUSE_S: i64 = 60;
+
+/// A certificate with its key. Times are seconds since 1970.
+#[derive(Serialize, Deserialize)]
+struct Cached {
+    /// Fingerprint of the operator's key. Another key may have another role.
+    operator: String,
+    /// The lifetime that was asked for, in seconds; 0: the default.
+    ttl_s: u32,
+    certificate: String,
+    key: String,
+    got_s: i64,
+    renew_s: i64,
+    end_s: i64,
+}
+
+impl Drop for Cached {
+    fn drop(&mut self) {
+        self.key.zeroize();
+    }
+}
+
+impl Cached {
+    /// If the clock was set back, the certificate's age is not known.
+    fn is_fresh(&self, now_s: i64) -> bool {
+        (self.got_s..self.renew_s.min(self.end_s)).contains(&now_s)
+    }
+
+    fn exec_credential(&self) -> Zeroizing<String> {
+        // kubectl runs this program again at that time, which leaves room for the renewal.
+        let ask_again = Timestamp::from_second(self.renew_s.min(self.end_s)).unwrap_or_default();
+        let status = json!({
+            "clientCertificateData": self.certificate,
+            "clientKeyData": self.key,
+            "expirationTimestamp": ask_again.to_string(),
+        });
+        Zeroizing::new(json!({ "apiVersion": API_VERSION, "kind": "ExecCredential", "status": status }).to_string())
+    }
+}
+
+/// Where certificates for one cluster come from.
+pub(super) struct Source<'a> {
+    pub(super) context: &'a Context,
+    pub(super) session: &'a Session,
+    /// The cluster's id.
+    pub(super) cluster: &'a str,
+    pub(super) ttl: Option<Duration>,
+}
+
+impl Source<'_> {
+    /// Prints an `ExecCredential`: the cached certificate, or a new one if that is due.
+    pub(super) async fn print(&self, console: &mut Console) -> Result<(), Failure> {
+        if let Some(cached) = self.read().filter(|cached| cached.is_fresh(now_s())) {
+            return console.data(&cached.exec_credential());
+        }
+        let _turn = self.lock();
+        let cached = match self.read().filter(|cached| now_s() < cached.end_s) {
+            // Another kubectl has renewed it meanwhile.
+            Some(cached) if cached.is_fresh(now_s()) => cached,
+            Some(old) => self.renew_or_keep(old, console).await,
+            None => self.fetch(Bindings::Unspecified).await.map_err(without_certificate)?.0,
+        };
+        console.data(&cached.exec_credential())
+    }
+
+    /// Gets a new certificate now, and caches it.
+    pub(super) async fn renew(&self, bindings: Bindings) -> Result<ClusterCertificate, Failure> {
+        let _turn = self.lock();
+        Ok(self.fetch(bindings).await?.1)
+    }
+
+    async fn renew_or_keep(&self, mut old: Cached, console: &mut Console) -> Cached {
+        let why = match tokio::time::timeout(RENEWED_WITHIN, self.fetch(Bindings::Unspecified)).await {
+            Ok(Ok((new, _))) => return new,
+            Ok(Err(failure)) => failure.message,
+            Err(_) => "no server has answered in time".to_owned(),
+        };
+        let left = span(u64::try_from(old.end_s - now_s()).unwrap_or_default());
+        console.warn(&format!("muster: kubectl's certificate ends in {left}, and could not be renewed: {why}"));
+        (old.got_s, old.renew_s) = (now_s(), now_s() + PAUSE_S);
+        self.write(&old);
+        old
+    }
+
+    async fn fetch(&self, bindings: Bindings) -> Result<(Cached, ClusterCertificate), Failure> {
+        let failed = |error: rcgen::Error| Failure::new(Exit::Failed, format!("no key could be made: {error}"));
+        let pair = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(failed)?;
+        let request = IssueClusterCertificateRequest {
+            cluster: self.cluster.to_owned(),
+            csr_der: renewal::request_for(&pair).map_err(failed)?,
+            ttl_seconds: self.ttl_s(),
+            bindings: bindings.into(),
+        };
+        let issued =
+            self.session.call(async |mut client| client.issue_cluster_certificate(request.clone()).await).await?;
+        let [at_s, until_s] = [&issued.server_time, &issued.not_after].map(|at| at.as_ref().map_or(0, |at| at.seconds));
+        // One second less, because all these times are rounded down.
+        let (got_s, left_s) = (now_s(), until_s.saturating_sub(at_s).clamp(1, i64::from(u32::MAX)) - 1);
+        let cached = Cached {
+            operator: self.operator()?,
+            ttl_s: self.ttl_s(),
+            certificate: issued.certificate_pem.clone(),
+            key: pair.serialize_pem(),
+            got_s,
+            renew_s: got_s + left_s / 2,
+            end_s: got_s + left_s,
+        };
+        self.write(&cached);
+        Ok((cached, issued))
+    }
+
+    fn ttl_s(&self) -> u32 {
+        self.ttl.map_or(0, |ttl| u32::try_from(ttl.as_secs().max(1)).unwrap_or(u32::MAX))
+    }
+
+    fn operator(&self) -> Result<String, Failure> {
+        Ok(renewal::operator(self.context)?.spki_fingerprint.to_string())
+    }
+
+    fn path(&self) -> PathBuf {
+        let cluster: String = self.cluster.chars().filter(|c| c.is_ascii_alphanumeric() || *c == '-').collect();
+        self.context.key.with_extension(format!("{cluster}.kubectl"))
+    }
+
+    fn read(&self) -> Option<Cached> {
+        let cached: Cached = serde_json::from_slice(&Zeroizing::new(fs::read(self.path()).ok()?)).ok()?;
+        (cached.ttl_s == self.ttl_s() && self.operator().ok()? == cached.operator).then_some(cached)
+    }
+
+    /// The folder may be read-only, as in a pipeline. Each kubectl then gets its own certificate.
+    fn write(&self, cached: &Cached) {
+        if let Ok(text) = serde_json::to_vec(cached).map(Zeroizing::new) {
+            let _ = files::replace(&self.path(), 0o600, &text);
+        }
+    }
+
+    /// Makes parallel calls take turns until the result is dropped, so that only one asks the
+    /// fleet. The lock is on the operator's key, because the cache's own file is replaced.
+    fn lock(&self) -> Option<File> {
+        File::open(&self.context.key).ok().filter(|file| file.lock().is_ok())
+    }
+}
+
+#[expect(clippy::disallowed_methods, reason = "kubectl judges the answer by this machine's wall clock")]
+fn now_s() -> i64 {
+    Timestamp::now().as_second()
+}
+
+/// kubectl shows this between its own messages, so it says who speaks.
+fn without_certificate(mut failure: Failure) -> Failure {
+    failure.message = format!("muster got no certificate for kubectl: {}", failure.message);
+    let next = match failure.exit {
+        Exit::Conflict => "if the cluster was created anew: muster kubeconfig",
+        Exit::NotAllowed => "ask an administrator of the fleet",
+        _ => "muster doctor; without the fleet, /etc/kubernetes/admin.conf of a control plane still works",
+    };
+    // The usual advice is about options that nobody can give kubectl.
+    failure.with_next(next)
+}

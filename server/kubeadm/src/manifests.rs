@@ -1,0 +1,189 @@
+//! A cluster's manifests: Kubernetes objects from an operator's files, such as a network plugin.
+//!
+//! They may hold Secrets. So no error quotes them, and [`Objects`] can't be printed.
+
+use std::io::{self, Read as _, Write as _};
+
+use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
+use muster_secrets::seal::SECRET_BYTES_MAX;
+use serde_json::{Value, json};
+use zeroize::Zeroizing;
+
+/// All files of a cluster together, in bytes. They must fit one message to a server, of 4 MiB.
+pub const FILES_BYTES_MAX: usize = 3 << 20;
+/// Their objects as JSON, in bytes. In base64 they must fit one message to a relay, of 4 MiB.
+const JSON_BYTES_MAX: usize = 2 << 20;
+
+const ADVICE: &str = "keep the network plugin here, and apply the rest with kubectl";
+
+/// Kubernetes objects, in the order of their files. Each has `apiVersion`, `kind` and a name.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct Objects(Vec<Value>);
+
+impl Objects {
+    /// Reads files, each given as its name and its YAML or JSON. Lists are replaced by their items.
+    ///
+    /// # Errors
+    /// A sentence that names the file and the place.
+    pub fn read<'a>(files: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<Self, String> {
+        let (mut objects, mut bytes) = (Vec::new(), 0);
+        for (name, text) in files {
+            bytes += text.len();
+            if bytes > FILES_BYTES_MAX {
+                return Err(format!("with {name} the files have more than {} MiB: {ADVICE}", FILES_BYTES_MAX >> 20));
+            }
+            objects.extend(read_file(text).map_err(|problem| format!("{name}: {problem}"))?);
+        }
+        Ok(Self(objects))
+    }
+
+    /// The objects.
+    #[must_use]
+    pub fn expose(&self) -> &[Value] {
+        &self.0
+    }
+
+    /// The compressed form, which is sealed and stored.
+    ///
+    /// # Errors
+    /// A sentence, if they are too large.
+    pub fn pack(&self) -> Result<Zeroizing<Vec<u8>>, String> {
+        let too_large = |form: &str, bytes: usize, max: usize| {
+            format!("{form} they have {} KiB, and the limit is {} KiB: {ADVICE}", bytes.div_ceil(1024), max / 1024)
+        };
+        let text = Zeroizing::new(json!(self.0).to_string());
+        if text.len() > JSON_BYTES_MAX {
+            return Err(too_large("as JSON", text.len(), JSON_BYTES_MAX));
+        }
+        let mut packer = DeflateEncoder::new(Vec::new(), Compression::default());
+        let packed = packer.write_all(text.as_bytes()).and_then(|()| packer.finish());
+        let packed = Zeroizing::new(packed.map_err(|error| error.to_string())?);
+        if packed.len() > SECRET_BYTES_MAX {
+            return Err(too_large("compressed", packed.len(), SECRET_BYTES_MAX));
+        }
+        Ok(packed)
+    }
+
+    /// Reads what [`Objects::pack`] has made.
+    ///
+    /// # Errors
+    /// If it is something else.
+    pub fn unpack(packed: &[u8]) -> io::Result<Self> {
+        let mut text = Zeroizing::new(Vec::new());
+        DeflateDecoder::new(packed).take(JSON_BYTES_MAX as u64).read_to_end(&mut text)?;
+        serde_json::from_slice(&text).map(Self).map_err(|_| io::Error::other("stored manifests can't be read"))
+    }
+
+    /// The values of all Secrets, to be blanked out of what kubectl and the API server say.
+    #[must_use]
+    pub fn secret_values(&self) -> Vec<Zeroizing<String>> {
+        let values = self.0.iter().flat_map(secret_values).filter_map(Value::as_str);
+        values.map(|value| Zeroizing::new(value.to_owned())).collect()
+    }
+}
+
+fn read_file(text: &str) -> Result<Vec<Value>, String> {
+    // As kubectl reads YAML: `defaultMode: 0400` is octal, and of two equal keys the last counts.
+    let options = serde_saphyr::options! {
+        with_snippet: false,
+        emit_comments: false,
+        legacy_octal_numbers: true,
+        duplicate_keys: serde_saphyr::DuplicateKeyPolicy::LastWins,
+    };
+    let documents: Vec<Value> = serde_saphyr::from_multiple_with_options(text, options).map_err(|error| {
+        // The parser's own words may quote the file.
+        let line = error.location().map(|at| format!(" at line {}", at.line())).unwrap_or_default();
+        format!("it can't be read as YAML{line}")
+    })?;
+    let items = |mut document: Value| {
+        let is_list = document["kind"].as_str().is_some_and(|kind| kind.ends_with("List"));
+        match document.get_mut("items") {
+            Some(Value::Array(items)) if is_list => std::mem::take(items),
+            _ => vec![document],
+        }
+    };
+    let objects: Vec<Value> = documents.into_iter().filter(|document| !document.is_null()).flat_map(items).collect();
+    if objects.is_empty() {
+        return Err("it holds no Kubernetes object".to_owned());
+    }
+    for (number, object) in (1_usize..).zip(&objects) {
+        let lacks = |field: &&str| object.pointer(field).and_then(Value::as_str).is_none_or(str::is_empty);
+        if let Some(field) = ["/apiVersion", "/kind", "/metadata/name"].into_iter().find(lacks) {
+            let field = field[1..].replace('/', ".");
+            return Err(format!("object {number} has no {field}; render a chart or a kustomization first"));
+        }
+        // The API server would quote such a value in its refusal.
+        if secret_values(object).any(|value| !value.is_string() && !value.is_null()) {
+            return Err(format!("object {number} is a Secret with a value that is no text: put it in quotes"));
+        }
+    }
+    Ok(objects)
+}
+
+fn secret_values(object: &Value) -> impl Iterator<Item = &Value> {
+    let fields = ["data", "stringData"].into_iter().filter(|_| object["kind"] == "Secret");
+    fields.filter_map(|field| object[field].as_object()).flat_map(serde_json::Map::values)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fmt::Write as _;
+
+    use base64::{Engine as _, engine::general_purpose::STANDARD};
+
+    use super::*;
+
+    const SECRET: &str = "apiVersion: v1\nkind: Secret\nmetadata: { name: a }\nstringData: { key: hunter2 }\n";
+
+    fn read(text: &str) -> Result<Objects, String> {
+        Objects::read([("cni.yaml", text)])
+    }
+
+    #[test]
+    fn files_are_read_as_kubectl_reads_them_and_come_back_from_their_stored_form() {
+        let comments = "# a licence\n".repeat(200);
+        let list = r#"{"kind":"List","items":[{"apiVersion":"v1","kind":"Pod","metadata":{"name":"b"}}]}"#;
+        let text =
+            format!("{comments}---\n---\n{SECRET}{comments}mode: 0400\nword: '0400'\na: 1\na: 2\n---\n{list}\n---\n");
+        let objects = read(&text).unwrap();
+        let [secret, pod] = objects.expose() else { panic!("{} objects", objects.expose().len()) };
+        assert_eq!([&secret["mode"], &secret["word"], &secret["a"]], [&json!(256), &json!("0400"), &json!(2)]);
+        assert_eq!(pod["kind"], "Pod");
+        assert_eq!(objects.secret_values(), [Zeroizing::new("hunter2".to_owned())]);
+        assert!(Objects::unpack(&objects.pack().unwrap()).unwrap() == objects);
+    }
+
+    #[test]
+    fn a_fault_is_named_by_file_and_place_and_never_quoted() {
+        for (text, why) in [
+            (SECRET.replace("hunter2 }", "[hunter2 }"), "cni.yaml: it can't be read as YAML at line 4"),
+            (SECRET.replace("hunter2", "[hunter2]"), "cni.yaml: object 1 is a Secret with a value that is no text"),
+            (format!("{SECRET}---\nhunter2"), "cni.yaml: object 2 has no apiVersion"),
+            (SECRET.replace("name:", "generateName:"), "cni.yaml: object 1 has no metadata.name"),
+            ("# hunter2\n".to_owned(), "cni.yaml: it holds no Kubernetes object"),
+        ] {
+            let said = read(&text).err().unwrap();
+            assert!(said.starts_with(why) && !said.contains("hunter2"), "{said}");
+        }
+    }
+
+    #[test]
+    fn definitions_as_large_and_deep_as_a_plugins_fit_and_what_is_too_large_says_its_limit() {
+        let mut text = "apiVersion: v1\nkind: CustomResourceDefinition\nmetadata: { name: a }\n".to_owned();
+        (0..40).for_each(|depth| writeln!(text, "{:depth$}properties:", "").unwrap());
+        for field in 0..12_000 {
+            writeln!(
+                text,
+                "{:40}f{field}: {{ type: string, description: Field {field} is described at some length here. }}",
+                ""
+            )
+            .unwrap();
+        }
+        assert!(text.len() > 1_400_000 && read(&text).unwrap().pack().is_ok());
+        assert!(read(&"#".repeat(FILES_BYTES_MAX + 1)).err().unwrap().contains("more than 3 MiB"));
+        let mut noise = vec![0; SECRET_BYTES_MAX + 1];
+        aws_lc_rs::rand::fill(&mut noise).unwrap();
+        let refused = Objects(vec![STANDARD.encode(noise).into()]).pack().err().unwrap();
+        assert!(refused.contains("the limit is 512 KiB"), "{refused}");
+    }
+}

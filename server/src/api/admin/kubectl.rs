@@ -1,0 +1,75 @@
+//! Certificates with which operators use a cluster's API, and the bindings that give them rights.
+
+use muster_kubeadm::operator_rbac;
+use muster_proto::admin::v1::{
+    ClusterCertificate, IssueClusterCertificateRequest, issue_cluster_certificate_request::Bindings,
+};
+use muster_state::{
+    Digest,
+    record::{Cluster, OperatorRole, Origin, Task},
+};
+use tonic::{Request, Response, Status};
+
+use super::{
+    RpcResult,
+    call::{self, reading},
+    resolve,
+};
+use crate::{
+    api::{
+        caller::{self, OperatorCaller},
+        status::of_operation,
+        wire::time::timestamp,
+    },
+    kubernetes,
+    operations::{
+        Server, ask_custodian,
+        cluster_certificate::{self, Order},
+    },
+};
+
+pub(super) async fn issue(
+    server: &Server,
+    request: Request<IssueClusterCertificateRequest>,
+) -> RpcResult<ClusterCertificate> {
+    let OperatorCaller { spiffe: caller, name: operator } = caller::operator(&request)?;
+    let operator_key = Digest(*caller::operators_peer(&request)?.spki_fingerprint.as_bytes());
+    let role = call::role(server, &request);
+    let body = reading(request)?;
+    let cluster = server.ledger.read(|state| resolve::cluster(state, "cluster", &body.cluster).cloned());
+    let cluster = Box::new(cluster.map_err(of_operation)?);
+    let is_administrator = role == OperatorRole::Administer;
+    let is_wanted = match body.bindings() {
+        Bindings::Unspecified => false,
+        Bindings::Once => !cluster.operators_bound,
+        Bindings::Restore if is_administrator => true,
+        Bindings::Restore => return Err(Status::permission_denied("restoring the bindings takes the role administer")),
+    };
+    // Whether Muster's operators get rights in somebody's own cluster is an administrator's choice.
+    let binds = is_wanted && (is_administrator || cluster.origin == Origin::Created);
+    let (user, group) = (operator_rbac::user(&operator), operator_rbac::group(role));
+    let order = Order { caller, operator, operator_key, role, csr: body.csr_der, ttl_seconds: body.ttl_seconds, binds };
+    let (certificate_pem, end_ms) = cluster_certificate::issue(server, &cluster, order).await.map_err(of_operation)?;
+    let bindings_problem = match (is_wanted, binds) {
+        (_, true) => Box::pin(bind(server, &cluster)).await.err().unwrap_or_default(),
+        (true, false) => "in an imported cluster an administrator runs `muster kubeconfig` first".to_owned(),
+        (false, false) => String::new(),
+    };
+    Ok(Response::new(ClusterCertificate {
+        certificate_pem,
+        server_time: timestamp(server.ledger.clock_ms()),
+        not_after: timestamp(end_ms),
+        user,
+        group: group.name.to_owned(),
+        cluster_role: group.cluster_role.to_owned(),
+        bindings_problem,
+    }))
+}
+
+async fn bind(server: &Server, cluster: &Cluster) -> Result<(), String> {
+    if server.ledger.read(|state| state.applies_through_link(cluster)) {
+        kubernetes::bind_operators(server, cluster).await
+    } else {
+        ask_custodian::run(server, &cluster.id, Task::BindOperators).await
+    }
+}

@@ -1,0 +1,51 @@
+//! A Node that is NotReady because no network plugin runs on it, and what helps.
+
+use muster_cluster::claim;
+use muster_proto::admin::v1::{Node as Wire, NotReadyReason};
+use muster_state::{
+    Phase, State,
+    record::{Cluster, ManifestsOutcome, Node},
+};
+
+/// The reason that containerd and CRI-O give while they have no network configuration. The kubelet
+/// repeats it in the message of the Node's Ready condition.
+const NO_PLUGIN: &str = "NetworkPluginNotReady";
+
+/// Adds the reason and the advice, if the node lacks a network plugin.
+pub(super) fn explain(state: &State, node: &Node, shown: Wire) -> Wire {
+    // In this phase the message ends with the Node's condition, as the agent or the link saw it.
+    let said = node.message.split_once(&claim::quote("", "")).map(|(_, said)| said);
+    let said = said.filter(|said| node.phase == Phase::WaitingForNodeReady && said.contains(NO_PLUGIN));
+    let cluster = node.placement().and_then(|place| state.clusters.get(&place.cluster));
+    let Some((said, cluster)) = said.zip(cluster) else { return shown };
+    let (advice, next) = advice(state, cluster);
+    let message = claim::quote(&format!("no network plugin runs on it: {advice}"), said);
+    Wire { not_ready_reason: NotReadyReason::NoNetworkPlugin.into(), message, next, ..shown }
+}
+
+/// What helps, and the command to begin with.
+fn advice(state: &State, cluster: &Cluster) -> (String, String) {
+    let name = &cluster.spec.name;
+    let describe = format!("muster describe cluster {name}");
+    let kubeconfig = if cluster.issues_certificates() { format!("muster kubeconfig {name}") } else { String::new() };
+    let first = if kubeconfig.is_empty() { String::new() } else { format!("`{kubeconfig}`, then ") };
+    let is_elsewhere = state.custodians(&cluster.id).any(|other| other.phase == Phase::Ready);
+    match cluster.manifests().map(|manifests| &manifests.outcome) {
+        Some(ManifestsOutcome::Waiting) => ("the cluster's manifests are not applied yet".to_owned(), describe),
+        Some(ManifestsOutcome::Failed(_)) => {
+            (format!("the cluster's manifests could not be applied, and `{describe}` says why"), describe)
+        }
+        None if !is_elsewhere => {
+            let advice = format!(
+                "if the cluster has none, install one such as Flannel, Calico or Cilium. Run {first}`kubectl apply -f \
+                 PLUGIN.yaml`, or name that file under `manifests:` in the cluster file"
+            );
+            (advice, kubeconfig)
+        }
+        Some(ManifestsOutcome::Applied) | None => {
+            let advice =
+                format!("its Pod may be starting. If this lasts, look with {first}`kubectl get pods -A -o wide`");
+            (advice, kubeconfig)
+        }
+    }
+}

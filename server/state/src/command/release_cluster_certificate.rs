@@ -1,0 +1,59 @@
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    ClusterId, Digest, Refusal, State,
+    record::OperatorRole,
+    state::{Change, Context},
+};
+
+/// Authorises one client certificate for a cluster's API, for an operator. A voter opens the key of
+/// the cluster's CA only after this has committed. It is also the audit record.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ReleaseClusterCertificate {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// SPIFFE id of the operator.
+    pub caller: String,
+    /// The operator's name.
+    pub operator: String,
+    /// SHA-256 of the SPKI of the key with which the operator called.
+    pub operator_key: Digest,
+    /// The role by which the certificate's group is chosen. Refused unless the operator has it now.
+    pub role: OperatorRole,
+    /// SHA-256 of the SPKI of the key that is certified.
+    pub key: Digest,
+    /// When the certificate ends, in milliseconds since 1970.
+    pub not_after_ms: u64,
+    /// The cluster is also given the bindings of the operators' groups.
+    pub binds: bool,
+}
+
+impl ReleaseClusterCertificate {
+    pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        if !state.cluster(&self.cluster)?.issues_certificates() {
+            return Err(Refusal::invalid("cluster", "it is not up, or the key of its CA is not here"));
+        }
+        // The call was checked when it arrived, but a revocation may have been committed since.
+        if state.role_of_operator(&self.operator, &self.operator_key) != Some(self.role) {
+            return Err(Refusal::not_found("operator with this key and role", self.operator));
+        }
+        if let Some(operator) = state.operators.get_mut(&self.operator) {
+            let ends = &mut operator.made.certified_until_ms;
+            ends.retain(|_, end_ms| *end_ms > context.now_ms);
+            let end_ms = ends.entry(self.cluster).or_default();
+            *end_ms = self.not_after_ms.max(*end_ms);
+        }
+        // Not `Change::Fleet`, which wakes every machine's stream.
+        state.changes.push(Change::Other);
+        Ok(())
+    }
+
+    /// What is handed out, for the audit log. `cluster` is the cluster's name.
+    pub(crate) fn words(&self, cluster: &str, now_ms: u64) -> String {
+        let Self { role, key, .. } = self;
+        let seconds = self.not_after_ms.saturating_sub(now_ms).div_ceil(1000);
+        let bindings = if self.binds { ", and the bindings of operators' groups" } else { "" };
+        format!("a certificate for the API of cluster {cluster} ({role:?}, {seconds} s) for key {key}{bindings}")
+    }
+}

@@ -1,0 +1,41 @@
+//! Manifests, and operators' certificates for clusters.
+
+use muster_state::{
+    CommandEnvelope, Reply, SecretName,
+    command::{RecordTask, ResealSecrets},
+    record::Task,
+};
+
+use super::{plain, rotating};
+use crate::kubectl::{ann, certificate, manifests, open};
+use crate::world::{DAY_MS, START_MS, World};
+
+/// Every command of them.
+pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
+    let failed = RecordTask { cluster: "c1".into(), task: Task::ApplyManifests(1), problem: Some("403".into()) };
+    let resealed = rotating::resealed(SecretName::Manifests("c1".into()));
+    vec![
+        ("SetManifests", plain(manifests(2))),
+        ("OpenTask-manifests", plain(open(Task::ApplyManifests(2)))),
+        ("OpenTask-bindings", plain(open(Task::BindOperators))),
+        ("RecordTask", plain(failed)),
+        ("ReleaseClusterCertificate", plain(certificate(START_MS + DAY_MS))),
+        ("ResealSecrets-manifests", plain(ResealSecrets { secrets: vec![resealed] })),
+    ]
+}
+
+/// Their replies.
+pub(super) fn replies() -> Vec<(&'static str, Reply)> {
+    vec![
+        ("SetManifests", Reply::SetManifests(())),
+        ("RecordTask", Reply::RecordTask(())),
+        ("ReleaseClusterCertificate", Reply::ReleaseClusterCertificate(())),
+    ]
+}
+
+/// Gives a cluster manifests, and an operator a certificate for it.
+pub(super) fn add_to(world: &mut World) {
+    world.done(manifests(1));
+    world.done(ann());
+    world.done(certificate(START_MS + DAY_MS));
+}

@@ -1,0 +1,160 @@
+//! Manifests and certificates for kubectl, with the real programs and a rehearsed control plane.
+//! What Kubernetes makes of both is shown by `tests/lab/access.sh`.
+
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::{fs, thread};
+
+use anyhow::{Context as _, Result, anyhow, ensure};
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use muster_tests::{ClusterFile, Output, SOON, Server, eventually};
+use rustls_pki_types::{CertificateDer, pem::PemObject as _};
+use serde_json::Value;
+
+const CANARY: &str = "canary-of-the-plugin";
+
+fn shows(server: &Server, command: &[&str], text: &str) -> Result<()> {
+    eventually(&format!("{command:?} shows {text:?}"), SOON, || {
+        let printed = server.done(command).map_err(|error| format!("{error:#}"))?;
+        if printed.contains(text) { Ok(()) } else { Err(printed) }
+    })
+}
+
+fn refuses(server: &Server, command: &[&str], why: &str) -> Result<()> {
+    let refused = server.muster(command)?;
+    ensure!(refused.code != 0 && refused.stderr.contains(why), "{refused:?}");
+    Ok(())
+}
+
+/// A Secret that can't be compressed to less than 400 KB, which is near the limit.
+fn write_plugin(path: &Path) -> Result<()> {
+    let noise = STANDARD.encode((0..400_000).map(|_| fastrand::u8(..)).collect::<Vec<_>>());
+    let head = "apiVersion: v1\nkind: Secret\nmetadata: { name: plugin }";
+    Ok(fs::write(path, format!("{head}\nstringData: {{ key: {CANARY} }}\ndata:\n  noise: {noise}\n"))?)
+}
+
+#[test]
+fn manifests_are_applied_when_they_change_outlive_a_new_data_key_and_are_shown_to_nobody() -> Result<()> {
+    let server = Server::founded()?;
+    let (plugin, describe) = (server.home().join("cni.yaml"), ["describe", "cluster", "prod"]);
+    let named = plugin.display().to_string();
+    let create = |name| {
+        let settings = ["--endpoint=prod.example:6443", "--kubernetes=v1.36.2", "--key-algorithm=ECDSA-P256"];
+        [&["cluster", "create", name, "--manifest", &named][..], &settings].concat()
+    };
+    fs::write(&plugin, "kind: Secret")?;
+    refuses(&server, &create("prod"), "cni.yaml: object 1 has no apiVersion")?;
+    write_plugin(&plugin)?;
+    // Two of them are more than one entry of the log can seal anew.
+    server.done(&create("prod")).and_then(|_| server.done(&create("other")))?;
+    shows(&server, &describe, "cni.yaml (1 objects): waiting: the cluster has no control plane yet")?;
+    let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]);
+    let lines = file.apply(&server)?;
+    let mut plane = server.machine("cp1")?;
+    plane.paste(&lines[0].line, "")?;
+    shows(&server, &describe, "cni.yaml (1 objects): applied")?;
+    shows(&server, &describe, "10.244.0.0/16")?;
+
+    server.done(&["seal", "rotate"])?;
+    eventually("the old data key ends", SOON, || {
+        let seal = server.json(&["seal", "status"]).map_err(|error| format!("{error:#}"))?;
+        if seal["dataKeys"].as_array().is_some_and(|keys| keys.len() == 1) { Ok(()) } else { Err(seal.to_string()) }
+    })?;
+    let path = server.home().join("prod.yaml").display().to_string();
+    let apply = |manifests: &str, options: &[&str]| {
+        fs::write(&path, format!("{}  manifests: {manifests}\n", file.text()))?;
+        server.done(&[&["cluster", "apply", "-f", &path], options].concat())
+    };
+    assert_eq!(apply("[cni.yaml]", &[])?, "cluster/prod unchanged\n");
+    write_plugin(&plugin)?;
+    let mut printed = apply("[cni.yaml]", &["--dry-run"])? + &apply("[cni.yaml]", &[])?;
+    ensure!(printed.matches("spec.manifests: objects in cni.yaml have changed").count() == 2, "{printed}");
+    shows(&server, &describe, "cni.yaml (1 objects): applied")?;
+    assert_eq!(server.done(&["job", "list"])?.matches("apply-manifests").count(), 2);
+
+    for command in [&["get", "clusters", "-o", "yaml"][..], &describe, &["events"], &["audit", "export"]] {
+        printed += &server.done(command)?;
+    }
+    ensure!(printed.contains("SetManifests") && !(printed + &server.log()).contains(CANARY));
+    ensure!(apply("[]", &[])?.contains("spec.manifests: cni.yaml → (none)"));
+    ensure!(!server.done(&describe)?.contains("Manifests:"));
+    Ok(())
+}
+
+/// Runs the `exec` entry of a kubeconfig's first user, as kubectl does.
+fn exec(server: &Server, kubeconfig: &Value) -> Result<Output> {
+    let arguments = kubeconfig["users"][0]["user"]["exec"]["args"].as_array().context("no exec entry")?;
+    server.muster(&arguments.iter().filter_map(Value::as_str).collect::<Vec<_>>())
+}
+
+/// The certificate in an `ExecCredential`, as text in which its names can be found.
+fn certificate(output: &Output) -> Result<String> {
+    let credential: Value = serde_json::from_str(&output.stdout).with_context(|| output.stderr.clone())?;
+    let pem = credential["status"]["clientCertificateData"].as_str().context("no certificate")?;
+    Ok(String::from_utf8_lossy(&CertificateDer::from_pem_slice(pem.as_bytes())?).into_owned())
+}
+
+/// Makes a time in a cache one that has passed.
+fn pass(cache: &Path, time: &str) -> Result<()> {
+    let mut cached: Value = serde_json::from_slice(&fs::read(cache)?)?;
+    cached[time] = 1.into();
+    Ok(fs::write(cache, cached.to_string())?)
+}
+
+fn cache_in(folder: &Path) -> Result<PathBuf> {
+    let mut files = fs::read_dir(folder)?.filter_map(|entry| Some(entry.ok()?.path()));
+    files.find(|path| path.extension().is_some_and(|end| end == "kubectl")).context("no cache")
+}
+
+#[test]
+fn kubectl_gets_one_certificate_by_the_role_keeps_it_while_it_lasts_and_none_after_a_revocation() -> Result<()> {
+    let mut server = Server::founded()?;
+    let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).apply(&server)?;
+    refuses(&server, &["kubeconfig"], "has no control plane yet")?;
+    let mut plane = server.machine("cp1")?;
+    plane.paste(&lines[0].line, "")?;
+    server.done(&["wait", "cluster/prod", "--for", "control-planes=1"])?;
+    shows(&server, &["describe", "cluster", "prod"], "Next: muster kubeconfig prod")?;
+    refuses(&server, &["kubeconfig", "--ttl=2h"], "one hour")?;
+    let written = server.muster(&["kubeconfig", "--restore-bindings"])?;
+    ensure!(written.stdout.contains("(cluster-admin)") && written.stderr.contains("--address"), "{written:?}");
+    ensure!(!fs::read_to_string(server.home().join(".kube/config"))?.contains("PRIVATE"));
+    shows(&server, &["job", "list"], "bind-operators")?;
+    let own = server.json(&["kubeconfig", "--print", "--address=127.0.0.1:1"])?;
+    assert_eq!(own["clusters"][0]["cluster"]["tls-server-name"], "prod.example");
+    ensure!(certificate(&exec(&server, &own)?)?.contains("muster:operators:admin"));
+
+    let folder = server.home().join("ann");
+    server.done(&["operator", "add", "ann", "--role", "approve", "--to", &folder.display().to_string()])?;
+    let config = format!("--config={}/config.toml", folder.display());
+    refuses(&server, &["kubeconfig", "--restore-bindings", &config], "the role administer")?;
+    let anns = server.json(&["kubeconfig", "--print", "--address=127.0.0.1:1", &config])?;
+    let (first, cache) = (certificate(&exec(&server, &anns)?)?, cache_in(&folder)?);
+    ensure!(first.contains("muster:operator:ann") && first.contains("muster:operators:view"));
+    assert_eq!(fs::metadata(&cache)?.permissions().mode() & 0o777, 0o600);
+    pass(&cache, "end_s")?;
+    let all = thread::scope(|scope| {
+        let calls = [(); 4].map(|()| scope.spawn(|| certificate(&exec(&server, &anns)?)));
+        calls.into_iter().map(|call| call.join().map_err(|_| anyhow!("a panic"))?).collect::<Result<Vec<_>>>()
+    })?;
+    ensure!(all.iter().all(|one| *one == all[0] && *one != first));
+    let audit = server.done(&["audit", "export"])?;
+    assert_eq!(audit.lines().filter(|line| line.contains("operator/ann") && line.contains("(Approve, ")).count(), 2);
+
+    let revoked = server.done(&["operator", "revoke", "ann", "--yes"])?;
+    ensure!(revoked.contains("kubectl of ann still works in cluster prod for "), "{revoked}");
+    pass(&cache, "renew_s")?;
+    let kept = exec(&server, &anns)?;
+    ensure!(certificate(&kept)? == all[0] && kept.stderr.contains("it was revoked"), "{}", kept.stderr);
+    pass(&cache, "end_s")?;
+    let refused = exec(&server, &anns)?;
+    ensure!(refused.code != 0 && refused.stdout.is_empty() && refused.stderr.contains("it was revoked"));
+
+    server.kill()?;
+    let cache = cache_in(server.operator_config().parent().context("no folder")?)?;
+    pass(&cache, "renew_s")?;
+    let [told, quiet] = [exec(&server, &own)?, exec(&server, &own)?];
+    ensure!(told.stderr.contains("could not be renewed") && quiet.stderr.is_empty(), "{}", told.stderr);
+    ensure!(certificate(&told)? == certificate(&quiet)?);
+    Ok(())
+}
