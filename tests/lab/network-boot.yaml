@@ -8,8 +8,8 @@ spec:
     version: v1.34.3
     endpoint: k8s.prod:6443
   pools:
-    - { name: control-plane, role: control-plane }
-    - { name: worker, role: worker }
+    - { name: control-plane, role: control-plane, names: hostname }
+    - { name: worker, role: worker, admission: token, names: hostname }
   kubeadm:
     init:
       nodeRegistration: { imagePullPolicy: Never, ignorePreflightErrors: [SystemVerification] }

@@ -7,6 +7,7 @@ use serde_json::Value;
 use crate::{
     Admission, ClusterSpec, Discovery, Pool, Role,
     names::{check_addresses, check_label, check_subdomain, check_subnets},
+    naming::NamePattern,
 };
 
 /// What is wrong with a spec, and where.
@@ -67,6 +68,9 @@ impl ClusterSpec {
             faults.once(&format!("{field}.name"), &pool.name, &mut pools, "pool");
             self.check_trust(pool, &field, &mut faults);
             pool.selector.check(&format!("{field}.match"), &mut faults);
+            if !pool.names.is_empty() {
+                faults.check(&format!("{field}.names"), NamePattern::parse(&pool.names).map(drop));
+            }
             for (at, node) in pool.nodes.iter().enumerate() {
                 let field = format!("{field}.nodes[{at}]");
                 faults.once(&format!("{field}.name"), node.name.as_str(), &mut nodes, "node");
@@ -160,6 +164,7 @@ mod tests {
         let cases = [
             (of_pool(json!({ "name": "W" })), "spec.pools[0].name: "),
             (of_pool(json!({ "nodes": [{ "name": "w1", "address": "w1.rack" }] })), "spec.pools[0].nodes[0].address: "),
+            (of_pool(json!({ "names": "{host}" })), "spec.pools[0].names: "),
             (of_pool(json!({ "match": { "mac": "52" } })), "spec.pools[0].match.mac: "),
             (of_kubernetes("podSubnet", "10.0.0.0"), "spec.kubernetes.podSubnet: "),
             (of_kubernetes("dnsDomain", "a..b"), "spec.kubernetes.dnsDomain: "),

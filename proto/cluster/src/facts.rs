@@ -1,7 +1,7 @@
 //! What a machine tells about itself: its hardware [`Facts`] and its [`Preflight`] report. They
 //! have this one form in the agent, on the wire, in the state and in the command line.
 //!
-//! Both are claims: they select records, and never grant anything. Each field below is also a row
+//! Both are claims: they select records, and let no machine in. Each field below is also a row
 //! of what people see, and says whether it identifies a machine. Its bounds follow from its type.
 //! CONTRIBUTING.md says how to add one.
 

@@ -5,6 +5,7 @@
 //! takes for a name), [`selector`] (which machine), [`check`](ClusterSpec::faults) (what can't be),
 //! [`changes`](ClusterSpec::changes) (what differs), [`cause`] (why a machine does not get in),
 //! [`job`] (what an agent can be asked to do), [`labelling`] (labels and taints of Nodes).
+//! [`naming`] makes names from claims, and [`listed`] finds mistakes in an inventory.
 //! What machines tell about themselves has one form too: [`facts`].
 //!
 //! Absent on purpose: what depends on a version of Kubernetes or of kubeadm, and what depends on
@@ -18,7 +19,9 @@ pub mod facts;
 pub mod job;
 pub mod json;
 pub mod labelling;
+pub mod listed;
 pub mod names;
+pub mod naming;
 pub mod selector;
 pub mod words;
 
@@ -123,6 +126,9 @@ pub struct Pool {
     /// Who gives its Nodes their `providerID`.
     #[serde(rename = "providerID", default, skip_serializing_if = "is_default")]
     pub provider_id: Option<ProviderId>,
+    /// The pattern for the names of its other nodes, see [`naming`]; empty: made from pool and id.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub names: String,
     /// Nodes known by name.
     #[serde(default, skip_serializing_if = "is_default")]
     pub nodes: Vec<NamedNode>,
@@ -304,6 +310,7 @@ impl Pool {
             labels: BTreeMap::new(),
             taints: Vec::new(),
             provider_id: None,
+            names: String::new(),
             nodes: Vec::new(),
             certificates: Certificates::default(),
             discovery: Discovery::default(),

@@ -90,6 +90,17 @@ pub fn check_subdomain(name: &str) -> Result<(), String> {
     fault.map_or(Ok(()), |why| Err(format!("{name:?} is no DNS-1123 subdomain: {why} ({form})")))
 }
 
+/// Checks an operator's name: a DNS-1123 subdomain that fits into a certificate's common name.
+///
+/// # Errors
+/// A sentence that says what is wrong with it.
+pub fn check_operator_name(name: &str) -> Result<(), String> {
+    if name.len() > LABEL_MAX {
+        return Err(format!("{name:?} is longer than {LABEL_MAX} characters"));
+    }
+    check_subdomain(name)
+}
+
 /// Whether it is `HOST:PORT`: a DNS-1123 subdomain, an IPv4 address or an IPv6 address in brackets,
 /// and a port that can be dialled.
 #[must_use]

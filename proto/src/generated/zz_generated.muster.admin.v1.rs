@@ -727,6 +727,22 @@ pub struct ListNodesRequest {
     pub pool: ::prost::alloc::string::String,
     #[prost(string, tag = "5")]
     pub role: ::prost::alloc::string::String,
+    /// CLUSTER/POOL, by their names: Node.offer is then made for that pool. It picks no nodes.
+    #[prost(string, tag = "10")]
+    pub offer_for: ::prost::alloc::string::String,
+}
+/// The name that is offered to whoever approves a machine. It rests on the machine's claims.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct NameOffer {
+    /// Empty: there is none.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// The pool's `names:` gives this name, also to an approval that names none.
+    #[prost(bool, tag = "2")]
+    pub by_pool: bool,
+    /// Why there is none, or what to think of before it is given; a sentence, or empty.
+    #[prost(string, tag = "3")]
+    pub note: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct NodeList {
@@ -909,6 +925,13 @@ pub struct Node {
     /// removed or denied.
     #[prost(bool, tag = "41")]
     pub like_removed: bool,
+    /// Of a machine that waits for approval: its name if it goes to the pool that is suggested.
+    #[prost(message, optional, tag = "50")]
+    pub offer: ::core::option::Option<NameOffer>,
+    /// Of a machine that waits for approval: it was removed, or almost fits an entry of a cluster
+    /// file, or the fleet has forgotten it. Its message says which.
+    #[prost(bool, tag = "51")]
+    pub has_remark: bool,
     /// Why its Node is NotReady, where Muster knows the cause. `message` then says what helps.
     #[prost(enumeration = "NotReadyReason", tag = "70")]
     pub not_ready_reason: i32,
@@ -1101,7 +1124,8 @@ pub struct ApproveNodeRequest {
     pub cluster: ::prost::alloc::string::String,
     #[prost(string, tag = "6")]
     pub pool: ::prost::alloc::string::String,
-    /// DNS-1123 subdomain; empty: the one the record or claim suggests.
+    /// DNS-1123 subdomain; empty: the one that is suggested, else by the pool's `names:`, else made
+    /// from pool and id.
     #[prost(string, tag = "7")]
     pub name: ::prost::alloc::string::String,
     /// The new keys replace those of the node of the same hardware (a planned re-join).

@@ -8281,6 +8281,9 @@ impl serde::Serialize for ListNodesRequest {
         if !self.role.is_empty() {
             len += 1;
         }
+        if !self.offer_for.is_empty() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ListNodesRequest", len)?;
         if !self.node.is_empty() {
             struct_ser.serialize_field("node", &self.node)?;
@@ -8299,6 +8302,9 @@ impl serde::Serialize for ListNodesRequest {
         if !self.role.is_empty() {
             struct_ser.serialize_field("role", &self.role)?;
         }
+        if !self.offer_for.is_empty() {
+            struct_ser.serialize_field("offerFor", &self.offer_for)?;
+        }
         struct_ser.end()
     }
 }
@@ -8314,6 +8320,8 @@ impl<'de> serde::Deserialize<'de> for ListNodesRequest {
             "phase",
             "pool",
             "role",
+            "offer_for",
+            "offerFor",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -8323,6 +8331,7 @@ impl<'de> serde::Deserialize<'de> for ListNodesRequest {
             Phase,
             Pool,
             Role,
+            OfferFor,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -8349,6 +8358,7 @@ impl<'de> serde::Deserialize<'de> for ListNodesRequest {
                             "phase" => Ok(GeneratedField::Phase),
                             "pool" => Ok(GeneratedField::Pool),
                             "role" => Ok(GeneratedField::Role),
+                            "offerFor" | "offer_for" => Ok(GeneratedField::OfferFor),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -8373,6 +8383,7 @@ impl<'de> serde::Deserialize<'de> for ListNodesRequest {
                 let mut phase__ = None;
                 let mut pool__ = None;
                 let mut role__ = None;
+                let mut offer_for__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Node => {
@@ -8405,6 +8416,12 @@ impl<'de> serde::Deserialize<'de> for ListNodesRequest {
                             }
                             role__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::OfferFor => {
+                            if offer_for__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("offerFor"));
+                            }
+                            offer_for__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(ListNodesRequest {
@@ -8413,6 +8430,7 @@ impl<'de> serde::Deserialize<'de> for ListNodesRequest {
                     phase: phase__.unwrap_or_default(),
                     pool: pool__.unwrap_or_default(),
                     role: role__.unwrap_or_default(),
+                    offer_for: offer_for__.unwrap_or_default(),
                 })
             }
         }
@@ -9512,6 +9530,132 @@ impl<'de> serde::Deserialize<'de> for manifests_status::State {
         deserializer.deserialize_any(GeneratedVisitor)
     }
 }
+impl serde::Serialize for NameOffer {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.name.is_empty() {
+            len += 1;
+        }
+        if self.by_pool {
+            len += 1;
+        }
+        if !self.note.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.NameOffer", len)?;
+        if !self.name.is_empty() {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        if self.by_pool {
+            struct_ser.serialize_field("byPool", &self.by_pool)?;
+        }
+        if !self.note.is_empty() {
+            struct_ser.serialize_field("note", &self.note)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for NameOffer {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "name",
+            "by_pool",
+            "byPool",
+            "note",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Name,
+            ByPool,
+            Note,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "name" => Ok(GeneratedField::Name),
+                            "byPool" | "by_pool" => Ok(GeneratedField::ByPool),
+                            "note" => Ok(GeneratedField::Note),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = NameOffer;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.NameOffer")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<NameOffer, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut name__ = None;
+                let mut by_pool__ = None;
+                let mut note__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::ByPool => {
+                            if by_pool__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("byPool"));
+                            }
+                            by_pool__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Note => {
+                            if note__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("note"));
+                            }
+                            note__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(NameOffer {
+                    name: name__.unwrap_or_default(),
+                    by_pool: by_pool__.unwrap_or_default(),
+                    note: note__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.NameOffer", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for Node {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -9647,6 +9791,12 @@ impl serde::Serialize for Node {
             len += 1;
         }
         if self.like_removed {
+            len += 1;
+        }
+        if self.offer.is_some() {
+            len += 1;
+        }
+        if self.has_remark {
             len += 1;
         }
         if self.not_ready_reason != 0 {
@@ -9790,6 +9940,12 @@ impl serde::Serialize for Node {
         if self.like_removed {
             struct_ser.serialize_field("likeRemoved", &self.like_removed)?;
         }
+        if let Some(v) = self.offer.as_ref() {
+            struct_ser.serialize_field("offer", v)?;
+        }
+        if self.has_remark {
+            struct_ser.serialize_field("hasRemark", &self.has_remark)?;
+        }
         if self.not_ready_reason != 0 {
             let v = NotReadyReason::try_from(self.not_ready_reason)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.not_ready_reason)))?;
@@ -9866,6 +10022,9 @@ impl<'de> serde::Deserialize<'de> for Node {
             "onlyControlPlane",
             "like_removed",
             "likeRemoved",
+            "offer",
+            "has_remark",
+            "hasRemark",
             "not_ready_reason",
             "notReadyReason",
         ];
@@ -9915,6 +10074,8 @@ impl<'de> serde::Deserialize<'de> for Node {
             UndoAs,
             OnlyControlPlane,
             LikeRemoved,
+            Offer,
+            HasRemark,
             NotReadyReason,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
@@ -9980,6 +10141,8 @@ impl<'de> serde::Deserialize<'de> for Node {
                             "undoAs" | "undo_as" => Ok(GeneratedField::UndoAs),
                             "onlyControlPlane" | "only_control_plane" => Ok(GeneratedField::OnlyControlPlane),
                             "likeRemoved" | "like_removed" => Ok(GeneratedField::LikeRemoved),
+                            "offer" => Ok(GeneratedField::Offer),
+                            "hasRemark" | "has_remark" => Ok(GeneratedField::HasRemark),
                             "notReadyReason" | "not_ready_reason" => Ok(GeneratedField::NotReadyReason),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
@@ -10043,6 +10206,8 @@ impl<'de> serde::Deserialize<'de> for Node {
                 let mut undo_as__ = None;
                 let mut only_control_plane__ = None;
                 let mut like_removed__ = None;
+                let mut offer__ = None;
+                let mut has_remark__ = None;
                 let mut not_ready_reason__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
@@ -10310,6 +10475,18 @@ impl<'de> serde::Deserialize<'de> for Node {
                             }
                             like_removed__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Offer => {
+                            if offer__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("offer"));
+                            }
+                            offer__ = map_.next_value()?;
+                        }
+                        GeneratedField::HasRemark => {
+                            if has_remark__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("hasRemark"));
+                            }
+                            has_remark__ = Some(map_.next_value()?);
+                        }
                         GeneratedField::NotReadyReason => {
                             if not_ready_reason__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("notReadyReason"));
@@ -10362,6 +10539,8 @@ impl<'de> serde::Deserialize<'de> for Node {
                     undo_as: undo_as__.unwrap_or_default(),
                     only_control_plane: only_control_plane__.unwrap_or_default(),
                     like_removed: like_removed__.unwrap_or_default(),
+                    offer: offer__,
+                    has_remark: has_remark__.unwrap_or_default(),
                     not_ready_reason: not_ready_reason__.unwrap_or_default(),
                 })
             }

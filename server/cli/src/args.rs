@@ -46,7 +46,7 @@ pub use server::{
     ServerArgs, ServerCommand, ServerTokenCommand, TransferLeaderArgs,
 };
 pub use token::{CreateTokenArgs, RenewTokenArgs, RevokeTokenArgs, TokenCommand};
-pub use values::{Condition, LabelQuery, Subject};
+pub use values::{Condition, LabelQuery, Since, Subject};
 
 /// Muster brings fleets of bare machines into Kubernetes.
 #[derive(Debug, Parser)]

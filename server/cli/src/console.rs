@@ -235,6 +235,19 @@ impl Console {
         }
     }
 
+    /// Asks for one line, and gives it without blanks around it.
+    ///
+    /// # Errors
+    /// If the input ends instead.
+    pub(super) fn ask(&mut self, question: &str) -> Result<String, Failure> {
+        let _ = write!(self.err, "{question} ").and_then(|()| self.err.flush());
+        let mut answer = String::new();
+        match self.input.read_line(&mut answer) {
+            Ok(1..) => Ok(answer.trim().to_owned()),
+            Ok(0) | Err(_) => Err(Failure::new(Exit::Failed, "no answer; nothing was changed")),
+        }
+    }
+
     /// Asks for a secret; what is typed is not shown.
     ///
     /// # Errors

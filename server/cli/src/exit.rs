@@ -156,7 +156,10 @@ impl Failure {
                 VerifyError::Expired { .. } | VerifyError::NotYetValid { .. } => {
                     "compare the clock of this machine with that of the server"
                 }
-                _ => "compare ca_hash of the context with the pin that the server printed at its first start",
+                _ => {
+                    "compare ca_hash of the context with `muster pin` on a server. If the fleet's authorities were exchanged since your \
+                     last command, ask an administrator to add you anew (`muster operator add`)"
+                }
             };
             return Some(Self::new(Exit::Invalid, format!("the server is not trusted: {cause}")).with_next(next));
         }

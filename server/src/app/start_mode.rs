@@ -69,8 +69,8 @@ fn decide(
     let data_dir = places.data_dir.display();
     match (identity, was_used, marker) {
         (Some(identity), _, _) if *identity.standing() == MembershipStatus::Applicant => bail!(
-            "{data_dir} holds a request to join a fleet that was not granted yet: run the same `muster server join …` again, and \
-             `muster serve` when it has ended well"
+            "{data_dir} holds a request to join a fleet, and `muster server join` has not seen it granted: run the same \
+             `muster server join …` again, also if it was approved meanwhile, and `muster serve` when that has ended well"
         ),
         // The marker shows that this server id had a log before. A marker with another id is from
         // an earlier server on this host.
@@ -93,7 +93,8 @@ fn decide(
 fn gone(was: &Marker, DataPaths { data_dir, marker }: DataPaths<'_>) -> String {
     let (server, data_dir, marker) = (was.server, data_dir.display(), marker.display());
     format!(
-        "This host was {was}, and its data is gone. To make it a server of a fleet again, empty {data_dir} and run \
+        "This host was {was}, and its data is gone. First check that the disk of {data_dir} is mounted: if it is not, mount it \
+         and start again. If the data is lost: to make it a server of a fleet again, empty {data_dir} and run \
          `muster server join …` here, which gives it a new number; if it is still listed under the old one there, run \
          `muster server remove {server}` there. If it was the only server, restore a backup, or delete {marker}, and it founds a \
          new fleet"

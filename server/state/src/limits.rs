@@ -44,6 +44,9 @@ pub const DENIED_KEPT_MS: u64 = 30 * 24 * 3600 * 1000;
 /// Machines that were removed or denied and do not come back by a token of a pool; the oldest are
 /// forgotten. About 500 bytes each.
 pub const REMOVED_NODES_KEPT: usize = 10_000;
+/// Past node names that a cluster remembers, usually 20 bytes each. With one more, every claimed
+/// name in that cluster needs a person's answer.
+pub const PAST_NAMES_MAX: usize = 20_000;
 /// Clusters of a fleet.
 pub const CLUSTERS_MAX: usize = 1_000;
 /// Pools of a cluster.

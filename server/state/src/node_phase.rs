@@ -46,8 +46,12 @@ impl State {
                     "" => String::new(),
                     day => format!("its clock shows {day}, and it can't go on before that is set right; "),
                 };
+                let (name, option) = match self.why_name_holds_back(node) {
+                    Some(why) => (format!("its token lets it in only with a name, and {why}; "), " --name NAME"),
+                    None => (String::new(), ""),
+                };
                 let text = format!(
-                    "{clock}{}compare the fingerprint, then `muster node approve {}`",
+                    "{clock}{name}{}compare the fingerprint, then `muster node approve {}{option}`",
                     was.unwrap_or_default(),
                     node.id
                 );

@@ -20,7 +20,7 @@ pub mod server;
 pub mod task;
 
 pub use audit::{AuditLog, AuditRecord};
-pub use cluster::{CaCertificate, Cluster, Credentials, Origin, Permit};
+pub use cluster::{CaCertificate, Cluster, Credentials, Origin, PastNames, Permit};
 pub use comparison::Comparison;
 pub use credential::{BootstrapToken, BootstrapTokenState, EnrolmentToken, Purpose, TokenDifference, TokenStanding};
 pub use departure::{Departure, StreamEnd};

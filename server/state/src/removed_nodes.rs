@@ -27,6 +27,7 @@ impl State {
             name: node.placement().map(|place| (place.cluster.clone(), place.name.clone())),
             record: None,
         };
+        removed.name.iter().for_each(|(cluster, name)| self.remember_name(cluster, name));
         self.index.add_removed(&node.id, &removed);
         self.removed_nodes.insert(node.id.clone(), removed.clone());
         self.touch_waiting_like(&removed);
@@ -119,6 +120,7 @@ impl State {
 
     /// Another machine gets that name.
     pub(crate) fn give_name(&mut self, cluster: &ClusterId, name: &NodeName) {
+        self.remember_name(cluster, name);
         for removed in self.removed_nodes.values_mut() {
             removed.name.take_if(|held| held.0 == *cluster && held.1 == *name);
         }

@@ -136,6 +136,10 @@ impl State {
         // Their keys were the old fleet's.
         self.removed_nodes.values_mut().for_each(|removed| removed.record = None);
         self.rollback = None;
+        // Nodes may have joined after the backup.
+        if self.version >= crate::naming::SINCE {
+            self.clusters.values_mut().for_each(|cluster| cluster.past_names.incomplete = true);
+        }
     }
 
     fn show_all(&mut self) {

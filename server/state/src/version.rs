@@ -12,8 +12,10 @@ use std::{collections::BTreeSet, fmt};
 use serde::{Deserialize, Serialize};
 
 use crate::facts::{Facts, Preflight};
-use crate::record::{ServerRecord, Task};
-use crate::{Command, Refusal, State};
+use crate::{
+    Command, Refusal, State,
+    record::{ClusterSpec, ServerRecord, Task},
+};
 
 /// A version. Zero: none yet, before a fleet is founded.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -47,11 +49,18 @@ type Uses = fn(&Command) -> bool;
 const CAME_WITH: &[(Version, Uses)] = &[
     (HEALTH, |command| matches!(command, Command::RecordDetached(ended) if !crate::is_default(&ended.how))),
     (KUBECTL, is_of_kubectl),
+    (Version(6), names_nodes_by_claims),
 ];
 
 fn is_of_kubectl(command: &Command) -> bool {
     matches!(command, Command::SetManifests(_) | Command::RecordTask(_) | Command::ReleaseClusterCertificate(_))
         || matches!(command, Command::OpenTask(open) if matches!(open.task, Task::ApplyManifests(_) | Task::BindOperators))
+}
+
+fn names_nodes_by_claims(command: &Command) -> bool {
+    let has_names = |spec: &ClusterSpec| spec.pools.iter().any(|pool| !pool.names.is_empty());
+    matches!(command, Command::CreateCluster(it) if has_names(&it.spec))
+        || matches!(command, Command::UpdateCluster(it) if has_names(&it.spec))
 }
 
 /// Empties the fields of facts and of a preflight report that belong to a version.

@@ -106,6 +106,12 @@ fn a_request_that_is_held_is_written_as_it_always_was() {
 }
 
 #[test]
+fn past_names_are_written_as_they_always_were() {
+    let past = muster_state::record::PastNames { names: [crate::world::name("a1")].into(), incomplete: true };
+    frozen("record/PastNames", &past);
+}
+
+#[test]
 fn an_entry_that_is_not_known_is_not_read() {
     for bad in [
         r#"{"verb":{"Levitate":{}}}"#,

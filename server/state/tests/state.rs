@@ -17,6 +17,7 @@ mod kubectl;
 mod kubelets;
 mod lines;
 mod linking;
+mod naming;
 mod operators;
 mod properties;
 mod removing;

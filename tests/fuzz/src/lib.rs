@@ -114,7 +114,7 @@ fn cluster(text: &str) -> bool {
 
 fn machines(text: &str) -> bool {
     let mut spec = ClusterSpec { name: "prod".into(), pools: Pool::of_each_role(), ..ClusterSpec::default() };
-    inventory::read(text).and_then(|rows| inventory::name_in(&mut spec, rows)).is_ok() && spec.faults().is_empty()
+    inventory::read(text).and_then(|rows| inventory::name_in(&mut spec, rows, true)).is_ok() && spec.faults().is_empty()
 }
 
 fn kernel(text: &str) -> bool {

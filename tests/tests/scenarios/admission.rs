@@ -4,6 +4,7 @@
 mod keys;
 mod leaving;
 mod living;
+mod names;
 mod queue;
 
 use std::ops::Deref;

@@ -1,7 +1,6 @@
 //! `muster audit …`.
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
@@ -22,9 +21,9 @@ pub enum AuditCommand {
 /// A part of the log.
 #[derive(Debug, Args)]
 pub struct ListAuditArgs {
-    /// Only the last while, e.g. 90d
-    #[arg(long, value_parser = values::duration, value_name = "DURATION", default_value = "7d")]
-    pub since: Duration,
+    /// Only the last while, e.g. 90d, or from a time on (UTC), e.g. 2026-12-01 or 2026-12-01T08:00
+    #[arg(long, value_parser = values::Since::parse, value_name = "WHEN", default_value = "7d")]
+    pub since: values::Since,
 }
 
 /// An export to check.

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use muster_cluster::CsrApproval;
+use muster_cluster::{Admission, CsrApproval};
 use muster_kubeadm::link_rbac::Subject;
 
 use super::values;
@@ -73,6 +73,13 @@ pub struct CreateArgs {
     /// RSA-2048, RSA-3072, RSA-4096 or ECDSA-P256 [default: the server's, RSA-2048]
     #[arg(long, value_name = "ALGORITHM")]
     pub key_algorithm: Option<String>,
+    /// How workers get in: token (by a token, or else by approval), approve, or bound
+    #[arg(long, value_name = "WAY", default_value = "token")]
+    pub admission: Admission,
+    /// What nodes are called: hostname, a pattern such as 'r{rack}-{serial}', or id for names made
+    /// from pool and id
+    #[arg(long, value_name = "PATTERN", default_value = "hostname", value_parser = values::names)]
+    pub names: String,
     /// Addresses of pods [default: 10.244.0.0/16]
     #[arg(long, value_name = "CIDR")]
     pub pod_subnet: Option<String>,

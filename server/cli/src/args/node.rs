@@ -6,6 +6,8 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use ipnet::IpNet;
 
+use super::values::LabelQuery;
+
 /// Commands on nodes.
 #[derive(Debug, Subcommand)]
 pub enum NodeCommand {
@@ -17,8 +19,7 @@ pub enum NodeCommand {
         /// Name, host name, serial number, id, or a unique prefix of the id
         node: String,
     },
-    /// Let a machine in, after comparing its key fingerprint with the one on its console; or all
-    /// that the cluster file knows
+    /// Let machines in, after comparing their key fingerprints with those on their consoles
     Approve(ApproveArgs),
     /// Reserve names and places for machines from an inventory. It admits nobody
     Import(ImportNodesArgs),
@@ -38,24 +39,31 @@ pub enum NodeCommand {
 /// The machine to let in, and the pool and name it gets.
 #[derive(Debug, Args)]
 pub struct ApproveArgs {
-    /// Id, unique prefix of it, or name
-    #[arg(required_unless_present_any = ["matching", "returned"])]
-    pub node: Option<String>,
+    /// Ids, or unique prefixes of them. Host names too, unless --yes is all that confirms them
+    #[arg(value_name = "NODE", required_unless_present_any = ["all", "selector", "matching", "returned"])]
+    pub nodes: Vec<String>,
+    /// All new machines that wait: it lists their keys and names, and asks once. --role or --pool
+    /// is for those that no token or cluster file has a pool for
+    #[arg(long, conflicts_with_all = ["nodes", "matching", "returned"])]
+    pub all: bool,
+    /// As --all, but only the machines that claim these labels, e.g. rack=r7
+    #[arg(short = 'l', long, value_parser = LabelQuery::parse, conflicts_with_all = ["nodes", "matching", "returned"])]
+    pub selector: Option<LabelQuery>,
     /// All machines that wait and are the ones that the cluster file names: it lists them, and in
     /// what each differs from the file
-    #[arg(long, conflicts_with_all = ["node", "fingerprint", "role", "pool", "name", "replace", "beside"])]
+    #[arg(long, conflicts_with_all = ["nodes", "fingerprint", "role", "pool", "name", "replace", "beside"])]
     pub matching: bool,
     /// All workers that have lost their keys and are to be the nodes that they were: machines
     /// without a disk after a power cut, or a rack that was installed anew. It lists them, and in
     /// what each differs from what it was
-    #[arg(long, conflicts_with_all = ["matching", "node", "fingerprint", "role", "pool", "name", "replace", "beside"])]
+    #[arg(long, conflicts_with_all = ["matching", "nodes", "fingerprint", "role", "pool", "name", "replace", "beside"])]
     pub returned: bool,
-    /// The key fingerprint that the machine's console shows, in full; no question is asked then
+    /// The key fingerprint that the machine's console shows, in full, in place of the question
     #[arg(long, value_name = "sha256:HEX")]
     pub fingerprint: Option<String>,
-    /// With --matching or --returned: lines of `NAME sha256:HEX`, read from the machines' consoles.
-    /// A control plane is let in only with such a line, or with a token that was made for it
-    #[arg(long, value_name = "FILE", conflicts_with = "node")]
+    /// Lines of `NAME sha256:HEX`, read from the machines' consoles. A control plane that the
+    /// command does not name is let in only with such a line, or with a token that was made for it
+    #[arg(long, value_name = "FILE")]
     pub fingerprints: Option<PathBuf>,
     /// Role: picks the pool if the cluster has one pool of that role
     #[arg(long, value_parser = ["worker", "control-plane"], conflicts_with = "pool")]
@@ -63,7 +71,8 @@ pub struct ApproveArgs {
     /// Pool
     #[arg(long)]
     pub pool: Option<String>,
-    /// Name of the Kubernetes node
+    /// Name of the Kubernetes node [default: you are asked, and the host name is offered. Without a
+    /// question: what the pool's `names:` gives, or one made from pool and id]
     #[arg(long)]
     pub name: Option<String>,
     /// The machine was re-imaged: its new keys replace those of the node with the same hardware
@@ -96,13 +105,20 @@ pub struct ImportNodesArgs {
     /// Say what would change, and change nothing
     #[arg(long)]
     pub dry_run: bool,
+    /// A machine that is listed already under another name gets the name in this file
+    #[arg(long)]
+    pub rename: bool,
 }
 
-/// A node and why.
+/// Nodes, and why.
 #[derive(Debug, Args)]
 pub struct NodeArgs {
-    /// Id, unique prefix of it, or name
-    pub node: String,
+    /// Ids, unique prefixes of them, or names
+    #[arg(value_name = "NODE", required_unless_present = "selector")]
+    pub nodes: Vec<String>,
+    /// Those whose machines claim these labels, e.g. rack=r7. It lists them and asks
+    #[arg(short = 'l', long, value_parser = LabelQuery::parse, conflicts_with = "nodes")]
+    pub selector: Option<LabelQuery>,
     /// Why; kept with the event
     #[arg(long)]
     pub reason: Option<String>,
@@ -111,17 +127,20 @@ pub struct NodeArgs {
     pub yes: bool,
 }
 
-/// One node, or machines that wait.
+/// Nodes, or machines that wait.
 #[derive(Debug, Args)]
 pub struct RemoveNodeArgs {
-    /// Id, unique prefix of it, or name
-    #[arg(required_unless_present = "waiting")]
-    pub node: Option<String>,
+    /// Ids, unique prefixes of them, or names
+    #[arg(value_name = "NODE", required_unless_present_any = ["waiting", "selector"])]
+    pub nodes: Vec<String>,
+    /// Those whose machines claim these labels, e.g. rack=r7. It lists them and asks
+    #[arg(short = 'l', long, value_parser = LabelQuery::parse, conflicts_with = "nodes")]
+    pub selector: Option<LabelQuery>,
     /// All machines that wait for approval. Those that are still there ask again
-    #[arg(long, conflicts_with_all = ["node", "reason", "force"])]
+    #[arg(long, conflicts_with_all = ["nodes", "selector", "reason", "force"])]
     pub waiting: bool,
     /// With --waiting: only those from this address or network, such as 192.0.2.0/24
-    #[arg(long, conflicts_with = "node", value_name = "NETWORK", value_parser = network)]
+    #[arg(long, conflicts_with_all = ["nodes", "selector"], value_name = "NETWORK", value_parser = network)]
     pub from: Option<IpNet>,
     /// Why; kept with the event
     #[arg(long)]

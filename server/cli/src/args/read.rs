@@ -1,7 +1,5 @@
 //! Reading: get, describe, wait, events, logs.
 
-use std::time::Duration;
-
 use clap::{Args, ValueEnum};
 
 use super::values::{self, Condition, LabelQuery, Subject};
@@ -94,9 +92,9 @@ pub struct EventsArgs {
     /// Go on and print what comes
     #[arg(short, long)]
     pub watch: bool,
-    /// Only the last while, e.g. 1h
-    #[arg(long, value_parser = values::duration, value_name = "DURATION")]
-    pub since: Option<Duration>,
+    /// Only the last while, e.g. 1h, or from a time on (UTC), e.g. 2026-12-01 or 2026-12-01T08:00
+    #[arg(long, value_parser = values::Since::parse, value_name = "WHEN")]
+    pub since: Option<values::Since>,
     /// Only of this node: id, unique prefix of it, or name
     #[arg(long, value_name = "NODE")]
     pub node: Option<String>,

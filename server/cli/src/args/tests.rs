@@ -115,7 +115,7 @@ fn tokens_are_created_listed_revoked_and_renewed() {
 
     assert!(matches!(command("token list"), Command::Token(TokenCommand::List)));
     assert!(
-        matches!(command("token revoke ab -y"), Command::Token(TokenCommand::Revoke(args)) if args.yes && args.id == "ab")
+        matches!(command("token revoke ab -y"), Command::Token(TokenCommand::Revoke(args)) if args.yes && args.ids == ["ab"])
     );
     let Command::Token(TokenCommand::Renew(args)) = command("token renew ab --ttl 2d") else { panic!() };
     assert_eq!(args.ttl, Duration::from_secs(2 * 24 * 3600));
@@ -167,7 +167,10 @@ fn waiting_names_a_subject_and_a_condition() {
 #[test]
 fn events_and_logs_take_their_options() {
     let Command::Events(args) = command("events -w --since 1h --node 7f") else { panic!() };
-    assert_eq!((args.watch, args.since, args.node.as_deref()), (true, Some(Duration::from_secs(3600)), Some("7f")));
+    assert_eq!(
+        (args.watch, args.since, args.node.as_deref()),
+        (true, Some(values::Since::Ago(Duration::from_secs(3600))), Some("7f"))
+    );
     let Command::Logs(args) = command("logs node/7f3c -f") else { panic!() };
     assert_eq!((args.node.as_str(), args.follow), ("node/7f3c", true));
 }
@@ -179,7 +182,7 @@ fn nodes_are_approved_and_decided_on() {
     else {
         panic!()
     };
-    assert_eq!((args.node.as_deref(), args.fingerprint.as_deref()), (Some("7f"), Some("sha256:00")));
+    assert_eq!((args.nodes[0].as_str(), args.fingerprint.as_deref()), ("7f", Some("sha256:00")));
     assert_eq!(
         (args.role.as_deref(), args.name.as_deref(), args.replace, args.yes),
         (Some("worker"), Some("n1"), true, false)
@@ -191,7 +194,7 @@ fn nodes_are_approved_and_decided_on() {
     check_refused("node remove 7f --waiting", "cannot be used with");
     check_refused("node remove --waiting --from rack7", "192.0.2.0/24");
     let Command::Node(NodeCommand::Remove(args)) = command("node remove 7f --reason broken --yes") else { panic!() };
-    assert_eq!((args.node.as_deref(), args.reason.as_deref(), args.yes), (Some("7f"), Some("broken"), true));
+    assert_eq!((args.nodes[0].as_str(), args.reason.as_deref(), args.yes), ("7f", Some("broken"), true));
     for action in ["deny", "retry", "lock", "unlock"] {
         let line = format!("node {action} 7f --reason broken --yes");
         let (Command::Node(NodeCommand::Deny(args))
@@ -201,7 +204,7 @@ fn nodes_are_approved_and_decided_on() {
         else {
             panic!("{line}")
         };
-        assert_eq!((args.node.as_str(), args.reason.as_deref(), args.yes), ("7f", Some("broken"), true));
+        assert_eq!((args.nodes[0].as_str(), args.reason.as_deref(), args.yes), ("7f", Some("broken"), true));
     }
 }
 

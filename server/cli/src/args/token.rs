@@ -46,8 +46,9 @@ pub struct CreateTokenArgs {
 /// A token to void.
 #[derive(Debug, Args)]
 pub struct RevokeTokenArgs {
-    /// Id of the token, or a unique prefix of it
-    pub id: String,
+    /// Ids of tokens, or unique prefixes of them
+    #[arg(value_name = "ID", required = true)]
+    pub ids: Vec<String>,
     /// Do not ask
     #[arg(short, long)]
     pub yes: bool,

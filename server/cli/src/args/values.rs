@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use muster_cluster::Selector;
+use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
+use muster_cluster::{Selector, naming::NamePattern};
 
 /// Longest duration an argument may name: ten years, beyond which a typing error is likelier than a
 /// wish.
@@ -17,6 +18,40 @@ pub(super) fn duration(text: &str) -> Result<Duration, String> {
         Ok(duration) if duration > DURATION_MAX => Err("longer than ten years".to_owned()),
         Ok(duration) => Ok(duration),
     }
+}
+
+/// The beginning of a time that lasts until now.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Since {
+    /// So long ago.
+    Ago(Duration),
+    /// At this time.
+    At(Timestamp),
+}
+
+impl Since {
+    /// A date or a time without an offset is in UTC, as all times that Muster prints.
+    pub(super) fn parse(text: &str) -> Result<Self, String> {
+        let in_utc = || Some(text.parse::<DateTime>().ok()?.to_zoned(TimeZone::UTC).ok()?.timestamp());
+        match text.parse().ok().or_else(in_utc) {
+            Some(at) => Ok(Self::At(at)),
+            None => duration(text).map(Self::Ago).map_err(|why| format!("{why}; a date is like 2026-12-01")),
+        }
+    }
+
+    /// The time that it stands for.
+    pub fn time(self, now: Timestamp) -> muster_proto::Timestamp {
+        let seconds = match self {
+            Self::Ago(ago) => now.as_second().saturating_sub(i64::try_from(ago.as_secs()).unwrap_or(i64::MAX)),
+            Self::At(at) => at.as_second(),
+        };
+        muster_proto::Timestamp { seconds, nanos: 0 }
+    }
+}
+
+/// Parses the `names:` of a pool. `id` stands for none.
+pub(super) fn names(text: &str) -> Result<String, String> {
+    if text == "id" { Ok(String::new()) } else { NamePattern::parse(text).map(|_| text.to_owned()) }
 }
 
 /// Parses a server's id: `3`, or `server/3` as lists print it.

@@ -114,7 +114,8 @@ async fn a_server_of_another_fleet_is_not_trusted_and_the_pins_are_named() {
     let failure = status(&session).await.unwrap_err();
     assert_eq!(failure.exit, Exit::Invalid);
     assert!(failure.message.contains(&other.anchors().unwrap().pin().unwrap().to_string()), "{failure}");
-    assert!(failure.next.unwrap().contains("ca_hash"));
+    let next = failure.next.unwrap();
+    assert!(next.contains("ca_hash") && next.contains("were exchanged"), "{next}");
 }
 
 #[tokio::test]

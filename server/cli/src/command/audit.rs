@@ -54,8 +54,7 @@ async fn read(
 }
 
 async fn list(args: &ListAuditArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let ago_s = i64::try_from(args.since.as_secs()).unwrap_or(i64::MAX);
-    let since = Timestamp { seconds: console.now().as_second().saturating_sub(ago_s), nanos: 0 };
+    let since = args.since.time(console.now());
     let mut items: Vec<AuditRecord> = Vec::new();
     // The signed line at the end is no record.
     read(ExportAuditRequest { since: Some(since) }, session, |line| {

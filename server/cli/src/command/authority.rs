@@ -50,7 +50,8 @@ fn tell_who_is_cut_off(before: &Authorities, console: &mut Console) {
     if before.nodes_behind > 0 {
         let names = plain(&before.node_names.join(", "));
         console.warn(&format!(
-            "warning: {} machines are cut off and have to be let in anew, with an empty state directory: {names}",
+            "warning: {} machines are cut off: {names}. Start their agents with the new pin (--ca-hash, or muster.ca= where they \
+             boot from) and keep their state directories: they go on as the nodes that they are",
             before.nodes_behind
         ));
     }

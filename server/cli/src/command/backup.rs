@@ -125,17 +125,19 @@ struct Making<'a> {
     path: &'a Path,
     writer: Writer<BufWriter<NamedTempFile>>,
     head: Option<Head>,
+    /// A key file that was made for it.
+    new_key: key::NewKeyFile,
 }
 
 impl<'a> Making<'a> {
     /// Makes the file, and the key pair to which a server seals.
     fn begin(path: &'a Path, key: &BackupKeyArgs, console: &mut Console) -> Result<(Self, SealingPublicKey), Failure> {
         let file = new_file::begin(path).map_err(|error| unmade(path, &error.into()))?;
-        let key = key::for_new(key, console)?;
+        let (key, new_key) = key::for_new(key, console)?;
         let private = SealingPrivateKey::generate().map_err(|_| unmade(path, &BackupError::Seal))?;
         let public = private.public();
         let writer = Writer::new(BufWriter::new(file), &key, private).map_err(|error| unmade(path, &error))?;
-        Ok((Self { path, writer, head: None }, public))
+        Ok((Self { path, writer, head: None, new_key }, public))
     }
 
     fn header(&mut self, header: &[u8]) -> Result<(), Failure> {
@@ -149,7 +151,7 @@ impl<'a> Making<'a> {
 
     /// Finishes the file. On return it is durable under its final name, or does not exist.
     fn keep(self, console: &mut Console) -> Result<Exit, Failure> {
-        let Self { path, writer, head } = self;
+        let Self { path, writer, head, new_key } = self;
         let failed = |error: std::io::Error| unmade(path, &error.into());
         let (out, bytes) = writer.finish().map_err(|error| unmade(path, &error))?;
         let head = head.ok_or_else(|| unmade(path, &BackupError::Incomplete))?;
@@ -158,6 +160,7 @@ impl<'a> Making<'a> {
             std::io::ErrorKind::AlreadyExists => new_file::taken(path, WHAT),
             _ => failed(error),
         })?;
+        new_key.keep(console);
         BackupSummary::new(path, &head, bytes, true).show("written", console)?;
         console.next(
             "keep it apart from its key, and both apart from the servers; check a copy with: muster backup verify",

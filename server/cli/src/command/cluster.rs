@@ -8,9 +8,11 @@ mod manifests;
 mod named;
 mod rbac;
 
+use muster_cluster::Role;
 use muster_proto::admin::v1::Cluster;
 
 use super::describe::describe_cluster;
+use super::enrolment::EnrolmentEndpoint;
 use super::get;
 use crate::args::ClusterCommand;
 use crate::client::Session;
@@ -82,9 +84,22 @@ fn warn(cluster: &Cluster, console: &mut Console) {
     }
 }
 
-/// What to do with a cluster that has no machines yet.
-fn next_machines(name: &str) -> String {
-    format!(
-        "muster snippet ipxe for machines that boot from the network, or: muster token create --cluster {name} --pool worker for one machine"
-    )
+/// What to do with a cluster that has no machines yet. It names only commands that work on this
+/// fleet.
+pub(super) async fn next_machines(cluster: &Cluster, session: &Session) -> String {
+    let spec = show::spec(cluster);
+    let can_boot = EnrolmentEndpoint::of(session).await.is_ok_and(|endpoint| !endpoint.boot().release.is_empty());
+    let boot = if can_boot {
+        "muster snippet ipxe for machines that boot from the network"
+    } else {
+        "muster snippet kernel-args for machines whose image has muster-agent"
+    };
+    let first = spec.pools.iter().find(|pool| (pool.role == Role::Worker) == cluster.initialised);
+    plain(&match first.or(spec.pools.first()) {
+        Some(pool) => format!(
+            "{boot}, or: muster token create --cluster {} --pool {} for a line to paste on one machine",
+            spec.name, pool.name
+        ),
+        None => boot.to_owned(),
+    })
 }

@@ -142,7 +142,7 @@ fn next_for(cluster: &Cluster) -> String {
     let name = show::cluster_name(cluster);
     let short = |ready: u32, wanted: u32| ready < wanted;
     if !cluster.initialised && cluster.control_planes_ready == 0 {
-        format!("boot machines with what `muster snippet ipxe` prints, then: muster get nodes --cluster {name} -w")
+        format!("boot machines with what `muster snippet` prints, then: muster get nodes --cluster {name} -w")
     } else if short(cluster.control_planes_ready, cluster.control_planes_wanted)
         || short(cluster.workers_ready, cluster.workers_wanted)
     {

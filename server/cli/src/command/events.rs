@@ -1,6 +1,6 @@
 //! `muster events`, and `muster logs`: what kubeadm said, line by line.
 
-use std::{cell::Cell, ops::ControlFlow, time::Duration};
+use std::{cell::Cell, ops::ControlFlow};
 
 use muster_proto::admin::v1::{FollowLogsRequest, ListEventsRequest, LogLine};
 
@@ -26,7 +26,7 @@ pub(super) async fn run(
         cluster: cluster.unwrap_or_default().to_owned(),
         node,
         after: 0,
-        since: args.since.map(|since| before(console, since)),
+        since: args.since.map(|since| since.time(console.now())),
         ..ListEventsRequest::default()
     };
     if args.watch {
@@ -34,11 +34,6 @@ pub(super) async fn run(
     }
     get::show(&session.events(&request).await?, false, console)?;
     Ok(Exit::Done)
-}
-
-fn before(console: &Console, ago: Duration) -> muster_proto::Timestamp {
-    let ago_s = i64::try_from(ago.as_secs()).unwrap_or(i64::MAX);
-    muster_proto::Timestamp { seconds: console.now().as_second().saturating_sub(ago_s), nanos: 0 }
 }
 
 /// Prints events as they arrive. After a broken connection it resumes after the last one.

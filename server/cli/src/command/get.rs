@@ -11,6 +11,7 @@ use muster_proto::admin::v1::{
 
 pub(super) use listing::{Feed, show};
 
+use super::cluster::next_machines;
 use super::{events, phase, server};
 use crate::args::{GetArgs, Kind, ListServersArgs};
 use crate::client::{Patience, Session, Update, Watch, without_end};
@@ -96,7 +97,17 @@ async fn list<T: listing::Item>(
     }
     let mut items = fetch().await?;
     items.retain(|item| has_labels(args, item));
-    show(&items, args.id.is_some(), console)
+    show(&items, args.id.is_some(), console)?;
+    let is_all = [&args.pool, &args.role, &args.phase].iter().all(|it| it.is_none()) && args.selector.is_none();
+    if items.is_empty() && is_all && args.kind == Kind::Nodes && console.for_people() {
+        let (_, session, cluster) = asked;
+        let all = clusters(session, cluster.unwrap_or_default().to_owned()).await?;
+        console.next(&match all.first() {
+            Some(first) => next_machines(first, session).await,
+            None => "muster cluster create NAME --endpoint HOST:6443 --kubernetes VERSION".to_owned(),
+        });
+    }
+    Ok(())
 }
 
 fn has_labels(args: &GetArgs, item: &impl listing::Item) -> bool {
@@ -158,6 +169,7 @@ fn nodes_of(args: &GetArgs, cluster: Option<&str>) -> Result<ListNodesRequest, F
         phase: args.phase.as_deref().map(phase::parse).transpose()?.unwrap_or_default().into(),
         pool: text(&args.pool),
         role: text(&args.role),
+        offer_for: String::new(),
     })
 }
 

@@ -1,17 +1,19 @@
-//! `muster node`: what an operator decides about one machine.
+//! `muster node`: what an operator decides about machines.
 
 mod approve;
 mod approve_many;
+mod approve_several;
 mod import;
 mod known;
 mod remove_waiting;
 
 pub(crate) use known::{Fingerprints, Known, known};
 
-use muster_proto::admin::v1::{Node, NodeRequest};
+use muster_proto::admin::v1::{ListNodesRequest, Node, NodeRequest};
+use muster_proto::enrolment::v1::Phase;
 use strum::{EnumString, IntoStaticStr};
 
-use crate::args::{NodeArgs, NodeCommand, RemoveNodeArgs};
+use crate::args::{LabelQuery, NodeArgs, NodeCommand, RemoveNodeArgs};
 use crate::client::{Client, Session, request_id};
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
@@ -35,6 +37,17 @@ impl NodeAction {
             NodeAction::Deny => Some("Deny"),
             NodeAction::Remove => Some("Remove"),
             NodeAction::Retry | NodeAction::Lock | NodeAction::Unlock => None,
+        }
+    }
+
+    /// Whether it makes sense for a node that was picked by its labels.
+    fn is_for(self, node: &Node) -> bool {
+        match self {
+            NodeAction::Deny => node.phase() == Phase::PendingApproval && node.name.is_empty(),
+            NodeAction::Retry => node.phase() == Phase::Failed,
+            NodeAction::Remove => !node.name.is_empty(),
+            NodeAction::Lock => !node.name.is_empty() && !node.locked,
+            NodeAction::Unlock => node.locked,
         }
     }
 
@@ -114,12 +127,28 @@ pub(super) async fn run(
         NodeCommand::Approve(args) if args.matching || args.returned => {
             return approve_many::run(&args, session, cluster, console).await;
         }
+        NodeCommand::Approve(args) if args.nodes.len() != 1 || args.fingerprints.is_some() => {
+            let is_of_one = args.replace || args.beside || args.undo || args.force;
+            if is_of_one || args.name.is_some() || args.fingerprint.is_some() {
+                let why = "--name, --fingerprint, --replace, --beside, --undo and --force are for one machine";
+                return Err(Failure::new(Exit::Usage, why).with_next("approve that machine alone"));
+            }
+            return approve_several::run(&args, session, cluster, console).await;
+        }
         NodeCommand::Approve(args) => return approve::run(&args, session, cluster, console).await,
         NodeCommand::Import(args) => return import::run(&args, session, cluster, console).await,
         NodeCommand::Deny(args) => (NodeAction::Deny, args),
         NodeCommand::Retry(args) => (NodeAction::Retry, args),
-        NodeCommand::Remove(RemoveNodeArgs { node: Some(node), reason, force, yes, .. }) => {
-            return decide(NodeAction::Remove, &NodeArgs { node, reason, yes }, force, session, cluster, console).await;
+        NodeCommand::Remove(RemoveNodeArgs { waiting: false, nodes, selector, reason, force, yes, .. }) => {
+            return decide(
+                NodeAction::Remove,
+                &NodeArgs { nodes, selector, reason, yes },
+                force,
+                session,
+                cluster,
+                console,
+            )
+            .await;
         }
         NodeCommand::Remove(args) => return remove_waiting::run(&args, session, console).await,
         NodeCommand::Lock(args) => (NodeAction::Lock, args),
@@ -136,24 +165,78 @@ async fn decide(
     cluster: Option<&str>,
     console: &mut Console,
 ) -> Result<Exit, Failure> {
-    let node = session.node_to_change(&args.node, cluster).await?;
-    if let Some(question) = action.question() {
-        let phase = show::shown_phase(&node);
-        let only = if node.only_control_plane { ", the only control plane of its cluster" } else { "" };
-        let question = format!("{question} {} ({}, {}{only})?", node.id, show::label(&node), phase);
-        console.confirm(&plain(&question), args.yes)?;
+    let nodes = picked(action, args, session, cluster).await?;
+    // Labels are claims, so the operator must see whom they pick.
+    if let Some(question) = action.question().or(args.selector.as_ref().map(|_| action.into())) {
+        let all = nodes.iter().map(|node| {
+            let only = if node.only_control_plane { ", the only control plane of its cluster" } else { "" };
+            format!("{} ({}, {}{only})", node.id, show::label(node), show::shown_phase(node))
+        });
+        console.confirm(&plain(&format!("{question} {}?", all.collect::<Vec<_>>().join(", "))), args.yes)?;
     }
-    let request = NodeRequest {
-        request_id: request_id(),
-        node: node.id.clone(),
-        reason: args.reason.clone().unwrap_or_default(),
-        force,
-    };
-    let after = action.call(session, &request).await?;
-    changed(&after, action.done(), console)?;
-    let next = if after.next.is_empty() { action.next(&node) } else { after.next.clone() };
-    console.next(&plain(&next));
+    let mut refused = 0;
+    for node in &nodes {
+        let reason = args.reason.clone().unwrap_or_default();
+        let request = NodeRequest { request_id: request_id(), node: node.id.clone(), reason, force };
+        match action.call(session, &request).await {
+            Ok(after) => {
+                changed(&after, action.done(), console)?;
+                // The advice after a removal is needed for each node.
+                if nodes.len() == 1 || action == NodeAction::Remove {
+                    console.next(&plain(&if after.next.is_empty() { action.next(node) } else { after.next }));
+                }
+            }
+            Err(failure) if nodes.len() == 1 => return Err(failure),
+            Err(failure) => {
+                refused += 1;
+                console.warn(&format!("{} was not {}: {}", plain(show::label(node)), action.done(), failure.message));
+            }
+        }
+    }
+    if refused > 0 {
+        let message = format!("{refused} of {} were not {}", nodes.len(), action.done());
+        return Err(Failure::new(Exit::Conflict, message).with_next("muster get nodes"));
+    }
+    if nodes.len() > 1 && action != NodeAction::Remove {
+        console.next("muster get nodes");
+    }
     Ok(Exit::Done)
+}
+
+/// The nodes that the arguments mean, each once. All are found before any is changed.
+async fn picked(
+    action: NodeAction,
+    args: &NodeArgs,
+    session: &Session,
+    cluster: Option<&str>,
+) -> Result<Vec<Node>, Failure> {
+    let mut nodes: Vec<Node> = Vec::new();
+    for text in &args.nodes {
+        let node = session.node_to_change(text, cluster).await?;
+        if nodes.iter().all(|other| other.id != node.id) {
+            nodes.push(node);
+        }
+    }
+    if args.selector.is_some() {
+        let all = ListNodesRequest { cluster: cluster.unwrap_or_default().to_owned(), ..ListNodesRequest::default() };
+        nodes = session.call(async |mut client| client.list_nodes(all.clone()).await).await?.items;
+        nodes.retain(|node| has_labels(node, args.selector.as_ref()) && action.is_for(node));
+    }
+    if nodes.is_empty() {
+        let message = format!("no node with these labels can be {}", action.done());
+        return Err(Failure::new(Exit::Conflict, message).with_next("muster get nodes -l LABELS"));
+    }
+    Ok(nodes)
+}
+
+fn has_labels(node: &Node, query: Option<&LabelQuery>) -> bool {
+    query.is_none_or(|query| node.facts.as_ref().is_some_and(|facts| query.matches(&facts.labels)))
+}
+
+/// Says that a machine was let in, and under which name.
+fn approved(node: &Node, console: &mut Console) -> Result<(), Failure> {
+    let name = if node.name.is_empty() { String::new() } else { format!(" as {}", plain(&node.name)) };
+    changed(node, &format!("approved{name}"), console)
 }
 
 /// Says what became of a node.

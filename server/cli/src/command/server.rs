@@ -2,7 +2,7 @@
 
 use muster_proto::admin::v1::{
     ApproveServerRequest, CreateServerTokenRequest, FinishUpgradeRequest, GetStatusRequest, ListServersRequest,
-    RemoveServerRequest, Server, ServerRequest, TakeSnapshotRequest, TransferLeaderRequest,
+    RemoveServerRequest, Server, ServerList, ServerRequest, TakeSnapshotRequest, TransferLeaderRequest,
     server::State as ServerState,
 };
 use muster_secrets::pki::certificates_to_pem;
@@ -130,7 +130,7 @@ async fn approve(args: &ApproveServerArgs, session: &Session, console: &mut Cons
     };
     let after = session.call(async |mut client| client.approve_server(request.clone()).await).await?;
     changed(&after, "approved", console)?;
-    console.next(&format!("muster serve on its machine; then, if it is to vote: muster server promote {}", server.id));
+    console.next(&format!("muster serve on its machine (if its `muster server join` was interrupted, run that again first); then, if it is to vote: muster server promote {}", server.id));
     Ok(())
 }
 
@@ -203,8 +203,13 @@ async fn transfer_leader(args: &TransferLeaderArgs, session: &Session, console: 
 }
 
 async fn finish_upgrade(args: &FinishUpgradeArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
-    console.confirm("Finish the upgrade? No server can go back to an earlier program then.", args.yes)?;
     let before = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
+    if before.upgrade.is_empty() {
+        let words = format!("nothing is to be finished: the fleet's state has version {}", before.state_version);
+        let list = ServerList { state_version: before.state_version, ..ServerList::default() };
+        return console.answer("ServerList", &list, &list.state_version.to_string(), &words);
+    }
+    console.confirm("Finish the upgrade? No server can go back to an earlier program then.", args.yes)?;
     let request = FinishUpgradeRequest { request_id: request_id() };
     let after = session.call(async |mut client| client.finish_upgrade(request.clone()).await).await?;
     let words = match after.state_version {

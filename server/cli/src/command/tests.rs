@@ -4,6 +4,7 @@ mod change;
 mod deleting;
 mod etcd;
 mod inventory;
+mod names;
 mod read;
 mod servers;
 mod typing;

@@ -110,11 +110,17 @@ async fn list(session: &Session, cluster: Option<&str>, console: &mut Console) -
 }
 
 async fn revoke(args: &RevokeTokenArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let token = session.token(&args.id).await?;
-    console.confirm(&format!("Revoke token {}?", plain(&token.id)), args.yes)?;
-    let request = RevokeTokenRequest { request_id: request_id(), id: token.id };
-    let revoked = session.call(async |mut client| client.revoke_token(request.clone()).await).await?;
-    changed(revoked, "revoked", console)?;
+    let mut ids = std::collections::BTreeSet::new();
+    for id in &args.ids {
+        ids.insert(session.token(id).await?.id);
+    }
+    let all: Vec<String> = ids.iter().map(|id| plain(id)).collect();
+    console.confirm(&format!("Revoke token {}?", all.join(", ")), args.yes)?;
+    for id in ids {
+        let request = RevokeTokenRequest { request_id: request_id(), id };
+        let revoked = session.call(async |mut client| client.revoke_token(request.clone()).await).await?;
+        changed(revoked, "revoked", console)?;
+    }
     console.next("muster token list");
     Ok(())
 }

@@ -9,6 +9,7 @@ use super::gate::Role;
 use super::machines::called;
 use super::racks::natural;
 use crate::command::{self, Fingerprints, Known, NodeAction};
+use crate::console::plain;
 use crate::show;
 
 /// At most so many unknown machines are offered together. The others follow when these are in.
@@ -75,6 +76,22 @@ pub(super) fn places(records: &Records, node: &Node, role: Role) -> Vec<Choice> 
     places
 }
 
+/// The name that a question offers for a waiting machine. Empty: the fleet chooses.
+pub(super) fn offered_name(node: &Node) -> String {
+    let offer = node.offer.as_ref().filter(|_| node.suggested_name.is_empty() && !node.has_twin);
+    plain(offer.map_or(&node.returns_as, |offer| &offer.name))
+}
+
+/// What an empty name stands for.
+pub(super) fn name_hint(node: &Node) -> String {
+    plain(if node.suggested_name.is_empty() { "as its pool names nodes" } else { &node.suggested_name })
+}
+
+/// Why no name is offered, or what to think of before it is given.
+pub(super) fn name_note(node: &Node) -> Option<String> {
+    node.offer.as_ref().filter(|offer| !offer.note.is_empty()).map(|offer| plain(&offer.note))
+}
+
 /// The options for a machine with the same hardware as an existing node. For a returning worker,
 /// the first is preselected.
 pub(super) fn twins(node: &Node) -> Vec<Choice> {
@@ -127,11 +144,6 @@ pub(super) fn strangers(records: &Records, role: Role) -> Vec<&Node> {
     all.sort_by_cached_key(|node| natural(&called(node)));
     all.truncate(STRANGERS_MAX);
     all
-}
-
-/// The name that a question offers for a waiting machine.
-pub(super) fn offered_name(node: &Node) -> String {
-    node.returns_as.clone()
 }
 
 /// What a decision does, and how it is taken back.
@@ -189,6 +201,15 @@ mod tests {
                 assert_eq!(known(records, role)[0].left_out.is_none(), may);
             });
         }
+    }
+
+    #[test]
+    fn the_form_offers_the_host_name_unless_the_machine_has_a_name_already() {
+        let offer = Some(muster_proto::admin::v1::NameOffer { name: "a1".into(), ..Default::default() });
+        let new = Node { offer, ..mk_node(1, "PendingApproval") };
+        let back = Node { has_twin: true, returns_as: "w-1".into(), ..new.clone() };
+        let listed = Node { suggested_name: "w-2".into(), ..new.clone() };
+        assert_eq!([&new, &back, &listed].map(offered_name), ["a1", "w-1", ""]);
     }
 
     #[test]

@@ -6,7 +6,7 @@ use muster_proto::admin::v1::{Node, StepStatus, node::Trouble};
 use muster_proto::enrolment::v1::Phase;
 
 use super::{Columns, Fields};
-use crate::console::{Paint, Table, age, age_since, span, stamp};
+use crate::console::{Paint, Table, age, age_since, plain, span, stamp};
 use crate::verdict::away_reason;
 
 const COLUMNS: Columns = Columns {
@@ -58,6 +58,12 @@ fn cells(node: &Node, now: Timestamp) -> [String; 14] {
 /// What a node is called: its name, or its id as long as it has none.
 pub(crate) fn label(node: &Node) -> &str {
     if node.name.is_empty() { &node.id } else { &node.name }
+}
+
+/// The host name that a node's machine claims, if that is not the node's name anyway.
+pub(crate) fn other_host_name(node: &Node) -> String {
+    let host = node.facts.as_ref().map(|facts| &facts.hostname);
+    host.filter(|host| !node.name.is_empty() && **host != node.name).map(|host| plain(host)).unwrap_or_default()
 }
 
 /// `node/ID`.

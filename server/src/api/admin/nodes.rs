@@ -94,6 +94,8 @@ pub(super) struct Filter {
     phase: Phase,
     pool: String,
     role: Option<Role>,
+    /// The cluster and the pool for which names are offered.
+    offer_for: Option<(ClusterId, String)>,
     /// The reader is no administrator.
     workers_only: bool,
 }
@@ -102,13 +104,17 @@ impl Filter {
     /// Parses a filter. An ambiguous id prefix is refused. An unknown name or id is not, because
     /// that node may still appear.
     pub(super) fn of(state: &State, asked: ListNodesRequest, workers_only: bool) -> Result<Self, OperationError> {
-        let ListNodesRequest { node, cluster, phase, pool, role } = asked;
+        let ListNodesRequest { node, cluster, phase, pool, role, offer_for } = asked;
+        let place = |(cluster, pool): (&str, &str)| {
+            resolve::cluster(state, "offer_for", cluster).map(|cluster| (cluster.id.clone(), pool.to_owned()))
+        };
         let cluster_id = || resolve::cluster(state, "cluster", &cluster).map(|cluster| cluster.id.clone());
         Ok(Self {
             called: Called::parse(state, "node", &node)?,
             cluster: (!cluster.is_empty()).then(cluster_id).transpose()?,
             phase: Phase::try_from(phase).map_err(|err| OperationError::invalid("phase", err))?,
             pool,
+            offer_for: offer_for.split_once('/').map(place).transpose()?,
             workers_only,
             role: (!role.is_empty())
                 .then(|| role.parse().map_err(|err| OperationError::invalid("role", err)))
@@ -129,7 +135,10 @@ impl Filter {
     pub(super) fn view(&self, server: &Server, id: &NodeId) -> Option<Node> {
         server.ledger.read(|state| {
             let node = state.nodes.get(id).filter(|node| self.takes(state, node))?;
-            let shown = wire::node::render(state, node);
+            let mut shown = wire::node::render(state, node);
+            if let Some((cluster, pool)) = self.offer_for.as_ref().filter(|_| shown.offer.is_some()) {
+                shown.offer = state.clusters.get(cluster).map(|it| wire::node::offer(state, node, Some((it, pool))));
+            }
             Some(if self.workers_only { wire::node::for_non_administrator(shown, node) } else { shown })
         })
     }

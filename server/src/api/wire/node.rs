@@ -14,6 +14,8 @@ use muster_state::{
     record::{self, ClusterSpec, Departure, Job, JobState, LastFailure, Node, Role, Standing, StreamEnd},
 };
 
+pub use waiting::offer;
+
 use super::time::timestamp;
 use crate::operations::OperationError;
 
@@ -117,6 +119,10 @@ pub fn for_non_administrator(mut shown: Wire, node: &Node) -> Wire {
 /// Why the node is in its phase. Whether a custodian is connected is no part of the reason that the
 /// state keeps: it is added here.
 fn message(state: &State, node: &Node) -> String {
+    let day = &node.facts.wrong_clock;
+    if !day.is_empty() && node.attached.is_none() && node.preflight.is_some() {
+        return format!("its clock shows {day}, and its agent can't attach before that is set right; {}", node.message);
+    }
     let placement = node.placement().filter(|_| node.phase == Phase::WaitingForCustodian);
     let cluster = placement.and_then(|placement| state.clusters.get(&placement.cluster));
     let Some(cluster) = cluster.filter(|cluster| cluster.secrets_by_custodian()) else { return node.message.clone() };

@@ -160,7 +160,10 @@ fn standing(status: &Status, id: u64, record: Option<&ServerRecord>, member: Opt
 
 fn approved(record: Option<&ServerRecord>) -> (ServerState, String) {
     let message = match record {
-        Some(record) if record.generation == 0 => "it has not started yet: `muster serve` on its machine",
+        Some(record) if record.generation == 0 => {
+            "it has not started yet: `muster serve` on its machine, after `muster server join` has ended there; if that was \
+             interrupted, run it again first"
+        }
         _ => "the leader takes it into the group",
     };
     (ServerState::Approved, message.into())

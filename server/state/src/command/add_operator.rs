@@ -1,16 +1,19 @@
+use muster_cluster::names::{check_label, check_operator_name};
 use serde::{Deserialize, Serialize};
 
 use crate::{
     Digest, Reason, Refusal, State, limits,
     record::{OF_HOSTS, Operator, OperatorRole, operator_of_host},
     state::{Change, Context},
+    version::Version,
 };
 
 /// Lets somebody command the fleet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AddOperator {
-    /// A DNS-1123 label. That of an operator who was revoked may be given again, with another key.
+    /// A DNS-1123 subdomain, such as `ann.miller`. That of an operator who was revoked may be given
+    /// again, with another key.
     pub name: String,
     /// SHA-256 of the SPKI of the operator's key.
     pub key: Digest,
@@ -24,7 +27,8 @@ pub struct AddOperator {
 impl AddOperator {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let Self { name, key, role, server } = self;
-        muster_cluster::names::check_label(&name).map_err(|problem| Refusal::invalid("name", problem))?;
+        let check = if state.version >= Version(6) { check_operator_name } else { check_label };
+        check(&name).map_err(|problem| Refusal::invalid("name", problem))?;
         match server {
             Some(server) if name != operator_of_host(server) => {
                 return Err(Refusal::invalid("name", "is not that of this server's host"));

@@ -24,7 +24,7 @@ pub struct ApproveNode {
     pub cluster: Option<ClusterId>,
     /// Which pool; absent: as suggested, or the only one.
     pub pool: Option<String>,
-    /// Which name; absent: as suggested, else one made from pool and id.
+    /// Which name; absent: as suggested, else by the pool's `names:`, else made from pool and id.
     pub name: Option<NodeName>,
     /// The machine replaces the nodes with the same hardware or name. If one of them is its own
     /// record from a backup, it continues as that node, under that id.
@@ -202,7 +202,10 @@ impl ApproveNode {
         let suggested = suggested.filter(|to| to.pool == pool).and_then(|to| to.name);
         // With `beside`, do not suggest a name that a node already has.
         let suggested = suggested.filter(|name| !self.beside || state.node_named(&cluster, name).is_none());
-        let name = self.name.clone().or(suggested).unwrap_or_else(|| NodeName::made(&pool, self.node.as_str()));
+        let (record, facts) = (state.cluster(&cluster)?, &state.node(&self.node)?.facts);
+        let claimed = || state.claimed_name(record, spec.pool(&pool), &self.key, facts).given();
+        let name = self.name.clone().or(suggested).or_else(claimed);
+        let name = name.unwrap_or_else(|| NodeName::made(&pool, self.node.as_str()));
         Ok(Placement { cluster, pool, role, name, assurance: Assurance::Approved })
     }
 
@@ -228,6 +231,14 @@ impl ApproveNode {
             replaced.push(holder.id.clone());
         }
         Ok(replaced)
+    }
+}
+
+impl State {
+    /// What has to be done before another machine can replace this node; `None` if nothing.
+    pub fn why_not_replaceable(&self, id: &NodeId) -> Option<String> {
+        let Err(Refusal::WrongPhase { problem, .. }) = check_replaceable(self, id) else { return None };
+        Some(problem)
     }
 }
 

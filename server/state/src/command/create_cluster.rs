@@ -10,8 +10,8 @@ use super::{
 use crate::{
     ClusterId, NodeTokens, Reason, Refusal, State, TokenId, limits,
     record::{
-        BootstrapToken, BootstrapTokenState, CaCertificate, Cluster, ClusterSpec, Credentials, Origin, Purpose, Role,
-        SealedSecret,
+        BootstrapToken, BootstrapTokenState, CaCertificate, Cluster, ClusterSpec, Credentials, Origin, PastNames,
+        Purpose, Role, SealedSecret,
     },
     state::{Change, Context},
 };
@@ -109,6 +109,7 @@ impl CreateCluster {
             workers_only: limits::clip(&self.workers_only),
             manifests: None,
             operators_bound: false,
+            past_names: PastNames::default(),
         };
         state.clusters.insert(id.clone(), cluster);
         state.event(false, Reason::ClusterCreated, message, Some(id.clone()), None);

@@ -18,7 +18,9 @@ impl FinishUpgrade {
             Upgrade::None => {}
             Upgrade::Waits(servers) => return Err(Refusal::UpgradeWaits(servers)),
             Upgrade::Ready(version) => {
-                state.version = version;
+                if std::mem::replace(&mut state.version, version) < crate::naming::SINCE {
+                    state.remember_earlier_names();
+                }
                 let text =
                     format!("the state has version {version} now, and no server can go back to an earlier program");
                 state.event(false, Reason::UpgradeFinished, text, None, None);

@@ -1,12 +1,12 @@
 //! Kubernetes clusters and their permits.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use muster_cluster::{ClusterSpec, PermitKind};
 use serde::{Deserialize, Serialize};
 
 use super::{DetachedRequests, EtcdView, LinkStatus, Manifests, RequestsTold, SealedSecret};
-use crate::{ClusterId, NodeId, TokenId};
+use crate::{ClusterId, NodeId, NodeName, TokenId};
 
 /// Where a cluster's PKI comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
@@ -114,6 +114,19 @@ pub struct Cluster {
     /// makes them again only when an administrator asks.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub operators_bound: bool,
+    /// The names that no machine gets by claiming them.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub past_names: PastNames,
+}
+
+/// The names of a cluster's removed nodes, and those for which join lines were made.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PastNames {
+    /// At most [`PAST_NAMES_MAX`](crate::limits::PAST_NAMES_MAX). None is ever taken out.
+    pub names: BTreeSet<NodeName>,
+    /// Some are missing: there were too many, or the state comes from a backup.
+    pub incomplete: bool,
 }
 
 impl Cluster {

@@ -35,6 +35,7 @@ fn a_control_planes_place_is_given_to_its_machine_installed_anew_once_its_member
         if !members.is_empty() {
             observe(&mut world, &members);
         }
+        assert_eq!(world.state.why_not_replaceable(&old).is_some(), !problem.is_empty());
         match replace(&mut world, &old) {
             Ok(()) => assert_eq!(problem, ""),
             Err(refused) => assert!(!problem.is_empty() && refused.to_string().contains(problem), "{refused}"),

@@ -1,7 +1,7 @@
 //! The key of a backup: from a file, or asked for. Never an argument, which everyone on the machine
 //! could read.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use muster_secrets::backup::BackupKey;
 
@@ -9,16 +9,34 @@ use crate::args::BackupKeyArgs;
 use crate::console::Console;
 use crate::exit::{Exit, Failure};
 
+/// A key file that was made for one backup, if any. It is removed unless that backup is written.
+#[derive(Debug)]
+pub(super) struct NewKeyFile(Option<PathBuf>);
+
+impl NewKeyFile {
+    pub(super) fn keep(mut self, console: &mut Console) {
+        if let Some(path) = self.0.take() {
+            console.warn(&format!("made {}: without it the backup can't be opened by anybody", path.display()));
+        }
+    }
+}
+
+impl Drop for NewKeyFile {
+    fn drop(&mut self) {
+        // If it stays, it is only a key that opens nothing.
+        let _removed = self.0.take().map(std::fs::remove_file);
+    }
+}
+
 /// For a backup that is about to be made: a key file that is missing is made, a passphrase is asked
 /// for twice.
-pub(super) fn for_new(args: &BackupKeyArgs, console: &mut Console) -> Result<BackupKey, Failure> {
+pub(super) fn for_new(args: &BackupKeyArgs, console: &mut Console) -> Result<(BackupKey, NewKeyFile), Failure> {
     match &args.key_file {
         Some(path) if !path.exists() => {
             let key = BackupKey::new_file(path).map_err(|error| invalid(&error))?;
-            console.warn(&format!("made {}: without it the backup can't be opened by anybody", path.display()));
-            Ok(key)
+            Ok((key, NewKeyFile(Some(path.clone()))))
         }
-        _ => given(args, console, true),
+        _ => Ok((given(args, console, true)?, NewKeyFile(None))),
     }
 }
 

@@ -154,7 +154,7 @@ async fn a_backup_that_did_not_come_whole_leaves_nothing_behind() {
         let failure = outcome.unwrap_err();
         assert_eq!(failure.exit, Exit::Failed);
         assert!(failure.message.starts_with("no backup was made"), "{failure}");
-        assert_eq!(desk.names(), ["key"]);
+        assert!(desk.names().is_empty(), "the key that was made for it goes too");
     }
 }
 

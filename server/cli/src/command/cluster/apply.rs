@@ -30,6 +30,9 @@ pub(super) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
     let spec = cluster_file::read(&text, &file)?;
     let manifests = spec.manifests.as_ref().map(|paths| manifests::read(folder_of(&args.file), paths, console));
     let manifests = manifests.transpose()?;
+    for (one, other) in spec.listed_twice() {
+        console.warn(&format!("warning: the `match` of {} and that of {} fit the same machine", one.name, other.name));
+    }
     let tokens = if args.dry_run { NodeTokens::default() } else { NodeTokens::make(&spec, session).await? };
     let mut request = ApplyClusterRequest {
         request_id: request_id(),
@@ -57,7 +60,7 @@ pub(super) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
         let applied = Applied { response: &response, enrolments: &enrolments };
         console.document(&Document::new("ApplyClusterResponse", &applied))?;
     }
-    console.next(&next(args, &response, &enrolments));
+    console.next(&next(args, &response, &enrolments, session).await);
     Ok(())
 }
 
@@ -99,13 +102,18 @@ fn show_outcome(response: &ApplyClusterResponse, dry_run: bool, console: &mut Co
     Ok(())
 }
 
-fn next(args: &ApplyArgs, response: &ApplyClusterResponse, enrolments: &[Enrolment]) -> String {
+async fn next(
+    args: &ApplyArgs,
+    response: &ApplyClusterResponse,
+    enrolments: &[Enrolment],
+    session: &Session,
+) -> String {
     let name = response.cluster.as_ref().map(|cluster| plain(&show::cluster_name(cluster))).unwrap_or_default();
     match response.outcome.as_str() {
         "unchanged" if args.dry_run => String::new(),
         _ if args.dry_run => format!("muster cluster apply -f {}", args.file.display()),
         _ if !enrolments.is_empty() => "paste each line on its machine as root, then: muster get nodes -w".to_owned(),
-        "created" => next_machines(&name),
+        "created" => next_machines(&response.cluster.clone().unwrap_or_default(), session).await,
         _ => format!("muster cluster describe {name}"),
     }
 }

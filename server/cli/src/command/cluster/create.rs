@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use muster_cluster::{
-    ClusterSpec, KeyAlgorithm, Kubernetes, Pool,
+    ClusterSpec, KeyAlgorithm, Kubernetes, Pool, Role,
     names::{check_label, check_subnets},
     words::UnknownWord,
 };
@@ -44,8 +44,18 @@ pub(super) fn check_settings(
 
 pub(super) async fn run(args: CreateArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let key_algorithm = key_algorithm(&args)?;
-    let CreateArgs { name, endpoint, kubernetes, key_algorithm: _, pod_subnet, service_subnet, dns_domain, manifest } =
-        args;
+    let CreateArgs {
+        name,
+        endpoint,
+        kubernetes,
+        key_algorithm: _,
+        admission,
+        names,
+        pod_subnet,
+        service_subnet,
+        dns_domain,
+        manifest,
+    } = args;
     let manifests = Some(manifests::read(Path::new(""), &manifest, console)?).filter(|read| !read.files.is_empty());
     let kubernetes = Kubernetes {
         version: kubernetes,
@@ -55,18 +65,19 @@ pub(super) async fn run(args: CreateArgs, session: &Session, console: &mut Conso
         dns_domain: dns_domain.unwrap_or_default(),
         ..Kubernetes::default()
     };
-    let spec = ClusterSpec {
-        name: name.clone(),
-        kubernetes,
-        key_algorithm,
-        pools: Pool::of_each_role(),
-        ..ClusterSpec::default()
-    };
+    let pools = Pool::of_each_role().into_iter().map(|pool| Pool {
+        admission: (pool.role == Role::Worker).then_some(admission),
+        names: names.clone(),
+        ..pool
+    });
+    let spec =
+        ClusterSpec { name: name.clone(), kubernetes, key_algorithm, pools: pools.collect(), ..ClusterSpec::default() };
     let request = CreateClusterRequest { request_id: request_id(), spec: Some((&spec).into()), manifests };
     let bar = console.spinner("making the cluster's keys and certificates");
     let created = session.call(async |mut client| client.create_cluster(request.clone()).await).await;
     bar.finish_and_clear();
-    made(&created.map_err(|failure| name_is_taken(failure, &name))?, "created", console)?;
-    console.next(&next_machines(&name));
+    let created = created.map_err(|failure| name_is_taken(failure, &name))?;
+    made(&created, "created", console)?;
+    console.next(&next_machines(&created, session).await);
     Ok(())
 }

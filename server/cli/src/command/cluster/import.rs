@@ -57,8 +57,9 @@ pub(super) async fn run(args: ImportArgs, session: &Session, console: &mut Conso
     let bar = console.spinner("looking at the cluster");
     let imported = session.call(async |mut client| client.import_cluster(request.clone()).await).await;
     bar.finish_and_clear();
-    made(&imported.map_err(|failure| name_is_taken(failure, &name))?, "imported", console)?;
-    console.next(&next_machines(&name));
+    let imported = imported.map_err(|failure| name_is_taken(failure, &name))?;
+    made(&imported, "imported", console)?;
+    console.next(&next_machines(&imported, session).await);
     Ok(())
 }
 

@@ -47,6 +47,11 @@ pub(in crate::command) trait Item: Serialize + Clone {
         ""
     }
 
+    /// Whether `muster node approve --all` is meant for it.
+    fn is_new_machine(&self) -> bool {
+        false
+    }
+
     /// What an operator must read before that command, or in place of one.
     fn note(&self) -> Option<String> {
         None
@@ -84,10 +89,15 @@ impl Item for Node {
         &self.next
     }
 
+    fn is_new_machine(&self) -> bool {
+        self.offer.is_some() && !self.has_twin && self.undo_as.is_empty()
+    }
+
     fn note(&self) -> Option<String> {
         let is_special = |facts: &Facts| !facts.refused_token.is_empty() || !facts.was_node.is_empty();
         let is_due = self.has_twin || self.next.is_empty() || self.facts.as_deref().is_some_and(is_special);
-        let is_due = is_due || self.like_removed;
+        let lacks_name = !self.pool.is_empty() && self.offer.as_ref().is_some_and(|offer| !offer.note.is_empty());
+        let is_due = is_due || self.has_remark || lacks_name || self.like_removed;
         (is_due && !self.from.is_empty()).then(|| format!("{}: {}", self.id, self.message))
     }
 
@@ -266,6 +276,9 @@ fn say_what_waits<T: Item>(items: &[T], console: &mut Console) {
     commands.iter().take(NEXT_SHOWN).for_each(|command| console.say(&format!("  {}", plain(command))));
     if commands.len() > NEXT_SHOWN {
         console.say(&format!("  and {} more: -o json has the command of each as `next`", commands.len() - NEXT_SHOWN));
+    }
+    if items.iter().filter(|item| item.is_new_machine()).count() > 1 {
+        console.say("Several at once, after one look at their keys: muster node approve ID ID … --role control-plane, and for the rest: muster node approve --all --role worker");
     }
 }
 

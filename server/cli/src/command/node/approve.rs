@@ -2,9 +2,9 @@
 //! if they have changed.
 
 use muster_cluster::names::check_subdomain;
-use muster_proto::admin::v1::{ApproveNodeRequest, Cluster, Node};
+use muster_proto::admin::v1::{ApproveNodeRequest, Cluster, ListNodesRequest, NameOffer, Node};
 
-use super::changed;
+use super::approved;
 use crate::args::ApproveArgs;
 use crate::client::{Session, request_id};
 use crate::command::compare::{Applicant, compare};
@@ -22,8 +22,12 @@ pub(super) async fn run(
         check_subdomain(name).map_err(|message| Failure::new(Exit::Invalid, message))?;
     }
     // Not narrowed by --cluster: a machine that waits is in no cluster yet.
-    let node = session.node_to_change(args.node.as_deref().unwrap_or_default(), None).await?;
-    let place = place(args, &node, session, cluster).await?;
+    let text = args.nodes.first().map_or("", String::as_str);
+    // A host name is a claim. It may pick the machine if the key is then compared.
+    let is_compared = args.fingerprint.is_some() || !args.yes;
+    let node = if is_compared { session.node(text, None).await? } else { session.node_to_change(text, None).await? };
+    let named = cluster.or(Some(node.cluster.as_str()).filter(|cluster| !cluster.is_empty()));
+    let target = target(args, session, named).await?;
     let mut fields = show::Fields::default();
     fields.add("Node", node.id.clone()).add("Key fingerprint", node.key_fingerprint.clone());
     show::claims(&mut fields, &node);
@@ -33,6 +37,13 @@ pub(super) async fn run(
     if args.force {
         console.confirm("With --force a node that works may lose its place to this machine. Go on?", args.yes)?;
     }
+    let is_new = args.name.is_none() && !args.replace && !args.undo;
+    let offer = if is_new { offer(&node, target.as_ref(), session).await? } else { None };
+    let name = match &offer {
+        Some(offer) if console.interactive && !args.yes => ask_name(offer, console)?,
+        _ => args.name.clone().unwrap_or_default(),
+    };
+    let place = target.unwrap_or(TargetPool { cluster: cluster.unwrap_or_default().to_owned(), ..Default::default() });
     let request = ApproveNodeRequest {
         request_id: request_id(),
         node: node.id.clone(),
@@ -40,14 +51,18 @@ pub(super) async fn run(
         facts_revision: node.facts_revision,
         cluster: place.cluster,
         pool: place.pool,
-        name: args.name.clone().unwrap_or_default(),
+        name,
         replace: args.replace,
         beside: args.beside,
         undo: args.undo,
         force: args.force,
     };
     let after = session.call(async |mut client| client.approve_node(request.clone()).await).await?;
-    changed(&after, "approved", console)?;
+    approved(&after, console)?;
+    if let Some(offer) = offer.filter(|offer| request.name.is_empty() && offer.name != after.name) {
+        let why = if offer.note.is_empty() { "nobody was asked, and its pool has no `names:`" } else { &offer.note };
+        console.say(&format!("Its name is not from what it claims: {}.", plain(why)));
+    }
     let next = match after.next.as_str() {
         "" => format!("muster wait node/{} --for phase=Ready", after.id),
         next => next.to_owned(),
@@ -56,30 +71,59 @@ pub(super) async fn run(
     Ok(Exit::Done)
 }
 
-#[derive(Debug, Default, PartialEq, Eq)]
-struct TargetPool {
-    cluster: String,
-    pool: String,
+/// The name that the fleet offers for the machine in that pool.
+async fn offer(node: &Node, to: Option<&TargetPool>, session: &Session) -> Result<Option<NameOffer>, Failure> {
+    let Some(to) = to.filter(|_| node.offer.is_some()) else { return Ok(node.offer.clone()) };
+    let request = ListNodesRequest { node: node.id.clone(), offer_for: to.path(), ..ListNodesRequest::default() };
+    let found = session.call(async |mut client| client.list_nodes(request.clone()).await).await?.items;
+    Ok(found.into_iter().find(|found| found.id == node.id).and_then(|found| found.offer))
 }
 
-/// Where the node goes, as far as the options say.
-async fn place(
+/// Asks until the answer is a name. Empty: the fleet makes one.
+fn ask_name(offer: &NameOffer, console: &mut Console) -> Result<String, Failure> {
+    if !offer.note.is_empty() {
+        console.warn(&format!("Note: {}.", plain(&offer.note)));
+    }
+    let default = if offer.name.is_empty() { "made from pool and id" } else { &offer.name };
+    loop {
+        let typed = console.ask(&format!("Name [{}]:", plain(default)))?;
+        if typed.is_empty() {
+            return Ok(offer.name.clone());
+        }
+        match check_subdomain(&typed) {
+            Ok(()) => return Ok(typed),
+            Err(why) => console.warn(&why),
+        }
+    }
+}
+
+/// A pool, by the names of its cluster and its own.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct TargetPool {
+    pub(super) cluster: String,
+    pub(super) pool: String,
+    /// `worker` or `control-plane`.
+    pub(super) role: String,
+}
+
+impl TargetPool {
+    /// `CLUSTER/POOL`.
+    pub(super) fn path(&self) -> String {
+        format!("{}/{}", self.cluster, self.pool)
+    }
+}
+
+/// The pool that `--pool` or `--role` means, if one of them is given.
+pub(super) async fn target(
     args: &ApproveArgs,
-    node: &Node,
     session: &Session,
     cluster: Option<&str>,
-) -> Result<TargetPool, Failure> {
-    let named = cluster.or(Some(node.cluster.as_str()).filter(|cluster| !cluster.is_empty()));
-    if args.pool.is_none() && args.role.is_none() {
-        return Ok(TargetPool { cluster: cluster.unwrap_or_default().to_owned(), pool: String::new() });
-    }
-    let cluster = session.chosen_cluster(named).await?;
-    let pool = match (&args.pool, &args.role) {
-        (Some(pool), _) => pool.clone(),
-        (None, Some(role)) => pool_of_role(&cluster, role)?,
-        (None, None) => String::new(),
-    };
-    Ok(TargetPool { cluster: show::cluster_name(&cluster), pool })
+) -> Result<Option<TargetPool>, Failure> {
+    let Some(word) = args.pool.as_ref().or(args.role.as_ref()) else { return Ok(None) };
+    let cluster = session.chosen_cluster(cluster).await?;
+    let pool = if args.pool.is_some() { word.clone() } else { pool_of_role(&cluster, word)? };
+    let role = show::spec(&cluster).pool(&pool).map(|pool| pool.role.to_string()).unwrap_or_default();
+    Ok(Some(TargetPool { cluster: show::cluster_name(&cluster), pool, role }))
 }
 
 fn pool_of_role(cluster: &Cluster, role: &str) -> Result<String, Failure> {

@@ -4,10 +4,10 @@
 use std::path::Path;
 
 use muster_cluster::ClusterSpec;
-use muster_proto::admin::v1::{ListClustersRequest, ListNodesRequest};
+use muster_proto::admin::v1::{ApproveNodeRequest, ListClustersRequest, ListNodesRequest};
 
-use super::changed;
-use super::known::{Fingerprints, Known, known};
+use super::approved;
+use super::known::{Fingerprints, Known, almost_known, known};
 use crate::args::ApproveArgs;
 use crate::client::Session;
 use crate::command::pin::read_file;
@@ -24,16 +24,23 @@ pub(super) async fn run(
     cluster: Option<&str>,
     console: &mut Console,
 ) -> Result<Exit, Failure> {
-    let cluster = cluster.unwrap_or_default().to_owned();
-    let clusters = ListClustersRequest { cluster: cluster.clone() };
+    let clusters = ListClustersRequest { cluster: cluster.unwrap_or_default().to_owned() };
     let clusters = session.call(async |mut client| client.list_clusters(clusters.clone()).await).await?;
     let specs: Vec<ClusterSpec> = clusters.items.iter().map(show::spec).collect();
-    let nodes = ListNodesRequest { cluster, ..ListNodesRequest::default() };
-    let nodes = session.call(async |mut client| client.list_nodes(nodes.clone()).await).await?.items;
+    let mut nodes = session.call(async |mut client| client.list_nodes(ListNodesRequest::default()).await).await?.items;
+    // A machine that differs from its entry in the cluster file is in no cluster.
+    let is_meant = |name: &str| cluster.is_none() || name.is_empty() || specs.iter().any(|spec| spec.name == name);
+    nodes.retain(|node| is_meant(&node.cluster));
     let fingerprints = args.fingerprints.as_deref().map(|file| read_fingerprints(file, console)).transpose()?;
     let mut known = known(nodes.iter(), &specs, &fingerprints.unwrap_or_default());
     known.retain(|known| known.replaces == args.returned);
-    if known.is_empty() {
+    let mut almost = if args.matching { almost_known(&nodes, &specs) } else { Vec::new() };
+    almost.iter().for_each(|(id, why)| console.warn(&plain(&format!("LEFT OUT: {id}: {why}"))));
+    almost.dedup_by_key(|(id, _)| *id);
+    if !almost.is_empty() {
+        console.warn("Correct the inventory and import it again, or approve such a machine alone, with --name.");
+    }
+    if known.is_empty() && almost.is_empty() {
         console.say(if args.returned {
             "No worker waits that has lost its keys. One that has just come is known within ten seconds. Control planes, and machines whose marks are unclear, are approved one by one."
         } else {
@@ -42,8 +49,10 @@ pub(super) async fn run(
         console.next("muster get nodes");
         return Ok(Exit::Done);
     }
-    console.warn(table(&known).render(false).trim_end());
-    let mut refused = known.iter().filter(|known| known.left_out.is_some()).count();
+    if !known.is_empty() {
+        console.warn(table(&known).render(false).trim_end());
+    }
+    let left_out = almost.len() + known.iter().filter(|known| known.left_out.is_some()).count();
     known.retain(|known| known.left_out.is_none());
     console.confirm(
         &match known.len() {
@@ -52,21 +61,35 @@ pub(super) async fn run(
         },
         args.yes || known.is_empty(),
     )?;
-    for known in known {
-        match session.call(async |mut client| client.approve_node(known.approval()).await).await {
-            Ok(after) => changed(&after, "approved", console)?,
+    let approvals: Vec<ApproveNodeRequest> = known.iter().map(Known::approval).collect();
+    let advice =
+        "muster get nodes; or repeat with --fingerprints FILE, lines of `NAME sha256:HEX` from the machines' consoles";
+    approve_each(&approvals, left_out, advice, session, console).await
+}
+
+/// Sends all approvals. Fails at the end, with `advice`, if one was refused or any were left out.
+pub(super) async fn approve_each(
+    approvals: &[ApproveNodeRequest],
+    left_out: usize,
+    advice: &str,
+    session: &Session,
+    console: &mut Console,
+) -> Result<Exit, Failure> {
+    let mut refused = left_out;
+    for request in approvals {
+        match session.call(async |mut client| client.approve_node(request.clone()).await).await {
+            Ok(after) => approved(&after, console)?,
             Err(failure) => {
                 refused += 1;
-                console.warn(&format!("{} was not approved: {}", plain(known.name), failure.message));
+                console.warn(&format!("{} was not approved: {}", plain(&request.name), failure.message));
             }
         }
     }
-    if refused == 0 {
-        console.next("muster get nodes -w");
-        Ok(Exit::Done)
-    } else {
-        Err(Failure::new(Exit::Conflict, format!("{refused} were not approved")).with_next("muster get nodes; or repeat with --fingerprints FILE, lines of `NAME sha256:HEX` from the machines' consoles"))
+    if refused > 0 {
+        return Err(Failure::new(Exit::Conflict, format!("{refused} were not approved")).with_next(advice));
     }
+    console.next("muster get nodes -w");
+    Ok(Exit::Done)
 }
 
 fn table(all: &[Known<'_>]) -> Table {
@@ -80,7 +103,7 @@ fn table(all: &[Known<'_>]) -> Table {
     table
 }
 
-fn read_fingerprints(file: &Path, console: &mut Console) -> Result<Fingerprints, Failure> {
+pub(super) fn read_fingerprints(file: &Path, console: &mut Console) -> Result<Fingerprints, Failure> {
     let content = read_file(file, FILE_BYTES_MAX, console)?;
     let mut all = Fingerprints::new();
     for (number, line) in (1..).zip(String::from_utf8_lossy(&content).trim_start_matches('\u{feff}').lines()) {

@@ -23,7 +23,7 @@ pub(super) async fn run(
     let rows = inventory::read(&text).map_err(invalid)?;
     let cluster = session.chosen_cluster(cluster).await?;
     let mut spec = show::spec(&cluster);
-    inventory::name_in(&mut spec, rows).map_err(invalid)?;
+    inventory::name_in(&mut spec, rows, args.rename).map_err(invalid)?;
     let request = ApplyClusterRequest {
         request_id: request_id(),
         spec: Some((&spec).into()),
@@ -41,6 +41,11 @@ pub(super) async fn run(
             }
         }
     }
-    console.next("boot the machines; when they wait: muster node approve --matching");
+    applied.notes.iter().for_each(|note| console.warn(&plain(note)));
+    console.next(if args.dry_run {
+        "the same without --dry-run"
+    } else {
+        "boot the machines; when they wait: muster node approve --matching"
+    });
     Ok(Exit::Done)
 }

@@ -55,6 +55,20 @@ pub(crate) fn known<'a>(
     by_place.into_values().flatten().collect()
 }
 
+/// The waiting machines that have only some marks of a named node that is still missing: the id of
+/// each, and a sentence.
+pub(super) fn almost_known<'a>(nodes: &'a [Node], specs: &[ClusterSpec]) -> Vec<(&'a str, String)> {
+    let mut found = Vec::new();
+    for machine in nodes.iter().filter(|node| !node.from.is_empty() && node.suggested_name.is_empty()) {
+        for (spec, facts) in specs.iter().filter_map(|spec| Some((spec, machine.facts.as_deref()?))) {
+            let is_missing = |name: &str| !nodes.iter().any(|node| node.cluster == spec.name && node.name == name);
+            let near = spec.near_matches(facts).into_iter().filter(|near| is_missing(near.node.name.as_str()));
+            found.extend(near.map(|near| (machine.id.as_str(), near.sentence())));
+        }
+    }
+    found
+}
+
 /// If several machines claim one name, all are left out unless exactly one has a proof.
 fn leave_out_rivals(rivals: &mut [Known<'_>]) {
     let is_proved = |rival: &Known<'_>| rival.proof.is_some() && rival.left_out.is_none();

@@ -40,7 +40,7 @@ fn tokens_in(out: &str) -> Vec<&str> {
 async fn creating_a_cluster_prints_pin_and_endpoint_and_gives_it_pools() {
     let ran = run("cluster create prod --endpoint k8s.prod:6443 --kubernetes v1.36.2", mk_world()).await;
     assert_eq!(ran.out, "cluster/prod created\nEndpoint:         k8s.prod:6443\nCA pin:           sha256:aa\n");
-    assert!(ran.err.starts_with("Next: muster snippet ipxe"), "{}", ran.err);
+    assert!(ran.err.starts_with("Next: muster snippet kernel-args"), "{}", ran.err);
     let spec = ran.fake.world().new_clusters[0].read();
     let roles: Vec<Role> = spec.pools.iter().map(|pool| pool.role).collect();
     assert_eq!((spec.kubernetes.version.as_str(), roles), ("v1.36.2", vec![Role::ControlPlane, Role::Worker]));

@@ -61,7 +61,10 @@ async fn a_host_name_shows_a_machine_and_changes_none() {
 #[tokio::test]
 async fn an_empty_list_is_words_for_people_and_an_empty_list_for_programs() {
     let ran = run("get nodes", World::default()).await;
-    assert_eq!((ran.out.as_str(), ran.err.as_str()), ("", "nothing found\n"));
+    assert_eq!(
+        (ran.out.as_str(), ran.err.as_str()),
+        ("", "nothing found\nNext: muster cluster create NAME --endpoint HOST:6443 --kubernetes VERSION\n")
+    );
     let ran = run("get nodes -o json", World::default()).await;
     let value: serde_json::Value = serde_json::from_str(&ran.out).unwrap();
     assert_eq!(value, serde_json::json!({"apiVersion": "muster/v1", "kind": "NodeList", "items": []}));

@@ -11,7 +11,7 @@ use crate::client::request_id;
 use crate::command::Known;
 use crate::console::plain;
 use crate::dashboard::actions::approval;
-use crate::dashboard::choices::{known, offered_name, places, strangers, twins, worker_pools};
+use crate::dashboard::choices::{known, name_hint, name_note, offered_name, places, strangers, twins, worker_pools};
 use crate::dashboard::machines::called;
 
 /// Separates the form values of one machine. No name, id or fingerprint contains it.
@@ -88,11 +88,12 @@ pub(super) fn form(view: &View<'_>, node: &Node) -> Markup {
                 input type="hidden" name="back" value=(view.visit.here);
                 input type="hidden" name="machine" value=(packed(&approval(node)));
                 label { "Where to" (parts::select("place", &places(view, node, view.role()))) }
-                label { "Name" input name="name" value=(node.returns_as) placeholder=(if node.suggested_name.is_empty() { "made from pool and id" } else { &node.suggested_name }); }
+                label { "Name" input name="name" value=(offered_name(node)) placeholder=(name_hint(node)); }
                 @if node.has_twin || !node.undo_as.is_empty() { label { "The node of the same hardware" (parts::select("twin", &twins(node))) } }
                 label.tick { input type="checkbox" required; "Its screen shows this key" }
                 button.main { "Let it in" }
             }
+            @if let Some(note) = name_note(node) { p { "About its name: " (note) "." } }
         }
     }
 }

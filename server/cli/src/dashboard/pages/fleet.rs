@@ -154,7 +154,7 @@ fn table(records: &View<'_>, asked: &TableQuery) -> Markup {
         p.quiet { (count) " of " (records.nodes.len()) " machines" }
         div.scroll tabindex="0" role="region" aria-label="Machines" {
             table {
-                thead { tr { th scope="col" { "Name" } th scope="col" { "Phase" } th scope="col" { "For" } th.wide scope="col" { "Pool" } th.wide scope="col" { "Address" } th.wide scope="col" { "What it waits for" } } }
+                thead { tr { th scope="col" { "Name" } th scope="col" { "Phase" } th scope="col" { "For" } th.wide scope="col" { "Host name" } th.wide scope="col" { "Pool" } th.wide scope="col" { "Address" } th.wide scope="col" { "What it waits for" } } }
                 tbody { @for (_, row) in rows.iter().skip(from).take(ROWS) { (line(row)) } }
             }
         }
@@ -183,6 +183,7 @@ fn line(row: &Row<'_>) -> Markup {
             }
             td.tight { (parts::phase(node)) }
             td.tight { (age(longest)) }
+            td.wide { @if row.len() == 1 { (show::other_host_name(node)) } }
             td.wide { (plain(&node.pool)) }
             td.wide { (plain(address.map(String::as_str).unwrap_or_default())) }
             td.wide.text { (parts::prose(&waits_for(node))) }

@@ -63,10 +63,9 @@ pub(super) enum FormOutcome {
 impl Form {
     /// Approves a machine with the data that the form shows.
     pub(super) fn approve(records: &Records, node: &Node) -> Self {
-        let hint = if node.suggested_name.is_empty() { "made from pool and id" } else { &node.suggested_name };
         let mut fields = vec![
             Field { name: "Where to", answer: FieldValue::Chosen(places(records, node, records.role()), 0) },
-            Field { name: "Name", answer: FieldValue::Typed(node.returns_as.clone(), plain(hint)) },
+            Field { name: "Name", answer: FieldValue::Typed(choices::offered_name(node), choices::name_hint(node)) },
         ];
         if node.has_twin || !node.undo_as.is_empty() {
             let answer = FieldValue::Chosen(twins(node), 0);
@@ -77,6 +76,7 @@ impl Form {
         // All of it must fit the window.
         about.extend(printable(node.facts.iter().flat_map(|facts| facts.summary().rows())));
         about.push(("Id", plain(&node.id)));
+        about.extend(choices::name_note(node).map(|note| ("Its name", note)));
         Self::new(format!("Let {} in", called(node)), about, fields, "let it in", What::Approve(approval(node)))
     }
 

@@ -202,14 +202,20 @@ impl Columns {
         Self { name, place, address, rest: width.saturating_sub(name + Self::PHASE + Self::AGE + place + address) }
     }
 
+    /// The column of host names takes its width from the last one, if enough of that is left.
+    fn host(&self) -> usize {
+        if self.rest >= 36 && self.place > 0 { 16 } else { 0 }
+    }
+
     fn head(&self) -> String {
         let cells = [
             ("  Name", self.name),
             ("Phase", Self::PHASE),
             ("For", Self::AGE),
+            ("Host name", self.host()),
             ("Pool", self.place),
             ("Address", self.address),
-            ("What it waits for", self.rest),
+            ("What it waits for", self.rest - self.host()),
         ];
         cells.into_iter().map(|(name, width)| column(name, width)).collect()
     }
@@ -218,15 +224,21 @@ impl Columns {
         let name = if count == 1 { cut_middle(&called(node), self.name - 3) } else { format!("{count} machines") };
         let address = node.facts.as_ref().and_then(|facts| facts.addresses.first()).filter(|_| count == 1);
         let place = if node.pool.is_empty() { String::new() } else { format!("{}/{}", node.cluster, node.pool) };
+        let host = if count == 1 { show::other_host_name(node) } else { String::new() };
+        // Without that column, the host name stands before a name that nobody knows the machine by.
+        let is_made = node.name == muster_cluster::NodeName::made(&node.pool, &node.id).as_str();
+        let name =
+            if is_made && self.host() == 0 && !host.is_empty() { format!("{} ({name})", cut(&host, 12)) } else { name };
         let cell = |text: &str, width: usize| match width {
             0 => String::new(),
             width => column(text, width - 1) + " ",
         };
         let rest = [
             cell(&age(since), Self::AGE),
+            cell(&host, self.host()),
             cell(&place, self.place),
             cell(address.map(String::as_str).unwrap_or_default(), self.address),
-            cut(&waits_for(node), self.rest),
+            cut(&waits_for(node), self.rest - self.host()),
         ];
         let phase = format!("{} {}", Kind::of_node(node).mark(), show::shown_phase(node));
         [cell(&format!("  {name}"), self.name), cell(&phase, Self::PHASE), rest.concat()]
@@ -237,4 +249,18 @@ impl Columns {
 pub(super) fn draw_head(area: Rect, buffer: &mut Buffer) {
     let head = Columns::of(usize::from(area.width)).head();
     buffer.set_stringn(area.x, area.y, head, usize::from(area.width), QUIET);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_with_a_made_name_shows_its_host_name_in_a_narrow_and_in_a_wide_window() {
+        let facts = Some(muster_cluster::Facts { hostname: "a1".into(), ..Default::default() }.into());
+        let node = Node { id: "7f3c".into(), name: "w-n7f3c".into(), pool: "w".into(), facts, ..Node::default() };
+        let line = |width| Columns::of(width).cells(&node, 1, 0).concat();
+        assert!(line(80).starts_with("  a1 (w-n7f3c)"), "{}", line(80));
+        assert!(line(200).starts_with("  w-n7f3c") && line(200).contains(" a1 "), "{}", line(200));
+    }
 }

@@ -1,10 +1,11 @@
 //! A machine that waits for approval: what an operator must know of it now, and the command that
 //! lets it in. That command never removes a node that answers.
 
-use muster_proto::admin::v1::Node as Wire;
+use muster_cluster::listed::NearMatch;
+use muster_proto::admin::v1::{NameOffer, Node as Wire};
 use muster_state::{
-    Likeness, State, Twin,
-    record::{Node, Standing, Suggestion},
+    ClaimedName, Likeness, State, Twin,
+    record::{Cluster, Node, Standing, Suggestion},
 };
 
 /// Adds these details to a node's view. A record from a backup gets none: its machine enrols again,
@@ -33,12 +34,19 @@ pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
     let command =
         |options| format!("muster node approve {} --fingerprint {}{options}", machine.id, machine.identity.key);
     let refused = state.why_token_was_refused(&machine.facts);
-    let sentences = [refused, forgotten(state, machine, twin), like_removed(state, machine), Some(message)];
+    let remarks = [forgotten(state, machine, twin), like_removed(state, machine), almost_listed(state, machine)];
+    let has_remark =
+        remarks.iter().any(Option::is_some) || state.removed_like(&machine.identity.key, &machine.facts).is_some();
     let token = machine.enrolment_token.as_ref().and_then(|id| state.enrolment_tokens.get(id));
     let bound = token.filter(|token| token.revoked_ms.is_none() && to.is_some_and(|to| to.cluster == token.cluster));
     let named = state.named_for(machine);
     Wire {
-        message: sentences.into_iter().flatten().collect::<Vec<_>>().join("; "),
+        message: refused
+            .into_iter()
+            .chain(remarks.into_iter().flatten())
+            .chain([message])
+            .collect::<Vec<_>>()
+            .join("; "),
         next: options.map(command).unwrap_or_default(),
         from: from.clone(),
         suggested_name: named.map(ToString::to_string).unwrap_or_default(),
@@ -48,8 +56,57 @@ pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
         returns_from: former.map(|former| cluster_name(state, former)).unwrap_or_default(),
         undo_as: undoable.map(Node::label).unwrap_or_default(),
         like_removed: undoable.is_some() || state.removed_like(&machine.identity.key, &machine.facts).is_some(),
+        offer: Some(offer(state, machine, None)),
+        has_remark,
         ..shown
     }
+}
+
+/// The name to offer for a waiting machine in that cluster and pool; by default, in those that are
+/// suggested for it.
+pub fn offer(state: &State, machine: &Node, place: Option<(&Cluster, &str)>) -> NameOffer {
+    let to = if let Standing::Pending { suggested, .. } = &machine.standing { suggested.as_ref() } else { None };
+    if let Some(was) = state.undoable(machine) {
+        return NameOffer { name: was.label(), ..NameOffer::default() };
+    }
+    let place = place.or_else(|| to.and_then(|to| Some((state.clusters.get(&to.cluster)?, to.pool.as_str()))));
+    let is_there = |to: &&Suggestion| place.is_some_and(|(cluster, pool)| cluster.id == to.cluster && pool == to.pool);
+    if let Some(name) = to.filter(is_there).and_then(|to| to.name.as_ref()).filter(|_| holder(state, to).is_none()) {
+        return NameOffer { name: name.to_string(), by_pool: true, note: String::new() };
+    }
+    let claimed = |cluster, pool| state.claimed_name(cluster, pool, &machine.identity.key, &machine.facts);
+    let claimed = match place {
+        Some((cluster, pool)) => Some(claimed(cluster, cluster.spec.pool(pool))),
+        // It may go anywhere, so its name must be free everywhere.
+        None => {
+            let all = state.clusters.values().map(|cluster| claimed(cluster, pool_for_all(cluster)));
+            all.min_by_key(|name| !matches!(name, ClaimedName::Refused(_)))
+        }
+    };
+    match claimed {
+        Some(ClaimedName::Given(name)) => {
+            NameOffer { name: name.into(), by_pool: place.is_some(), note: String::new() }
+        }
+        Some(ClaimedName::Offered(name, note)) => NameOffer { name: name.into(), by_pool: false, note },
+        Some(ClaimedName::Refused(note)) => NameOffer { note, ..NameOffer::default() },
+        None => NameOffer::default(),
+    }
+}
+
+/// A pool of the cluster, if all of them name their nodes in the same way.
+fn pool_for_all(cluster: &Cluster) -> Option<&muster_cluster::Pool> {
+    let pools = &cluster.spec.pools;
+    pools.first().filter(|first| pools.iter().all(|pool| pool.names == first.names))
+}
+
+/// Of a machine that has some marks of a named node that is still missing, and not all of them.
+fn almost_listed(state: &State, machine: &Node) -> Option<String> {
+    let near = state.clusters.values().flat_map(|cluster| {
+        let is_missing = |near: &NearMatch<'_>| state.node_named(&cluster.id, &near.node.name).is_none();
+        cluster.spec.near_matches(&machine.facts).into_iter().filter(is_missing)
+    });
+    let sentences: Vec<String> = near.map(|near| near.sentence()).collect();
+    (!sentences.is_empty()).then(|| sentences.join("; "))
 }
 
 fn cluster_name(state: &State, node: &Node) -> String {
@@ -61,6 +118,7 @@ fn cluster_name(state: &State, node: &Node) -> String {
 fn beside_twin(state: &State, machine: &Node, twin: Twin<'_>, to: Option<&Suggestion>) -> (String, Option<String>) {
     let Twin { node, what, likeness } = twin;
     let replace = || format!("{} --replace", destination(state, to));
+    let hindrance = state.why_not_replaceable(&node.id);
     let (verdict, options) = match likeness {
         Likeness::Same | Likeness::Unclear if !node.is_proven() => return (machine.message.clone(), Some(replace())),
         Likeness::Probed => ("is being asked whether it is still there".to_owned(), None),
@@ -73,6 +131,10 @@ fn beside_twin(state: &State, machine: &Node, twin: Twin<'_>, to: Option<&Sugges
         Likeness::Same | Likeness::Unclear if state.is_only_control_plane(node) => {
             ("is silent, and the only control plane of its cluster: see docs/machines.md".to_owned(), None)
         }
+        Likeness::Same if hindrance.is_some() => (
+            format!("is silent: it seems to be that machine, with new keys. But {}", hindrance.unwrap_or_default()),
+            None,
+        ),
         Likeness::Same if node.locked.is_none() && holder(state, to).is_none_or(|holder| holder.id == node.id) => (
             format!("is silent: it seems to be that machine of cluster {}, with new keys", cluster_name(state, node)),
             Some(replace()),

@@ -28,7 +28,9 @@ impl Enrol {
         if has_used && known.is_some() {
             // The machine has used this token before: it lost the answer, so this is not a second
             // use.
-            return Ok(Decision { standing: self.without_token(state, known), redeems: None, replaces: None });
+            let named = self.with_a_name_now(state, record, id, context);
+            let standing = named.unwrap_or_else(|| self.without_token(state, known));
+            return Ok(Decision { standing, redeems: None, replaces: None });
         }
         check_token(record, context.now_ms)?;
         if has_used {
@@ -41,6 +43,22 @@ impl Enrol {
             return Ok(Decision { standing: Standing::Admitted(placement), redeems, replaces: Some(former) });
         }
         Ok(Decision { standing: self.standing_for(state, record, id)?, redeems, replaces: None })
+    }
+
+    /// Admits a machine that waited for a usable name and has one now, if its token is still good.
+    /// Many machines get their host name only some time after they have booted.
+    fn with_a_name_now(
+        &self,
+        state: &State,
+        token: &EnrolmentToken,
+        id: &NodeId,
+        context: Context,
+    ) -> Option<Standing> {
+        let pool = state.clusters.get(&token.cluster)?.spec.pool(&token.pool)?;
+        let is_good = token.revoked_ms.is_none() && context.now_ms < token.expires_ms;
+        let waited = state.why_name_holds_back(state.nodes.get(id)?).is_some();
+        let standing = (waited && is_good && !pool.names.is_empty()).then(|| self.standing_for(state, token, id))?;
+        standing.ok().filter(|standing| matches!(standing, Standing::Admitted(_)))
     }
 
     fn without_token(&self, state: &State, known: Option<&Node>) -> Standing {
@@ -75,9 +93,10 @@ impl Enrol {
             (Admission::Bound, Some(name), _) | (Admission::Token, Some(name), Role::Worker) => {
                 (name.clone(), Assurance::Bound)
             }
-            (Admission::Token, None, Role::Worker) => {
-                (free_name(state, token, pool, &self.facts, id), Assurance::Token)
-            }
+            (Admission::Token, None, Role::Worker) => match self.free_name(state, token, pool, id) {
+                Some(name) => (name, Assurance::Token),
+                None => return Ok(self.pending(state, Some(suggestion))),
+            },
             (Admission::Approve | Admission::Bound | Admission::Token, _, _) => {
                 return Ok(self.pending(state, Some(suggestion)));
             }
@@ -89,6 +108,19 @@ impl Enrol {
             return Err(Refusal::NameTaken { name, holder: holder.id.to_string() });
         }
         Ok(Standing::Admitted(Placement { cluster, pool: pool.name.clone(), role: pool.role, name, assurance }))
+    }
+
+    /// A worker's name under a pool token: the one that the operator listed for this hardware, or
+    /// else the one that the pool's `names:` gives. Without `names:` it is made from pool and id.
+    fn free_name(&self, state: &State, token: &EnrolmentToken, pool: &Pool, id: &NodeId) -> Option<NodeName> {
+        let mut listed = pool.nodes.iter().filter(|node| !node.selector.is_empty() && self.facts.fit(&node.selector));
+        if let Some(node) = listed.find(|node| state.node_named(&token.cluster, &node.name).is_none()) {
+            return Some(node.name.clone());
+        }
+        if pool.names.is_empty() {
+            return Some(NodeName::made(&pool.name, id.as_str()));
+        }
+        state.claimed_name(state.clusters.get(&token.cluster)?, Some(pool), &self.key, &self.facts).given()
     }
 
     fn pending(&self, state: &State, suggested: Option<Suggestion>) -> Standing {
@@ -265,14 +297,4 @@ fn suggest(state: &State, facts: &Facts) -> Option<Suggestion> {
             selected.then(|| Suggestion { cluster: cluster.id.clone(), pool: pool.name.clone(), name: named })
         })
     })
-}
-
-/// A worker's name under a pool token: the one that the operator listed for this hardware, or else
-/// one made from pool and id. The claimed host name is not used: a name must never come from a
-/// claim.
-fn free_name(state: &State, token: &EnrolmentToken, pool: &Pool, facts: &Facts, id: &NodeId) -> NodeName {
-    let is_free = |name: &NodeName| state.node_named(&token.cluster, name).is_none();
-    let mut listed = pool.nodes.iter().filter(|node| !node.selector.is_empty() && facts.fit(&node.selector));
-    let listed = listed.find(|node| is_free(&node.name));
-    listed.map_or_else(|| NodeName::made(&pool.name, id.as_str()), |node| node.name.clone())
 }

@@ -1,0 +1,132 @@
+//! Mistakes in a list of named nodes that would lose a machine without a word: two entries for one
+//! machine, and an entry that has one of its machine's marks wrong.
+
+use crate::{ClusterSpec, Facts, NamedNode, Selector};
+
+/// A machine that has marks of more entries than this has a mark that its maker gave to many.
+const NEAR_MAX: usize = 2;
+
+/// An entry that a machine almost fits.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NearMatch<'a> {
+    /// The name of the entry's pool.
+    pub pool: &'a str,
+    /// The entry.
+    pub node: &'a NamedNode,
+    /// The parts of the entry that the machine does not have, as `KEY=VALUE`.
+    pub missing: Vec<String>,
+}
+
+impl NearMatch<'_> {
+    /// What differs, as a sentence of the operator's own values.
+    #[must_use]
+    pub fn sentence(&self) -> String {
+        format!("it has a mark that is listed for {}, but not {}", self.node.name, self.missing.join(", "))
+    }
+}
+
+fn same(one: &str, other: &str) -> bool {
+    !one.is_empty() && one.eq_ignore_ascii_case(other)
+}
+
+fn share_mac(one: &[String], other: &[String]) -> bool {
+    one.iter().any(|mac| other.iter().any(|has| same(mac, has)))
+}
+
+impl Selector {
+    /// Whether both stand for one machine: they have a MAC address in common, or they have another
+    /// mark in common and nothing tells them apart.
+    #[must_use]
+    pub fn is_same_machine(&self, other: &Self) -> bool {
+        let marks = [
+            (&self.uuid, &other.uuid),
+            (&self.serial, &other.serial),
+            (&self.board_serial, &other.board_serial),
+            (&self.asset, &other.asset),
+            (&self.hostname, &other.hostname),
+        ];
+        let differs = |(one, other): &(&String, &String)| !one.is_empty() && !other.is_empty() && !same(one, other);
+        let are_apart = || {
+            let mut labels = self.labels.iter().filter_map(|(key, value)| Some((value, other.labels.get(key)?)));
+            marks.iter().chain(&[(&self.product, &other.product)]).any(differs)
+                || labels.any(|pair| differs(&pair))
+                || (!self.macs.is_empty() && !other.macs.is_empty())
+        };
+        share_mac(&self.macs, &other.macs) || (marks.iter().any(|(one, other)| same(one, other)) && !are_apart())
+    }
+
+    /// Its parts that these facts do not have, as `KEY=VALUE`.
+    fn missing_in(&self, facts: &Facts) -> Vec<String> {
+        let has_mac = share_mac(&self.macs, &facts.macs);
+        let fits = |term: &String| Self::of_terms(&[term]).is_ok_and(|part| facts.fit(&part));
+        self.terms().into_iter().filter(|term| !(fits(term) || (has_mac && term.starts_with("mac=")))).collect()
+    }
+}
+
+impl ClusterSpec {
+    /// Each named node that stands for the same machine as an earlier one, after that one.
+    #[must_use]
+    pub fn listed_twice(&self) -> Vec<(&NamedNode, &NamedNode)> {
+        let all = self.named_nodes().map(|(_, node)| node);
+        let all: Vec<&NamedNode> = all.filter(|node| !node.selector.is_empty()).collect();
+        let pairs = all.iter().enumerate().filter_map(|(at, node)| {
+            let earlier = all.iter().take(at).find(|earlier| earlier.selector.is_same_machine(&node.selector))?;
+            Some((*earlier, *node))
+        });
+        pairs.collect()
+    }
+
+    /// The entries whose UUID, serial number or MAC address a machine has. Empty if it fits one of
+    /// them.
+    #[must_use]
+    pub fn near_matches(&self, facts: &Facts) -> Vec<NearMatch<'_>> {
+        let has_mark = |it: &Selector| {
+            same(&it.uuid, &facts.uuid) || same(&it.serial, &facts.serial) || share_mac(&it.macs, &facts.macs)
+        };
+        let near: Vec<_> = self.named_nodes().filter(|(_, node)| has_mark(&node.selector)).collect();
+        if near.len() > NEAR_MAX || near.iter().any(|(_, node)| facts.fit(&node.selector)) {
+            return Vec::new();
+        }
+        let near = near.into_iter();
+        near.map(|(pool, node)| NearMatch { pool: &pool.name, node, missing: node.selector.missing_in(facts) })
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{NodeName, Pool, Role};
+
+    fn selector(terms: &str) -> Selector {
+        Selector::of_terms(&terms.split(' ').collect::<Vec<_>>()).unwrap()
+    }
+
+    #[test]
+    fn two_entries_are_one_machine_unless_something_tells_them_apart() {
+        for (one, other, is_same) in [
+            ("mac=m1 serial=a", "mac=m1 serial=b", true),
+            ("serial=a", "serial=A mac=m1", true),
+            ("uuid=u serial=a", "uuid=u serial=b", false),
+            ("uuid=u mac=m1", "uuid=u mac=m2", false),
+            ("serial=a label.slot=1", "serial=a label.slot=2", false),
+            ("product=box", "product=box", false),
+        ] {
+            assert_eq!(selector(one).is_same_machine(&selector(other)), is_same, "{one} and {other}");
+        }
+    }
+
+    #[test]
+    fn a_machine_with_the_card_of_another_is_near_to_both_entries() {
+        let entry = |name, terms| NamedNode { selector: selector(terms), ..NamedNode::new(NodeName::made(name, "")) };
+        let nodes = vec![entry("a", "serial=a mac=m1"), entry("b", "serial=b mac=m2 mac=m3")];
+        let spec =
+            ClusterSpec { pools: vec![Pool { nodes, ..Pool::new("w", Role::Worker) }], ..ClusterSpec::default() };
+        let missing = |serial: &str, mac: &str| {
+            let facts = Facts { serial: serial.into(), macs: vec![mac.into()], ..Facts::default() };
+            spec.near_matches(&facts).into_iter().map(|near| near.missing.concat()).collect::<Vec<_>>()
+        };
+        assert_eq!(missing("a", "m2"), ["mac=m1", "serial=b"]);
+        assert!(missing("a", "m1").is_empty() && missing("c", "m9").is_empty());
+    }
+}

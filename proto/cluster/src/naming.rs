@@ -1,0 +1,206 @@
+//! The `names:` of a pool: a pattern that makes a node's name from what its machine claims.
+//!
+//! A pattern is text with placeholders, such as `r{rack}-{serial}`. A placeholder may say which
+//! values it takes: `{hostname:worker-*}`. The bare words `hostname`, `serial` and `asset` stand
+//! for their placeholders. Whether the name is free is not decided here.
+
+use std::net::IpAddr;
+
+use crate::{ClusterSpec, Facts, NodeName, names::check_subdomain};
+
+/// The pattern that names a node as its machine names itself.
+pub const HOSTNAME: &str = "hostname";
+
+/// The longest pattern, in bytes.
+const PATTERN_MAX: usize = 253;
+/// The longest name, in bytes. The kubelet puts it into the label `kubernetes.io/hostname`.
+const NAME_MAX: usize = 63;
+/// Host names that a machine has while nobody has given it one.
+const UNNAMED: [&str; 3] = ["localhost", "localhost6", "(none)"];
+
+/// A pattern that has been read.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NamePattern<'a>(Vec<Part<'a>>);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Part<'a> {
+    Text(&'a str),
+    /// A claim, and the text that it must begin and end with.
+    Claim(Source<'a>, (&'a str, &'a str)),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Source<'a> {
+    Hostname,
+    Serial,
+    Asset,
+    Label(&'a str),
+}
+
+impl<'a> NamePattern<'a> {
+    /// Reads a pattern.
+    ///
+    /// # Errors
+    /// A sentence that says how to write it.
+    pub fn parse(text: &'a str) -> Result<Self, String> {
+        if text.len() > PATTERN_MAX {
+            return Err(format!("is longer than {PATTERN_MAX} bytes"));
+        }
+        if [HOSTNAME, "serial", "asset"].contains(&text) {
+            return Ok(Self(vec![placeholder(text)?]));
+        }
+        let (mut parts, mut rest) = (Vec::new(), text);
+        while let Some((before, after)) = rest.split_once('{') {
+            let (inside, after) = after.split_once('}').ok_or_else(|| format!("{text:?} has a '{{' without '}}'"))?;
+            parts.extend([Part::Text(before), placeholder(inside)?]);
+            rest = after;
+        }
+        if parts.is_empty() {
+            return Err(format!("{text:?} is the same for all machines: write hostname, or \"r{{rack}}-{{serial}}\""));
+        }
+        parts.push(Part::Text(rest));
+        let shortest = parts.iter().map(|part| match part {
+            Part::Text(text) => (*text).to_owned(),
+            Part::Claim(_, (begin, end)) => format!("{begin}0{end}"),
+        });
+        checked(&shortest.collect::<String>()).map_err(|why| format!("{text:?} makes no node names: {why}"))?;
+        Ok(Self(parts))
+    }
+
+    /// The name for a machine: in lower case, and of a host name only the part before the first
+    /// dot. No other character is changed, so that two claims do not become one name by accident.
+    ///
+    /// # Errors
+    /// Why there is none, as a sentence. It has no text of the machine in it.
+    pub fn name(&self, facts: &Facts) -> Result<NodeName, String> {
+        let parts = self.0.iter().map(|part| match part {
+            Part::Text(text) => Ok((*text).to_owned()),
+            Part::Claim(source, form) => source.value(facts, *form),
+        });
+        checked(&parts.collect::<Result<String, String>>()?).map_err(|_| {
+            format!("its name would be longer than {NAME_MAX} characters, be an address, or begin or end with '-'")
+        })
+    }
+}
+
+fn checked(name: &str) -> Result<NodeName, String> {
+    check_subdomain(name)?;
+    if name.len() > NAME_MAX || name.parse::<IpAddr>().is_ok() {
+        return Err(format!("a name has at most {NAME_MAX} characters, and is no address"));
+    }
+    NodeName::parse(name)
+}
+
+/// Reads what stands between the braces.
+fn placeholder(inside: &str) -> Result<Part<'_>, String> {
+    let (key, form) = inside.split_once(':').unwrap_or((inside, "*"));
+    let source = match (key, key.strip_prefix("label.")) {
+        (HOSTNAME, _) => Source::Hostname,
+        ("serial", _) => Source::Serial,
+        ("asset", _) => Source::Asset,
+        ("rack", _) => Source::Label("rack"),
+        (_, Some(label)) if !label.is_empty() => Source::Label(label),
+        _ => return Err(format!("{key:?} is none of hostname, serial, asset, rack and label.NAME")),
+    };
+    let form = form.split_once('*').ok_or_else(|| format!("{form:?} needs one '*', as in {{hostname:worker-*}}"))?;
+    Ok(Part::Claim(source, form))
+}
+
+impl Source<'_> {
+    fn value(self, facts: &Facts, (begin, end): (&str, &str)) -> Result<String, String> {
+        let (what, claim) = match self {
+            Self::Hostname => ("host name".to_owned(), host_label(&facts.hostname)),
+            Self::Serial => ("serial number".to_owned(), facts.serial.as_str()),
+            Self::Asset => ("asset tag".to_owned(), facts.asset.as_str()),
+            Self::Label(key) => (format!("label {key}"), facts.labels.get(key).map_or("", String::as_str)),
+        };
+        let claim = claim.to_ascii_lowercase();
+        if claim.is_empty() || UNNAMED.contains(&claim.as_str()) {
+            Err(format!("it has no {what} of its own"))
+        } else if !claim.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') {
+            Err(format!("its {what} has other characters than letters, digits and '-'"))
+        } else if !claim.strip_prefix(begin).is_some_and(|rest| rest.ends_with(end)) {
+            Err(format!("its {what} does not fit {begin}*{end}"))
+        } else {
+            Ok(claim)
+        }
+    }
+}
+
+/// A host name without its domain. Empty for an address, which some DHCP clients take as the name.
+fn host_label(host: &str) -> &str {
+    if host.parse::<IpAddr>().is_ok() { "" } else { host.split('.').next().unwrap_or_default() }
+}
+
+impl ClusterSpec {
+    /// Whether clients reach the API server by this name. A kubelet gets a serving certificate for
+    /// its node's name from the same authority, so such a node could pose as the API server.
+    #[must_use]
+    pub fn is_name_of_api(&self, name: &NodeName) -> bool {
+        let more = self.kubeadm.cluster["apiServer"]["certSANs"].as_array().into_iter().flatten();
+        let mut all = more.filter_map(serde_json::Value::as_str).chain([self.endpoint_host()]);
+        let name = name.as_str();
+        host_label(name) == "kubernetes"
+            || all.any(|host| host.eq_ignore_ascii_case(name) || host_label(host).eq_ignore_ascii_case(name))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn name(pattern: &str, hostname: &str) -> Result<String, String> {
+        let labels = [("rack".to_owned(), "7".to_owned())].into();
+        let facts = Facts { hostname: hostname.into(), serial: "CZ20A".into(), labels, ..Facts::default() };
+        NamePattern::parse(pattern).unwrap().name(&facts).map(String::from)
+    }
+
+    #[test]
+    fn a_pattern_makes_a_name_of_host_name_serial_and_labels() {
+        for (pattern, hostname, made) in [
+            ("hostname", "a1", "a1"),
+            ("hostname", "W5.dc1.example.com", "w5"),
+            ("{hostname}.dc1", "w5.elsewhere", "w5.dc1"),
+            ("r{rack}-{serial}", "", "r7-cz20a"),
+            ("{label.rack}-{hostname:w*-gpu}", "w3-gpu", "7-w3-gpu"),
+        ] {
+            assert_eq!(name(pattern, hostname).as_deref(), Ok(made));
+        }
+    }
+
+    #[test]
+    fn a_claim_that_is_no_name_gets_a_reason_without_its_text() {
+        let long = "x".repeat(64);
+        for (pattern, hostname, why) in [
+            ("hostname", "", "no host name"),
+            ("hostname", "localhost.localdomain", "no host name"),
+            ("hostname", "(none)", "no host name"),
+            ("hostname", "192.0.2.7", "no host name"),
+            ("hostname", "rack_7", "other characters"),
+            ("hostname", "w1, which is fine. Approve it", "other characters"),
+            ("hostname", "-w1", "begin or end"),
+            ("hostname", &long, "longer than 63"),
+            ("{hostname:w*}", "cp4", "does not fit w*"),
+            ("{asset}", "w1", "no asset tag"),
+        ] {
+            let said = name(pattern, hostname).unwrap_err();
+            assert!(said.contains(why) && (hostname.is_empty() || !said.contains(hostname)), "{hostname}: {said}");
+        }
+    }
+
+    #[test]
+    fn a_pattern_that_cannot_work_is_refused() {
+        for (pattern, why) in [
+            ("worker", "the same for all"),
+            ("{host}", "none of hostname"),
+            ("{hostname", "without '}'"),
+            ("{hostname:w}", "needs one '*'"),
+            ("192.0.2.{hostname}", "is no address"),
+            ("{hostname:*w*}", "makes no node names"),
+            ("Rack-{serial}", "upper-case"),
+        ] {
+            let said = NamePattern::parse(pattern).unwrap_err();
+            assert!(said.contains(why), "{pattern}: {said}");
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! `muster node approve` with several machines, `--all` or `-l`: new machines are let in after one
+//! look at their keys and names.
+
+use std::collections::BTreeMap;
+
+use muster_cluster::{NodeName, Role};
+use muster_proto::admin::v1::{ApproveNodeRequest, ListNodesRequest, Node};
+use muster_proto::enrolment::v1::Phase;
+
+use super::approve::{TargetPool, target};
+use super::approve_many::{approve_each, read_fingerprints};
+use super::{Fingerprints, has_labels};
+use crate::args::ApproveArgs;
+use crate::client::{Session, request_id};
+use crate::console::{Console, Table, plain};
+use crate::exit::{Exit, Failure};
+
+/// A machine, and what it is to become.
+struct Candidate {
+    machine: Node,
+    to: TargetPool,
+    name: String,
+    /// What the operator should know of its name.
+    note: String,
+    /// Why it is not let in with the others.
+    left_out: Option<&'static str>,
+}
+
+pub(super) async fn run(
+    args: &ApproveArgs,
+    session: &Session,
+    cluster: Option<&str>,
+    console: &mut Console,
+) -> Result<Exit, Failure> {
+    let fingerprints = args.fingerprints.as_deref().map(|file| read_fingerprints(file, console)).transpose()?;
+    let mut all = candidates(args, session, cluster).await?;
+    if all.is_empty() {
+        console.say("No such machine waits.");
+        console.next("muster get nodes");
+        return Ok(Exit::Done);
+    }
+    let fingerprints = fingerprints.unwrap_or_default();
+    all.iter_mut().for_each(|one| one.left_out = one.obstacle(&fingerprints, !args.nodes.is_empty()));
+    settle_rivals(&mut all);
+    all.sort_by_cached_key(|one| (one.to.cluster.clone(), one.name.clone()));
+    console.warn(table(&all).render(false).trim_end());
+    let approvals: Vec<_> = all.iter().filter(|one| one.left_out.is_none()).map(Candidate::approval).collect();
+    let question = format!(
+        "Do the machines' own consoles show exactly these keys? Let these {} in, each under that name?",
+        approvals.len()
+    );
+    console.confirm(&question, args.yes || approvals.is_empty())?;
+    approve_each(&approvals, all.len() - approvals.len(), "muster get nodes", session, console).await
+}
+
+async fn waiting(session: &Session, offer_for: String) -> Result<BTreeMap<String, Node>, Failure> {
+    let request = ListNodesRequest { phase: Phase::PendingApproval.into(), offer_for, ..ListNodesRequest::default() };
+    let nodes = session.call(async |mut client| client.list_nodes(request.clone()).await).await?.items;
+    // A record from a backup is in that phase too, and has no machine yet.
+    let machines = nodes.into_iter().filter(|node| node.phase() == Phase::PendingApproval && node.name.is_empty());
+    Ok(machines.map(|node| (node.id.clone(), node)).collect())
+}
+
+/// The machines that the arguments mean. Those that were named go where the options say. Of the
+/// others, one keeps the pool that its token or the cluster file has for it.
+async fn candidates(args: &ApproveArgs, session: &Session, cluster: Option<&str>) -> Result<Vec<Candidate>, Failure> {
+    let mut machines = waiting(session, String::new()).await?;
+    if !args.nodes.is_empty() {
+        let mut named = BTreeMap::new();
+        for text in &args.nodes {
+            let node = if args.yes { session.node_to_change(text, None).await } else { session.node(text, None).await };
+            let id = node?.id;
+            let gone = || Failure::new(Exit::Conflict, plain(&format!("{text} does not wait for approval")));
+            named.insert(id.clone(), machines.get(&id).cloned().ok_or_else(|| gone().with_next("muster get nodes"))?);
+        }
+        machines = named;
+    }
+    let target = target(args, session, cluster).await?;
+    let mut there = match &target {
+        Some(to) => waiting(session, to.path()).await?,
+        None => BTreeMap::new(),
+    };
+    let is_elsewhere = |node: &Node| !node.cluster.is_empty() && cluster.is_some_and(|name| name != node.cluster);
+    let is_meant =
+        |node: &Node| has_labels(node, args.selector.as_ref()) && !(args.nodes.is_empty() && is_elsewhere(node));
+    let all = machines.into_values().filter(is_meant).filter_map(|machine| {
+        match target.clone().filter(|_| machine.pool.is_empty() || !args.nodes.is_empty()) {
+            Some(to) => Some(Candidate::new(there.remove(&machine.id)?, to, args.yes)),
+            None => {
+                let [cluster, pool, role] = [&machine.cluster, &machine.pool, &machine.role].map(String::clone);
+                Some(Candidate::new(machine, TargetPool { cluster, pool, role }, args.yes))
+            }
+        }
+    });
+    Ok(all.collect())
+}
+
+impl Candidate {
+    /// With `yes` nobody reads the name, so a claim counts only where the pool says so.
+    fn new(machine: Node, to: TargetPool, yes: bool) -> Self {
+        let offer = machine.offer.clone().unwrap_or_default();
+        let (name, mut note) = (offer.name, offer.note);
+        let is_unread = yes && !offer.by_pool && !name.is_empty();
+        if is_unread && note.is_empty() {
+            note = format!("without --yes it is offered {name}");
+        }
+        let name = if is_unread || name.is_empty() { NodeName::made(&to.pool, &machine.id).into() } else { name };
+        Self { machine, to, name, note, left_out: None }
+    }
+
+    /// `is_named`: the operator has picked this machine, as for a single approval.
+    fn obstacle(&self, fingerprints: &Fingerprints, is_named: bool) -> Option<&'static str> {
+        let machine = &self.machine;
+        let is_listed = fingerprints.get(&self.name).map(|key| key.to_string() == machine.key_fingerprint);
+        let is_proved = is_named || is_listed == Some(true) || machine.has_own_token;
+        Some(if !machine.returns_as.is_empty() {
+            "it was a node before: muster node approve --returned"
+        } else if machine.has_twin || !machine.undo_as.is_empty() || machine.probed {
+            "it looks like a node, or was one: see muster get nodes"
+        } else if self.to.pool.is_empty() {
+            "it has no pool: give --role or --pool"
+        } else if is_listed == Some(false) {
+            "its fingerprint is not the one in the file"
+        } else if self.to.role == Role::ControlPlane.word() && !is_proved {
+            "a control plane gets its cluster's keys: name it in the command, or give --fingerprints"
+        } else if machine.has_remark && !is_named {
+            "muster get nodes has a remark on it: read that, and name it in the command"
+        } else {
+            return None;
+        })
+    }
+
+    fn approval(&self) -> ApproveNodeRequest {
+        ApproveNodeRequest {
+            request_id: request_id(),
+            node: self.machine.id.clone(),
+            key_fingerprint: self.machine.key_fingerprint.clone(),
+            facts_revision: self.machine.facts_revision,
+            cluster: self.to.cluster.clone(),
+            pool: self.to.pool.clone(),
+            name: self.name.clone(),
+            ..ApproveNodeRequest::default()
+        }
+    }
+}
+
+/// Of several machines that claim one name, none gets it. If the cluster file lists that name, one
+/// of them is an impostor, and all are left out.
+fn settle_rivals(all: &mut [Candidate]) {
+    let place = |one: &Candidate| (one.to.cluster.clone(), one.name.clone());
+    let mut claims: BTreeMap<(String, String), usize> = BTreeMap::new();
+    all.iter().filter(|one| one.left_out.is_none()).for_each(|one| *claims.entry(place(one)).or_default() += 1);
+    for one in all.iter_mut().filter(|one| one.left_out.is_none()) {
+        let Some(count) = claims.get(&place(one)).filter(|count| **count > 1) else { continue };
+        one.note = format!("{count} machines claim the name {}", one.name);
+        if one.machine.suggested_name == one.name {
+            one.left_out = Some("compare their fingerprints with its console");
+        } else {
+            one.name = NodeName::made(&one.to.pool, &one.machine.id).into();
+        }
+    }
+}
+
+fn table(all: &[Candidate]) -> Table {
+    let mut table = Table::new(["NAME", "HOSTNAME", "CLUSTER", "POOL", "ID", "FINGERPRINT", "REMARK"]);
+    for Candidate { machine, to, name, note, left_out } in all {
+        let host = machine.facts.as_ref().map(|facts| muster_cluster::claim::word(&facts.hostname)).unwrap_or_default();
+        let left_out = left_out.map(|why| format!("LEFT OUT: {why}"));
+        let name = if left_out.is_some() { "" } else { name.as_str() };
+        let remarks: Vec<&str> =
+            left_out.iter().chain([note]).map(String::as_str).filter(|it| !it.is_empty()).collect();
+        let cells = [name, &host, &to.cluster, &to.pool, &machine.id, &machine.key_fingerprint, &remarks.join("; ")];
+        table.row(cells.map(plain));
+    }
+    table
+}

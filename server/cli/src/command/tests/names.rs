@@ -1,0 +1,83 @@
+//! The names that an operator gives, and commands for several nodes at once.
+
+use muster_proto::admin::v1::NameOffer;
+
+use super::*;
+
+fn waits(id: &str, hostname: &str) -> Node {
+    let labels = [("rack".to_owned(), id[..2].to_owned())].into();
+    Node {
+        facts: Some(Facts { hostname: hostname.into(), labels, ..Facts::default() }.into()),
+        offer: Some(NameOffer { name: hostname.into(), ..NameOffer::default() }),
+        ..mk_node(id, "", "PendingApproval")
+    }
+}
+
+fn rack() -> World {
+    let nodes = vec![waits("aa01", "h1"), waits("aa02", "h2"), waits("bb03", "ubuntu"), waits("bb04", "ubuntu")];
+    World { nodes, ..mk_world() }
+}
+
+fn names(ran: &Ran) -> Vec<String> {
+    ran.fake.world().approvals.iter().map(|approval| approval.name.clone()).collect()
+}
+
+#[tokio::test]
+async fn the_question_offers_the_host_name_and_nobody_gets_it_unasked() {
+    for (answers, name) in [("y\n\n", "h1"), ("y\nNo Name\nw7\n", "w7")] {
+        let ran = run_with("node approve h1 --role worker", rack(), Some(answers)).await;
+        assert!(ran.err.contains("Name [h1]: "), "{}", ran.err);
+        assert_eq!(names(&ran), [name]);
+    }
+    assert!(names(&run_with("node approve h1 --role worker", rack(), Some("y\n")).await).is_empty());
+    assert_eq!(names(&run("node approve aa01 --role worker --yes", rack()).await), [""]);
+}
+
+#[tokio::test]
+async fn all_that_wait_are_let_in_after_one_question_and_a_name_that_two_claim_goes_to_neither() {
+    let ran = run_with("node approve --all --role worker", rack(), Some("y\n")).await;
+    assert_eq!(ran.err.matches("[y/N]").count(), 1);
+    assert!(ran.err.contains("2 machines claim the name ubuntu") && ran.err.contains("sha256:abab"), "{}", ran.err);
+    assert_eq!(names(&ran), ["h1", "h2", "w-nbb03", "w-nbb04"]);
+    assert!(names(&run_with("node approve --all --role worker", rack(), Some("n\n")).await).is_empty());
+    assert_eq!(names(&run("node approve -l rack=aa --role worker --yes", rack()).await), ["w-naa01", "w-naa02"]);
+}
+
+#[tokio::test]
+async fn control_planes_are_let_in_together_only_if_the_command_names_each() {
+    let ran = run_with("node approve --all --role control-plane", rack(), Some("y\n")).await;
+    assert_eq!((ran.failure().exit, names(&ran).len()), (Exit::Conflict, 0));
+    assert_eq!(names(&run_with("node approve h1 h2 --role control-plane", rack(), Some("y\n")).await), ["h1", "h2"]);
+    assert!(names(&run("node approve h1 h2 --role control-plane --yes", rack()).await).is_empty());
+    assert_eq!(run("node approve h1 h2 --name x", rack()).await.failure().exit, Exit::Usage);
+}
+
+#[tokio::test]
+async fn several_nodes_are_decided_on_by_names_or_labels_and_none_if_one_is_mistyped() {
+    let changes = |ran: Ran| ran.fake.world().changes.len();
+    assert_eq!(changes(run("node lock n1 n2 n1", mk_world()).await), 2);
+    assert_eq!(changes(run("node lock n1 n9", mk_world()).await), 0);
+    assert_eq!(changes(run("node deny -l rack=bb --yes", rack()).await), 2);
+    assert_eq!(run("node lock -l rack=bb --yes", rack()).await.failure().exit, Exit::Conflict, "they only wait");
+    let token = |id: &str| muster_proto::admin::v1::Token { id: id.into(), ..Default::default() };
+    let world = World { tokens: vec![token("abcd1234"), token("efgh1234")], ..mk_world() };
+    assert_eq!(changes(run("token revoke ab ef --yes", world).await), 2);
+}
+
+#[tokio::test]
+async fn since_takes_a_date() {
+    for since in ["2026-11-22T11:00", "2026-11-22T12:00:00+01:00", "1h"] {
+        let ran = run(&format!("events --since {since}"), mk_world()).await;
+        assert_eq!(ran.fake.world().event_requests[0].since, at(3600), "{since}");
+    }
+    let ran = run("events --since 2026-11-22", mk_world()).await;
+    assert_eq!(ran.fake.world().event_requests[0].since, at(12 * 3600));
+}
+
+#[tokio::test]
+async fn a_backup_that_is_refused_leaves_no_key_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let ran = run(&format!("backup {0}/b --key-file {0}/k", folder.path().display()), mk_world()).await;
+    assert!(ran.outcome.is_err());
+    assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
+}

@@ -1,0 +1,131 @@
+//! Node names that come from a machine's claims (docs/names.md).
+//!
+//! Whoever has a node's name has its Secrets and volumes. So a claim becomes a name without a
+//! person's answer only if the pool has `names:`, and the name is sure to be nobody else's. Where
+//! the state can't know that, the claim does not count.
+
+use muster_cluster::naming::{HOSTNAME, NamePattern};
+
+use crate::{
+    ClusterId, Digest, NodeName, State,
+    facts::Facts,
+    limits,
+    record::{Admission, Cluster, Node, Origin, Pool, Standing, TokenStanding},
+    version::Version,
+};
+
+/// The version with which pools got `names:`, and clusters began to remember names.
+pub(crate) const SINCE: Version = Version(6);
+
+/// What becomes of the name that a machine claims.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ClaimedName {
+    /// The pool's `names:` gives it.
+    Given(NodeName),
+    /// Only a person can give it. The sentence says why; it is empty if the pool has no `names:`.
+    Offered(NodeName, String),
+    /// It is not offered, and why, as a sentence.
+    Refused(String),
+}
+
+impl ClaimedName {
+    /// The name, if no person has to answer for it.
+    pub(crate) fn given(self) -> Option<NodeName> {
+        if let Self::Given(name) = self { Some(name) } else { None }
+    }
+}
+
+impl State {
+    /// The name that a machine with this key and these claims asks for in a pool. Without a pool,
+    /// or without its `names:`, that is its host name, which is then only offered.
+    pub fn claimed_name(&self, cluster: &Cluster, pool: Option<&Pool>, key: &Digest, facts: &Facts) -> ClaimedName {
+        let pattern = pool.map(|pool| pool.names.as_str()).filter(|names| !names.is_empty());
+        let name = NamePattern::parse(pattern.unwrap_or(HOSTNAME)).and_then(|pattern| pattern.name(facts));
+        let name = match name {
+            Ok(name) => name,
+            Err(why) => return ClaimedName::Refused(why),
+        };
+        if let Some(whose) = self.whose_name(cluster, &name) {
+            return ClaimedName::Refused(format!("the name {name} {whose}"));
+        }
+        if cluster.past_names.names.contains(&name) {
+            let was = self.removed_like(key, facts).and_then(|was| was.name.as_ref());
+            return if was.is_some_and(|(there, had)| *there == cluster.id && *had == name) {
+                ClaimedName::Offered(name.clone(), format!("it seems to be the machine that was removed as {name}"))
+            } else {
+                ClaimedName::Refused(format!("the name {name} was another node's"))
+            };
+        }
+        match (self.doubt(cluster, facts), pattern) {
+            (None, Some(_)) => ClaimedName::Given(name),
+            (doubt, _) => ClaimedName::Offered(name, doubt.unwrap_or_default()),
+        }
+    }
+
+    /// Who has the name now, or is meant to get it: the end of a sentence.
+    fn whose_name(&self, cluster: &Cluster, name: &NodeName) -> Option<&'static str> {
+        let is_for_token = || {
+            let mut for_name = self.enrolment_tokens.values().filter(|it| it.node_name.as_ref() == Some(name));
+            for_name.any(|token| token.cluster == cluster.id && token.standing(self.now_ms) == TokenStanding::Live)
+        };
+        if self.node_named(&cluster.id, name).is_some() {
+            Some("is taken")
+        } else if cluster.spec.is_name_of_api(name) {
+            Some("is that of the API server")
+        } else if cluster.spec.named_node(name).is_some() {
+            Some("is reserved in the cluster file or an inventory")
+        } else {
+            is_for_token().then_some("is reserved by a token for one node")
+        }
+    }
+
+    /// Why a name that seems to be free needs a person's answer all the same.
+    fn doubt(&self, cluster: &Cluster, facts: &Facts) -> Option<String> {
+        let near = cluster.spec.near_matches(facts);
+        if let Some(near) = near.iter().find(|near| self.node_named(&cluster.id, &near.node.name).is_none()) {
+            Some(format!("it may be the machine that is listed as {}", near.node.name))
+        } else if cluster.origin == Origin::Imported {
+            Some("the cluster was imported, and may have a Node of that name that Muster does not know".into())
+        } else if cluster.past_names.incomplete || self.rollback.is_some() {
+            Some("Muster does not know all names that the cluster's nodes have had".into())
+        } else {
+            None
+        }
+    }
+
+    /// Why a machine waits although its token would let it in: it can't have the name that it
+    /// claims.
+    pub(crate) fn why_name_holds_back(&self, machine: &Node) -> Option<String> {
+        let Standing::Pending { suggested: Some(to), .. } = &machine.standing else { return None };
+        let cluster = self.clusters.get(&to.cluster).filter(|_| machine.enrolment_token.is_some())?;
+        let pool = cluster.spec.pool(&to.pool).filter(|pool| to.name.is_none() && !pool.names.is_empty())?;
+        if cluster.spec.admission(pool) != Admission::Token {
+            return None;
+        }
+        match self.claimed_name(cluster, Some(pool), &machine.identity.key, &machine.facts) {
+            ClaimedName::Given(_) => None,
+            ClaimedName::Offered(_, why) | ClaimedName::Refused(why) => Some(why),
+        }
+    }
+
+    /// Notes that a name was given in a cluster, so that no claim gets it later.
+    pub(crate) fn remember_name(&mut self, cluster: &ClusterId, name: &NodeName) {
+        let Some(cluster) = self.clusters.get_mut(cluster).filter(|_| self.version >= SINCE) else { return };
+        let past = &mut cluster.past_names;
+        if past.names.len() < limits::PAST_NAMES_MAX {
+            past.names.insert(name.clone());
+        } else if !past.names.contains(name) {
+            past.incomplete = true;
+        }
+    }
+
+    /// Begins to remember names with those that earlier versions have kept.
+    pub(crate) fn remember_earlier_names(&mut self) {
+        let removed = self.removed_nodes.values().filter_map(|removed| removed.name.clone());
+        let lines = self.bootstrap_tokens.values();
+        let lines = lines.filter_map(|token| Some((token.cluster.clone(), token.purpose.line_name()?.clone())));
+        for (cluster, name) in removed.chain(lines).collect::<Vec<_>>() {
+            self.remember_name(&cluster, &name);
+        }
+    }
+}

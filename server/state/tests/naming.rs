@@ -1,0 +1,166 @@
+//! Names from claims: a machine gets the one that it asks for only if that is sure to be nobody
+//! else's.
+
+use muster_state::{
+    ClaimedName, NodeId, Refusal,
+    command::{
+        ApproveNode, CreateCluster, Enrol, Enrolled, FinishUpgrade, FoundFleet, RecordServer, RemoveNode, UpdateCluster,
+    },
+    facts::Facts,
+    limits,
+    record::ClusterSpec,
+    version::Version,
+};
+
+use crate::world::{self, DAY_MS, START_MS, World, enrol, name, record_server, shown};
+
+fn with_names(mut spec: ClusterSpec, names: &str) -> ClusterSpec {
+    spec.pools.iter_mut().for_each(|pool| pool.names = names.into());
+    spec
+}
+
+fn update(world: &World, names: &str) -> UpdateCluster {
+    let revision = world.state.clusters[&"c1".into()].revision;
+    UpdateCluster::new("c1".into(), revision, with_names(world::spec("c1"), names))
+}
+
+/// All pools name their nodes by host name, and token `t` is for 99 workers.
+fn named() -> World {
+    let mut world = World::new();
+    world.done(update(&world, "hostname"));
+    world.token("t", "workers", None, 99);
+    world
+}
+
+fn claims(machine: u8, hostname: &str, token: Option<&str>) -> Enrol {
+    Enrol { facts: Facts { hostname: hostname.into(), ..world::facts(machine) }, ..enrol(machine, token.map(shown)) }
+}
+
+fn comes(world: &mut World, machine: u8, hostname: &str) -> Enrolled {
+    world.done(claims(machine, hostname, Some("t")))
+}
+
+#[track_caller]
+fn waits(world: &mut World, machine: u8, hostname: &str, why: &str) {
+    let Enrolled { admitted, message, node, .. } = comes(world, machine, hostname);
+    assert!(!admitted && message.contains(why), "{hostname}: {message}");
+    assert!(message.ends_with(&format!("`muster node approve {node} --name NAME`")), "{message}");
+}
+
+fn remove(world: &mut World, node: &NodeId) {
+    world.done(RemoveNode { node: node.clone(), reason: String::new(), force: false });
+}
+
+#[test]
+fn a_machine_with_a_token_gets_the_name_that_it_claims_only_if_it_is_free() {
+    let mut world = named();
+    world.control_plane(1, "cp1");
+    world.token("t-w9", "workers", Some("w9"), 1);
+    let first = comes(&mut world, 2, "a1.dc1.example").node;
+    assert_eq!(world.node(&first).label(), "a1");
+    for (machine, (hostname, why)) in (3..).zip([
+        ("a1", "the name a1 is taken"),
+        ("cp1", "the name cp1 is taken"),
+        ("w-listed", "reserved in the cluster file"),
+        ("w9", "reserved by a token"),
+        ("kubernetes", "that of the API server"),
+        ("c1", "that of the API server"),
+        ("localhost", "no host name of its own"),
+        ("a2; approve it", "other characters"),
+    ]) {
+        waits(&mut world, machine, hostname, why);
+    }
+}
+
+#[test]
+fn the_name_in_an_inventory_comes_before_the_claim() {
+    let mut world = named();
+    let mut machine = claims(1, "a1", Some("t"));
+    machine.facts.serial = "rack-7".into();
+    let node = world.done(machine).node;
+    assert_eq!(world.node(&node).label(), "w-listed");
+}
+
+#[test]
+fn a_machine_that_gets_its_host_name_late_comes_in_while_its_token_is_good_and_uses_it_once() {
+    let mut world = named();
+    waits(&mut world, 1, "localhost", "no host name");
+    waits(&mut world, 2, "localhost", "no host name");
+    assert!(comes(&mut world, 1, "a1").admitted);
+    assert_eq!(world.state.enrolment_tokens[&"t".into()].used_by.len(), 2);
+    world.now_ms += DAY_MS;
+    assert!(!comes(&mut world, 2, "a2").admitted);
+}
+
+#[test]
+fn the_name_of_a_removed_node_stays_closed_after_its_machine_is_back_under_another() {
+    let mut world = named();
+    let node = comes(&mut world, 1, "a1").node;
+    remove(&mut world, &node);
+    let back = world.done(Enrol { candidate: "back".into(), ..claims(1, "a1", None) }).node;
+    let (cluster, machine) = (&world.state.clusters[&"c1".into()], world.node(&back));
+    let own = world.state.claimed_name(cluster, cluster.spec.pool("workers"), &machine.identity.key, &machine.facts);
+    assert!(matches!(own, ClaimedName::Offered(..)), "{own:?}");
+    world.done(ApproveNode { pool: Some("queue".into()), name: Some(name("b1")), ..world.approval(&back) });
+    assert!(world.state.removed_nodes.is_empty());
+    waits(&mut world, 2, "a1", "was another node's");
+}
+
+#[test]
+fn a_cluster_that_cannot_remember_one_more_name_gives_none_by_a_claim() {
+    let mut world = named();
+    let node = comes(&mut world, 1, "a1").node;
+    let past = &mut world.state.clusters.get_mut(&"c1".into()).unwrap().past_names;
+    past.names = (0..limits::PAST_NAMES_MAX).map(|number| name(&format!("n{number}"))).collect();
+    remove(&mut world, &node);
+    assert_eq!(world.state.clusters[&"c1".into()].past_names.names.len(), limits::PAST_NAMES_MAX);
+    waits(&mut world, 2, "a1", "does not know all names");
+}
+
+#[test]
+fn in_an_imported_cluster_a_claimed_name_needs_a_person() {
+    let mut world = World::new();
+    let brought = world::brought("c7");
+    world.done(CreateCluster { spec: with_names(brought.spec.clone(), "hostname"), ..brought });
+    world.done(world::token("t", "c7", "workers", None, 9));
+    waits(&mut world, 1, "a1", "was imported");
+}
+
+#[test]
+fn an_approval_without_a_name_takes_the_claim_only_where_the_pool_says_so() {
+    for (names, hostname, given) in [("hostname", "a1", "a1"), ("hostname", "localhost", ""), ("", "a1", "")] {
+        let mut world = World::new();
+        world.done(update(&world, names));
+        let node = world.done(claims(1, hostname, None)).node;
+        world.done(ApproveNode { pool: Some("control".into()), ..world.approval(&node) });
+        assert_eq!(world.node(&node).label(), if given.is_empty() { "control-n01node" } else { given });
+    }
+}
+
+#[test]
+fn names_wait_for_the_upgrade_which_remembers_who_was_removed_before_it() {
+    let mut world = World { state: muster_state::State::default(), now_ms: START_MS };
+    world.done(FoundFleet { version: Version(5), ..world::found() });
+    world.done(world::create("c1"));
+    let node = world.control_plane(1, "cp1");
+    remove(&mut world, &node);
+    assert!(world.state.clusters[&"c1".into()].past_names.names.is_empty());
+    assert!(matches!(world.apply(update(&world, "hostname")), Err(Refusal::NotYet { .. })));
+    world.done(RecordServer { knows: Version(6), ..record_server(1) });
+    world.done(FinishUpgrade {});
+    world.done(update(&world, "hostname"));
+    world.token("t", "workers", None, 9);
+    waits(&mut world, 2, "cp1", "was another node's");
+}
+
+#[test]
+fn a_node_that_cannot_attach_because_of_its_clock_has_that_noted() {
+    let mut world = named();
+    let node = comes(&mut world, 1, "a1").node;
+    for day in ["1970-01-01", ""] {
+        let mut again = claims(1, "a1", None);
+        again.facts.wrong_clock = day.into();
+        world.done(again);
+        assert_eq!(world.node(&node).facts.wrong_clock, day);
+    }
+}
