@@ -1,5 +1,5 @@
 #!/bin/bash
-# network-boot.sh: from `muster serve` to a Ready machine without a disk, on real Kubernetes, with the commands of README's "Use it". Needs root, and
+# network-boot.sh: from `muster serve` to a Ready machine without a disk, on real Kubernetes, one machine after the other. Needs root, and
 # in $MUSTER_NETWORK_BOOT what `RELEASE=yes tests/network-boot/prepare.sh` makes; it adds an image there that can
 # join a cluster. Packages: qemu-system-x86 dnsmasq-base busybox-static openssh-client, and those of tests/network-boot/image.sh.
 #

@@ -19,6 +19,11 @@ desk() { # COMMAND…: in the machines' network, with programs and context
   # shellcheck source=/dev/null
   . "$DESK/environment"
   # Not `ip netns exec`: it mounts /sys anew, and `machine` then finds no control groups.
+  if [ -e "$DESK/hosts" ]; then
+    cd "$DESK"
+    # shellcheck disable=SC2016 # for the inner shell
+    set -- unshare --mount sh -c 'mount --bind hosts /etc/hosts && exec "$@"' desk "$@"
+  fi
   exec nsenter --net=/run/netns/muster-lab "$@"
 }
 furnish() { # lays down what the desk has
@@ -58,7 +63,7 @@ serve() {
   tail -n 5 "$DESK/server.log" >&2
   give_up "muster serve does not get ready: $DESK/server.log"
 }
-form() { # by the commands of README.md
+form() { # by a cluster file that names each machine
   local each
   serve
   typed muster cluster apply -f "$DESK/cluster.yaml" | tee "$DESK/applied"
@@ -91,10 +96,9 @@ furnish
 if [ -z "${1:-}" ]; then
   form
 else
-  cat <<M
-README's commands work at the desk, from \`muster serve\` on, and \`machine n1\` is a shell on the first machine. The container images are there already, and there are none
-for add-ons: $DESK/cluster.yaml is a cluster file that says so.
-M
+  # shellcheck source=tests/lab/empty.sh
+  . "$HERE/empty.sh"
+  furnish_for_readme
 fi
 trap - EXIT
 cat <<M
