@@ -268,7 +268,9 @@ fn spec(cluster: &str, args: &RehearseArgs) -> ClusterSpec {
     let nodes = (1..=count).filter_map(|number| NodeName::parse(&format!("control-plane-{number}")).ok());
     let nodes = nodes.map(NamedNode::new).collect();
     let control_planes = Pool { nodes, ..pool(Role::ControlPlane, Admission::Bound, count) };
-    let pools = [control_planes, pool(Role::Worker, Admission::Token, args.nodes - count)];
+    // A fleet that exists may be of a version without `names:`.
+    let names = if args.on_fleet { "" } else { "hostname" }.to_owned();
+    let pools = [control_planes, Pool { names, ..pool(Role::Worker, Admission::Token, args.nodes - count) }];
     ClusterSpec {
         name: cluster.into(),
         kubernetes: Kubernetes { version: KUBERNETES.into(), endpoint: ENDPOINT.into(), ..Kubernetes::default() },

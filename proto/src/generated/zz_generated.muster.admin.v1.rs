@@ -932,9 +932,6 @@ pub struct Node {
     /// file, or the fleet has forgotten it. Its message says which.
     #[prost(bool, tag = "51")]
     pub has_remark: bool,
-    /// Why its Node is NotReady, where Muster knows the cause. `message` then says what helps.
-    #[prost(enumeration = "NotReadyReason", tag = "70")]
-    pub not_ready_reason: i32,
 }
 /// Nested message and enum types in `Node`.
 pub mod node {
@@ -961,6 +958,8 @@ pub mod node {
         KubeletDown = 3,
         /// It had been Ready and is not any more, for another reason.
         NotReady = 4,
+        /// Its container runtime has no network configuration. `message` says what helps.
+        NoNetworkPlugin = 5,
     }
     impl Trouble {
         /// String value of the enum field names used in the ProtoBuf definition.
@@ -974,6 +973,7 @@ pub mod node {
                 Self::NoCustodian => "NoCustodian",
                 Self::KubeletDown => "KubeletDown",
                 Self::NotReady => "NotReady",
+                Self::NoNetworkPlugin => "NoNetworkPlugin",
             }
         }
         /// Creates an enum from field names used in the ProtoBuf definition.
@@ -984,6 +984,7 @@ pub mod node {
                 "NoCustodian" => Some(Self::NoCustodian),
                 "KubeletDown" => Some(Self::KubeletDown),
                 "NotReady" => Some(Self::NotReady),
+                "NoNetworkPlugin" => Some(Self::NoNetworkPlugin),
                 _ => None,
             }
         }
@@ -2462,33 +2463,6 @@ impl Kind {
             "KIND_SERVER" => Some(Self::Server),
             "KIND_OPERATOR" => Some(Self::Operator),
             "KIND_STATUS" => Some(Self::Status),
-            _ => None,
-        }
-    }
-}
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
-#[repr(i32)]
-pub enum NotReadyReason {
-    Unspecified = 0,
-    /// Its container runtime has no network configuration: no network plugin runs on it.
-    NoNetworkPlugin = 1,
-}
-impl NotReadyReason {
-    /// String value of the enum field names used in the ProtoBuf definition.
-    ///
-    /// The values are not transformed in any way and thus are considered stable
-    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
-    pub fn as_str_name(&self) -> &'static str {
-        match self {
-            Self::Unspecified => "NOT_READY_REASON_UNSPECIFIED",
-            Self::NoNetworkPlugin => "NOT_READY_REASON_NO_NETWORK_PLUGIN",
-        }
-    }
-    /// Creates an enum from field names used in the ProtoBuf definition.
-    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
-        match value {
-            "NOT_READY_REASON_UNSPECIFIED" => Some(Self::Unspecified),
-            "NOT_READY_REASON_NO_NETWORK_PLUGIN" => Some(Self::NoNetworkPlugin),
             _ => None,
         }
     }

@@ -9799,9 +9799,6 @@ impl serde::Serialize for Node {
         if self.has_remark {
             len += 1;
         }
-        if self.not_ready_reason != 0 {
-            len += 1;
-        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Node", len)?;
         if !self.id.is_empty() {
             struct_ser.serialize_field("id", &self.id)?;
@@ -9946,11 +9943,6 @@ impl serde::Serialize for Node {
         if self.has_remark {
             struct_ser.serialize_field("hasRemark", &self.has_remark)?;
         }
-        if self.not_ready_reason != 0 {
-            let v = NotReadyReason::try_from(self.not_ready_reason)
-                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.not_ready_reason)))?;
-            struct_ser.serialize_field("notReadyReason", &v)?;
-        }
         struct_ser.end()
     }
 }
@@ -10025,8 +10017,6 @@ impl<'de> serde::Deserialize<'de> for Node {
             "offer",
             "has_remark",
             "hasRemark",
-            "not_ready_reason",
-            "notReadyReason",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -10076,7 +10066,6 @@ impl<'de> serde::Deserialize<'de> for Node {
             LikeRemoved,
             Offer,
             HasRemark,
-            NotReadyReason,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -10143,7 +10132,6 @@ impl<'de> serde::Deserialize<'de> for Node {
                             "likeRemoved" | "like_removed" => Ok(GeneratedField::LikeRemoved),
                             "offer" => Ok(GeneratedField::Offer),
                             "hasRemark" | "has_remark" => Ok(GeneratedField::HasRemark),
-                            "notReadyReason" | "not_ready_reason" => Ok(GeneratedField::NotReadyReason),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -10208,7 +10196,6 @@ impl<'de> serde::Deserialize<'de> for Node {
                 let mut like_removed__ = None;
                 let mut offer__ = None;
                 let mut has_remark__ = None;
-                let mut not_ready_reason__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Id => {
@@ -10487,12 +10474,6 @@ impl<'de> serde::Deserialize<'de> for Node {
                             }
                             has_remark__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::NotReadyReason => {
-                            if not_ready_reason__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("notReadyReason"));
-                            }
-                            not_ready_reason__ = Some(map_.next_value::<NotReadyReason>()? as i32);
-                        }
                     }
                 }
                 Ok(Node {
@@ -10541,7 +10522,6 @@ impl<'de> serde::Deserialize<'de> for Node {
                     like_removed: like_removed__.unwrap_or_default(),
                     offer: offer__,
                     has_remark: has_remark__.unwrap_or_default(),
-                    not_ready_reason: not_ready_reason__.unwrap_or_default(),
                 })
             }
         }
@@ -10560,6 +10540,7 @@ impl serde::Serialize for node::Trouble {
             Self::NoCustodian => "NoCustodian",
             Self::KubeletDown => "KubeletDown",
             Self::NotReady => "NotReady",
+            Self::NoNetworkPlugin => "NoNetworkPlugin",
         };
         serializer.serialize_str(variant)
     }
@@ -10576,6 +10557,7 @@ impl<'de> serde::Deserialize<'de> for node::Trouble {
             "NoCustodian",
             "KubeletDown",
             "NotReady",
+            "NoNetworkPlugin",
         ];
 
         struct GeneratedVisitor;
@@ -10621,6 +10603,7 @@ impl<'de> serde::Deserialize<'de> for node::Trouble {
                     "NoCustodian" => Ok(node::Trouble::NoCustodian),
                     "KubeletDown" => Ok(node::Trouble::KubeletDown),
                     "NotReady" => Ok(node::Trouble::NotReady),
+                    "NoNetworkPlugin" => Ok(node::Trouble::NoNetworkPlugin),
                     _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
                 }
             }
@@ -10990,77 +10973,6 @@ impl<'de> serde::Deserialize<'de> for NodeToken {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.NodeToken", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for NotReadyReason {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        let variant = match self {
-            Self::Unspecified => "NOT_READY_REASON_UNSPECIFIED",
-            Self::NoNetworkPlugin => "NOT_READY_REASON_NO_NETWORK_PLUGIN",
-        };
-        serializer.serialize_str(variant)
-    }
-}
-impl<'de> serde::Deserialize<'de> for NotReadyReason {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "NOT_READY_REASON_UNSPECIFIED",
-            "NOT_READY_REASON_NO_NETWORK_PLUGIN",
-        ];
-
-        struct GeneratedVisitor;
-
-        impl serde::de::Visitor<'_> for GeneratedVisitor {
-            type Value = NotReadyReason;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                write!(formatter, "expected one of: {:?}", &FIELDS)
-            }
-
-            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
-            where
-                E: serde::de::Error,
-            {
-                i32::try_from(v)
-                    .ok()
-                    .and_then(|x| x.try_into().ok())
-                    .ok_or_else(|| {
-                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
-                    })
-            }
-
-            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
-            where
-                E: serde::de::Error,
-            {
-                i32::try_from(v)
-                    .ok()
-                    .and_then(|x| x.try_into().ok())
-                    .ok_or_else(|| {
-                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
-                    })
-            }
-
-            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
-            where
-                E: serde::de::Error,
-            {
-                match value {
-                    "NOT_READY_REASON_UNSPECIFIED" => Ok(NotReadyReason::Unspecified),
-                    "NOT_READY_REASON_NO_NETWORK_PLUGIN" => Ok(NotReadyReason::NoNetworkPlugin),
-                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
-                }
-            }
-        }
-        deserializer.deserialize_any(GeneratedVisitor)
     }
 }
 impl serde::Serialize for Operator {

@@ -81,6 +81,8 @@ pub(crate) enum Kind {
     KubeletDown,
     /// A machine that had joined is not Ready any more.
     NotReady,
+    /// A machine has joined, and no network plugin runs on it.
+    NoNetworkPlugin,
     /// A machine is locked.
     Locked,
     /// A machine's join has failed.

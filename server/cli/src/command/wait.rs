@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use muster_proto::admin::v1::{Cluster, Kind, ListNodesRequest, Node, NotReadyReason, WatchRequest, put::Item};
+use muster_proto::admin::v1::{Cluster, Kind, ListNodesRequest, Node, WatchRequest, node::Trouble, put::Item};
 use muster_proto::enrolment::v1::Phase;
 
 use crate::args::{Condition, Globals, Subject, WaitArgs};
@@ -168,8 +168,7 @@ async fn cluster(
                     Item::Node(node) => {
                         rehearsed = if node.rehearsed { " (rehearsed)" } else { rehearsed };
                         // The reason comes later than the phase, and its message says what helps.
-                        let advice =
-                            (node.not_ready_reason() != NotReadyReason::Unspecified).then(|| node.message.clone());
+                        let advice = (node.trouble() != Trouble::NoTrouble).then(|| node.message.clone());
                         let now = (node.phase, node.away.is_some(), advice);
                         if phases.insert(id, now.clone()) != Some(now) {
                             bar.suspend(|| console.say(&progress_of(&node)));

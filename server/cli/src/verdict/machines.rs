@@ -3,15 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use muster_cluster::{Role, claim};
-use muster_proto::admin::v1::{Node, node::Trouble};
+use muster_proto::admin::v1::{Node, manifests_status::State as Manifests, node::Trouble};
 use muster_proto::enrolment::v1::Phase;
 
 use super::{Kind, Known, MachineState, NAMED_MAX, Problem, Severity, away, lasting, some_of};
+use crate::show;
 
 /// A joining machine that stays in one phase for longer than this needs a person, in seconds.
 const STUCK_S: i64 = 15 * 60;
 /// A cluster's API may learn this much later than the machine itself that it is Ready, in seconds.
 const API_LAG_S: i64 = 10;
+/// A network plugin gets this long to fetch its images and start on a new node, in seconds.
+const PLUGIN_START_S: i64 = 5 * 60;
 
 /// The state of each machine by its id, and the problems of all.
 pub(super) fn judge(known: &Known<'_>) -> (BTreeMap<String, MachineState>, Vec<Problem>) {
@@ -70,9 +73,21 @@ fn kind(known: &Known<'_>, node: &Node) -> Option<Kind> {
         (_, Trouble::NoCustodian) => Some(Kind::NoCustodian),
         (_, Trouble::KubeletDown) => Some(Kind::KubeletDown),
         (_, Trouble::NotReady) => (in_phase_s(known, node) >= API_LAG_S).then_some(Kind::NotReady),
+        (_, Trouble::NoNetworkPlugin) => {
+            let grace_s = if has_plugin_soon(known, node) { PLUGIN_START_S } else { API_LAG_S };
+            (in_phase_s(known, node) >= grace_s).then_some(Kind::NoNetworkPlugin)
+        }
         (Phase::Ready | Phase::Denied, _) => None,
         _ => (in_phase_s(known, node) > STUCK_S).then_some(Kind::Stuck),
     }
+}
+
+/// Whether the machine's cluster has manifests that have not failed, or a node that is Ready.
+fn has_plugin_soon(known: &Known<'_>, node: &Node) -> bool {
+    known.clusters.iter().filter(|cluster| show::cluster_name(cluster) == node.cluster).any(|cluster| {
+        let are_coming = cluster.manifests.as_ref().is_some_and(|manifests| manifests.state() != Manifests::Failed);
+        are_coming || cluster.control_planes_ready + cluster.workers_ready > 0
+    })
 }
 
 /// What a machine is called inside a sentence. Before it is let in, that is the host name that it
@@ -101,6 +116,7 @@ fn words(kind: Kind) -> (&'static str, &'static str) {
         Kind::NoCustodian => ("can't join without a control plane", "can't join without a control plane"),
         Kind::KubeletDown => ("has no running kubelet", "have no running kubelet"),
         Kind::NotReady => ("is not Ready any more", "are not Ready any more"),
+        Kind::NoNetworkPlugin => ("has no network plugin", "have no network plugin"),
         _ => ("makes no progress", "make no progress"),
     }
 }

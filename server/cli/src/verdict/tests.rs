@@ -3,6 +3,7 @@
 use muster_cluster::Facts;
 use muster_proto::Timestamp as At;
 use muster_proto::admin::v1::{Away, Server, away::How, node::Trouble, server::State};
+use muster_proto::admin::v1::{ManifestsStatus, manifests_status::State as Manifests};
 use muster_proto::enrolment::v1::Phase;
 
 use super::*;
@@ -83,6 +84,22 @@ fn a_machine_waits_quietly_for_a_custodian_that_is_expected_back() {
     };
     assert!(kinds(How::Unseen, 10).is_empty());
     assert_eq!(kinds(How::Closed, 10), [Kind::NoCustodian, Kind::AgentGone]);
+}
+
+#[test]
+fn a_missing_network_plugin_needs_a_person_soon_unless_one_is_on_its_way() {
+    let said = |manifests: Option<Manifests>, seconds| {
+        let mut node = Node { phase_since: ago(seconds), ..mk_pool(1, &[]).remove(0) };
+        (node.phase, node.trouble) = (Phase::WaitingForNodeReady.into(), Trouble::NoNetworkPlugin.into());
+        let spec = muster_cluster::ClusterSpec { name: "prod".into(), ..Default::default() };
+        let manifests = manifests.map(|state| ManifestsStatus { state: state.into(), ..Default::default() });
+        let (cluster, status) = (Cluster { spec: Some((&spec).into()), manifests, ..Cluster::default() }, mk_status());
+        let known = Known { status: Some(&status), now: noon(), ..Known::default() };
+        Verdict::of(&Known { nodes: vec![&node], clusters: vec![&cluster], ..known }).sentence
+    };
+    let needed = "1 thing needs you: w0 has no network plugin.";
+    assert_eq!([said(None, 10), said(Some(Manifests::Failed), 10), said(Some(Manifests::Applied), 300)], [needed; 3]);
+    assert_ne!(said(Some(Manifests::Applied), 299), needed);
 }
 
 #[test]

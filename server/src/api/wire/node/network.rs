@@ -1,7 +1,7 @@
 //! A Node that is NotReady because no network plugin runs on it, and what helps.
 
 use muster_cluster::claim;
-use muster_proto::admin::v1::{Node as Wire, NotReadyReason};
+use muster_proto::admin::v1::{Node as Wire, node::Trouble};
 use muster_state::{
     Phase, State,
     record::{Cluster, ManifestsOutcome, Node},
@@ -20,7 +20,7 @@ pub(super) fn explain(state: &State, node: &Node, shown: Wire) -> Wire {
     let Some((said, cluster)) = said.zip(cluster) else { return shown };
     let (advice, next) = advice(state, cluster);
     let message = claim::quote(&format!("no network plugin runs on it: {advice}"), said);
-    Wire { not_ready_reason: NotReadyReason::NoNetworkPlugin.into(), message, next, ..shown }
+    Wire { trouble: Trouble::NoNetworkPlugin.into(), message, next, ..shown }
 }
 
 /// What helps, and the command to begin with.
