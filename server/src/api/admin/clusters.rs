@@ -34,10 +34,11 @@ use crate::{
     },
 };
 
-pub(super) async fn create(server: &Server, request: Request<CreateClusterRequest>) -> RpcResult<Cluster> {
+pub(super) async fn create(server: &Server, mut request: Request<CreateClusterRequest>) -> RpcResult<Cluster> {
+    let files = take_contents(request.get_mut().manifests.as_mut());
     let (request, body) = changing(server, request)?;
     let spec = wire::cluster::parse_spec(body.spec).map_err(of_operation)?;
-    let manifests = checked(server, body.manifests).await.map_err(of_operation)?;
+    let manifests = checked(server, files).await.map_err(of_operation)?;
     let id = create_cluster::run(server, request.clone(), spec, NodeTokens::default(), Pki::Made);
     let id = id.await.map_err(of_operation)?;
     if let Some(manifests) = manifests {
@@ -46,13 +47,26 @@ pub(super) async fn create(server: &Server, request: Request<CreateClusterReques
     Ok(Response::new(view(server, &id)))
 }
 
-async fn checked(server: &Server, given: Option<ManifestFiles>) -> Result<Option<Checked>, OperationError> {
-    let Some(ManifestFiles { files }) = given else { return Ok(None) };
-    let files = files.into_iter().map(|file| (file.name, Zeroizing::new(file.content)));
-    manifests::check(server, files.collect()).await.map(Some)
+/// Names and contents of files.
+type Files = Vec<(String, Zeroizing<String>)>;
+
+/// Takes the content of manifests out of a request, before its digest is made. That digest is
+/// stored unsealed, and would let somebody with a voter's disk try passwords of their Secrets.
+fn take_contents(given: Option<&mut ManifestFiles>) -> Option<Files> {
+    let files = given?.files.iter_mut();
+    Some(files.map(|file| (file.name.clone(), Zeroizing::new(std::mem::take(&mut file.content)))).collect())
 }
 
-pub(super) async fn apply(server: &Server, request: Request<ApplyClusterRequest>) -> RpcResult<ApplyClusterResponse> {
+async fn checked(server: &Server, files: Option<Files>) -> Result<Option<Checked>, OperationError> {
+    let Some(files) = files else { return Ok(None) };
+    manifests::check(server, files).await.map(Some)
+}
+
+pub(super) async fn apply(
+    server: &Server,
+    mut request: Request<ApplyClusterRequest>,
+) -> RpcResult<ApplyClusterResponse> {
+    let files = take_contents(request.get_mut().manifests.as_mut());
     let (request, mut body) = changing(server, request)?;
     let tokens = wire::token::parse_node_tokens(&mut body).map_err(of_operation)?;
     let nodes: Vec<NodeName> = tokens.tokens.iter().map(|token| token.node.clone()).collect();
@@ -60,7 +74,7 @@ pub(super) async fn apply(server: &Server, request: Request<ApplyClusterRequest>
     let made = (&spec).into();
     let endpoint_confirmed = has_moved(server, &spec).await.map_err(of_operation)?;
     let order = ApplyOrder { spec, tokens, dry_run: body.dry_run, force: body.force, endpoint_confirmed };
-    let manifests = checked(server, body.manifests).await.map_err(of_operation)?;
+    let manifests = checked(server, files).await.map_err(of_operation)?;
     let mut applied = apply_cluster::run(server, request.clone(), order).await.map_err(of_operation)?;
     if let Some(manifests) = manifests {
         manifests.apply(server, request, &mut applied, body.dry_run).await.map_err(of_operation)?;
@@ -161,4 +175,22 @@ pub(super) fn list_permits(server: &Server, request: Request<ListPermitsRequest>
     };
     let items = ids.map_err(of_operation)?.iter().filter_map(of_cluster).flatten().collect();
     Ok(Response::new(PermitList { items }))
+}
+
+#[cfg(test)]
+mod tests {
+    use muster_proto::admin::v1::ManifestFile;
+
+    use super::{ManifestFiles, take_contents};
+
+    #[test]
+    fn what_is_left_of_a_request_for_its_digest_does_not_depend_on_the_content_of_manifests() {
+        let left = |content: &str| {
+            let mut given = ManifestFiles { files: vec![ManifestFile { name: "a".into(), content: content.into() }] };
+            let taken = take_contents(Some(&mut given)).unwrap();
+            assert_eq!((taken[0].0.as_str(), taken[0].1.as_str()), ("a", content));
+            given
+        };
+        assert_eq!(left("hunter2"), left("hunter3"));
+    }
 }
