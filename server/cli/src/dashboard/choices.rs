@@ -134,11 +134,11 @@ pub(super) fn known(records: &Records, role: Role) -> Vec<Known<'_>> {
 }
 
 /// The waiting machines that the fleet does not know and that can be let in together, by name. A
-/// control plane, or a machine like another one, needs a question of its own.
+/// control plane, a machine like another one, or one that was removed needs a question of its own.
 pub(super) fn strangers(records: &Records, role: Role) -> Vec<&Node> {
     let is_plain = |node: &&Node| {
         let is_known = [&node.suggested_name, &node.returns_as, &node.undo_as].iter().any(|name| !name.is_empty());
-        may_approve(node, role.min(Role::Approve)) && !node.has_twin && !is_known
+        may_approve(node, role.min(Role::Approve)) && !node.has_twin && !node.has_remark && !is_known
     };
     let mut all: Vec<&Node> = records.nodes.values().filter(is_plain).collect();
     all.sort_by_cached_key(|node| natural(&called(node)));

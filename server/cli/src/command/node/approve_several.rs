@@ -112,6 +112,9 @@ impl Candidate {
     fn obstacle(&self, fingerprints: &Fingerprints, is_named: bool) -> Option<&'static str> {
         let machine = &self.machine;
         let is_listed = fingerprints.get(&self.name).map(|key| key.to_string() == machine.key_fingerprint);
+        // With `--yes` it may get another name than the one under which the file has it.
+        let of_offer = machine.offer.as_ref().and_then(|offer| fingerprints.get(&offer.name));
+        let is_other = of_offer.is_some_and(|key| key.to_string() != machine.key_fingerprint);
         let is_proved = is_named || is_listed == Some(true) || machine.has_own_token;
         Some(if !machine.returns_as.is_empty() {
             "it was a node before: muster node approve --returned"
@@ -119,7 +122,7 @@ impl Candidate {
             "it looks like a node, or was one: see muster get nodes"
         } else if self.to.pool.is_empty() {
             "it has no pool: give --role or --pool"
-        } else if is_listed == Some(false) {
+        } else if is_listed == Some(false) || is_other {
             "its fingerprint is not the one in the file"
         } else if self.to.role == Role::ControlPlane.word() && !is_proved {
             "a control plane gets its cluster's keys: name it in the command, or give --fingerprints"

@@ -44,6 +44,15 @@ async fn all_that_wait_are_let_in_after_one_question_and_a_name_that_two_claim_g
 }
 
 #[tokio::test]
+async fn a_machine_with_another_key_than_the_file_has_for_its_host_name_is_left_out_also_with_yes() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("keys");
+    std::fs::write(&file, format!("h1 sha256:{}\n", "cd".repeat(32))).unwrap();
+    let line = format!("node approve -l rack=aa --role worker --yes --fingerprints {}", file.display());
+    assert_eq!(names(&run(&line, rack()).await), ["w-naa02"]);
+}
+
+#[tokio::test]
 async fn control_planes_are_let_in_together_only_if_the_command_names_each() {
     let ran = run_with("node approve --all --role control-plane", rack(), Some("y\n")).await;
     assert_eq!((ran.failure().exit, names(&ran).len()), (Exit::Conflict, 0));

@@ -129,6 +129,7 @@ fn ticks(view: &View<'_>, all: &[&Node]) -> Markup {
                         input name="name" size="16" value=(offered_name(node)) aria-label={ "Name for " (called(node)) } placeholder="name: pool and id";
                     }
                     code.key { (plain(&node.key_fingerprint)) }
+                    @if let Some(note) = name_note(node) { p.note { "About its name: " (note) "." } }
                     @if !node.pool.is_empty() { p.note { "Into " (plain(&node.cluster)) "/" (plain(&node.pool)) ", as suggested" } }
                 }
             } }

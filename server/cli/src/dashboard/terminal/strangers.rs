@@ -10,7 +10,7 @@ use super::text::{CHOSEN, QUIET, STRONG, cut};
 use crate::console::plain;
 use crate::dashboard::actions::approval;
 use crate::dashboard::board::Records;
-use crate::dashboard::choices::{offered_name, strangers};
+use crate::dashboard::choices::{name_note, offered_name, strangers};
 use crate::dashboard::machines::called;
 
 /// The lines above the list.
@@ -34,7 +34,8 @@ impl Strangers {
             let (cluster, pool, name) = (node.cluster.clone(), node.pool.clone(), offered_name(node));
             let serial = node.facts.as_ref().map(|facts| facts.serial.as_str()).unwrap_or_default();
             let place = if pool.is_empty() { String::new() } else { format!("  into {cluster}/{pool}") };
-            let words = format!("{}  {serial}{place}", called(node));
+            let note = name_note(node).map(|note| format!("  ({note})")).unwrap_or_default();
+            let words = format!("{}  {serial}{place}{note}", called(node));
             Stranger {
                 request: ApproveNodeRequest { cluster, pool, name, ..approval(node) },
                 words,

@@ -30,7 +30,10 @@ async fn only_plain_workers_are_offered_together_and_none_is_ticked() {
         &pages.board,
         [waits(1), Node { role: "control-plane".into(), ..waits(2) }, Node { has_twin: true, ..waits(3) }],
     );
+    let offer = muster_proto::admin::v1::NameOffer { note: "the name is taken".into(), ..Default::default() };
+    add(&pages.board, [Node { offer: Some(offer), ..waits(1) }, Node { has_remark: true, ..waits(4) }]);
     let (_, _, text) = pages.get("/approve").await;
     let form = text.split_once(r#"<form id="strangers""#).unwrap().1;
+    assert!(form.contains("About its name: the name is taken."), "{form}");
     assert!(form.matches(r#"name="stranger""#).count() == 1 && form.contains("w-000001") && !form.contains("checked"));
 }
