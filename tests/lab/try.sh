@@ -11,7 +11,8 @@
 # loaded, and controllers of control groups switched on, until its next boot.
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd)
-DESK=$TOP/target/lab/desk ME="sudo ${0#"$PWD/"}"
+DESK=$TOP/target/lab/desk ME="${SUDO_USER:+sudo }${0#"$PWD/"}"
+[ "$(id -u)" = 0 ] || ME="sudo ${0#"$PWD/"}"
 NODES=(n1 n2 n3 n4)
 
 desk() { # COMMAND…: in the machines' network, with programs and context

@@ -107,14 +107,14 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
             .and_then(|contents| done(block_on_all_cores((runners.restore)(args, contents)))),
         Command::Doctor(args) => {
             let look = (runners.look)(&args, context::is_there(&cli.globals, &environment));
-            block_on_one_core(limit, doctor::run(&look, &cli.globals, &environment, &mut console))
+            block_on_client(limit, doctor::run(&look, &cli.globals, &environment, &mut console))
         }
         Command::Support(args) => {
             let look = (runners.look)(&args.host, context::is_there(&cli.globals, &environment));
-            block_on_one_core(limit, support::run(&args, &look, &cli.globals, &environment, &mut console))
+            block_on_client(limit, support::run(&args, &look, &cli.globals, &environment, &mut console))
         }
         Command::Manual(args) => command::manual(&args, (runners.agent)()),
-        command => block_on_one_core(limit, command::run(command, &cli.globals, &environment, &mut console)),
+        command => block_on_client(limit, command::run(command, &cli.globals, &environment, &mut console)),
     };
     let exit = match outcome {
         Ok(exit) => exit,
@@ -146,14 +146,33 @@ fn block_on<T>(threads: &mut Builder, task: Task<T>) -> Result<T, Failure> {
     }
 }
 
-fn block_on_one_core(
+/// Runs a client's command on this thread, and its connections on another one. A question or a full
+/// pipe blocks this thread, and a server closes a connection that does not answer its pings.
+fn block_on_client(
     limit: Option<Duration>,
     task: impl Future<Output = Result<Exit, Failure>>,
 ) -> Result<Exit, Failure> {
-    let runtime = Builder::new_current_thread().enable_all().build();
+    let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build();
     let runtime = runtime.map_err(|error| Failure::new(Exit::Failed, format!("cannot start: {error}")))?;
     let outcome = runtime.block_on(time_limit::within(limit, Box::pin(task)));
     // Do not wait for a name server that is still being asked.
     runtime.shutdown_background();
     outcome
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn connections_are_served_while_a_command_waits_for_an_answer() {
+        let outcome = block_on_client(None, async {
+            let (served, heard) = std::sync::mpsc::channel();
+            tokio::spawn(async move { served.send(()) });
+            // Blocks the thread, as a question does.
+            heard.recv_timeout(Duration::from_secs(60)).unwrap();
+            Ok(Exit::Done)
+        });
+        assert_eq!(outcome, Ok(Exit::Done));
+    }
 }

@@ -65,6 +65,8 @@ pub(crate) enum Kind {
     EtcdMemberDown,
     /// The leader can't use the API of a linked cluster.
     LinkDown,
+    /// A cluster's manifests could not be applied.
+    ManifestsFailed,
     /// Several machines of one pool are away.
     PoolAway,
     /// Machines can't join, because no control plane's agent is connected.

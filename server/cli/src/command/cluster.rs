@@ -60,7 +60,8 @@ fn name_is_taken(failure: Failure, name: &str) -> Failure {
         return failure;
     }
     failure.with_next(format!(
-        "muster cluster describe {name}; if it is to go, muster cluster delete {name} frees its name"
+        "muster cluster describe {name}; muster cluster apply -f FILE changes it; if it is to go, muster cluster \
+         delete {name} frees its name"
     ))
 }
 

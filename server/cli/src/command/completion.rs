@@ -41,7 +41,7 @@ pub(super) fn run(args: &CompletionArgs, environment: &Environment, console: &mu
     // In a thread, because reading a file or resolving a host name can block.
     let (environment, (found, names)) = (environment.clone(), std::sync::mpsc::channel());
     std::thread::spawn(move || {
-        crate::block_on_one_core(None, async {
+        crate::block_on_client(None, async {
             let context = context::choose(&wanted.globals, &environment)?;
             // Nobody listens any more if this took too long.
             let _ = found.send(wanted.names(&Session::of_context(&context, Some(NAMES_WITHIN))?).await?);

@@ -115,7 +115,7 @@ impl Fleet {
         let about = match problem.kind {
             _ if !problem.nodes.is_empty() => "machines",
             Kind::NoMajority => "quorum",
-            Kind::LinkDown | Kind::EtcdMemberDown => "clusters",
+            Kind::LinkDown | Kind::EtcdMemberDown | Kind::ManifestsFailed => "clusters",
             _ => "servers",
         };
         let mut servers = self.status.iter().flat_map(|status| &status.servers);

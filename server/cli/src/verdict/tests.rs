@@ -103,6 +103,20 @@ fn a_missing_network_plugin_needs_a_person_soon_unless_one_is_on_its_way() {
 }
 
 #[test]
+fn manifests_that_failed_are_shown_at_once_and_need_a_person_after_a_minute() {
+    let said = |state: Manifests, seconds| {
+        let spec = muster_cluster::ClusterSpec { name: "prod".into(), ..Default::default() };
+        let manifests = Some(ManifestsStatus { state: state.into(), since: ago(seconds), ..Default::default() });
+        let (cluster, status) = (Cluster { spec: Some((&spec).into()), manifests, ..Cluster::default() }, mk_status());
+        let known = Known { status: Some(&status), now: noon(), ..Known::default() };
+        Verdict::of(&Known { clusters: vec![&cluster], ..known }).sentence
+    };
+    assert_eq!(said(Manifests::Failed, 59), "Nothing needs you yet, but the manifests of prod could not be applied.");
+    assert_eq!(said(Manifests::Failed, 60), "1 thing needs you: the manifests of prod could not be applied.");
+    assert!(said(Manifests::Applied, 60).starts_with("All is well"));
+}
+
+#[test]
 fn without_a_majority_nothing_else_is_claimed() {
     let verdict = judged(&mk_pool(1, &[(How::Silent, 900)]), &Status { stale: true, ..mk_status() });
     assert_eq!(verdict.sentence, "1 thing needs you: no majority of the servers answers.");

@@ -59,6 +59,7 @@ async fn whoever_builds_a_cluster_again_is_told_how_its_name_is_freed() {
     assert_eq!(ran.failure().exit, Exit::Conflict);
     let next = ran.failure().next.clone().unwrap_or_default();
     assert!(next.contains("muster cluster delete prod"), "{next:?}");
+    assert!(next.contains("muster cluster apply -f FILE changes it"), "{next:?}");
 }
 
 #[tokio::test]
