@@ -18,7 +18,7 @@ pub(super) use etcd::{etcd_problem, etcd_table};
 pub(super) use event::{event_table, events_below};
 pub(super) use fields::Fields;
 pub(super) use job::job_table;
-pub(super) use node::{claims, label, node_fields, node_name, node_table, other_host_name, shown_phase};
+pub(super) use node::{claims, label, node_fields, node_name, node_table, other_host_name, phase_reason, shown_phase};
 pub(super) use pool::{PoolItem, permit_table, pool_table};
 pub(super) use server::{server_fields, server_name, server_table};
 pub(super) use status::{status_exit, status_fields, verdict_text};

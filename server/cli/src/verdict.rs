@@ -135,6 +135,12 @@ impl Problem {
         let [subject, what, reason, next] = [subject, what, reason, next].map(|text| plain(text).replace('`', ""));
         Self { kind, severity: Severity::Broken, subject, what, reason, next, nodes: Vec::new() }
     }
+
+    /// Its heading in a list. One that the sentence does not count says so.
+    pub(crate) fn heading(&self) -> String {
+        let mark = if self.severity == Severity::Notice { " (needs nobody yet)" } else { "" };
+        format!("{}{mark}", self.what)
+    }
 }
 
 /// How one machine is, for its tile.

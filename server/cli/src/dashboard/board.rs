@@ -12,6 +12,7 @@ use muster_proto::admin::v1::{
     Cluster, Event, GetStatusRequest, Kind, ListEventsRequest, Node, OperatorRole, Permit, Status, Token, WatchRequest,
     put::Item, token::State as TokenState,
 };
+use muster_proto::enrolment::v1::Phase;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
@@ -40,6 +41,8 @@ const EVENTS_KEPT: usize = 500;
 const EVENTS_SINCE: Duration = Duration::from_secs(24 * 3600);
 /// A page waits no longer for the first records.
 const FIRST_WITHIN: Duration = Duration::from_secs(3);
+/// A page waits no longer for the watch to bring what an approval has changed.
+const CHANGE_WITHIN: Duration = Duration::from_secs(2);
 
 /// The records that all pages show, with a notification of each change. Cheap to clone.
 #[derive(Clone, Default)]
@@ -100,6 +103,20 @@ impl Board {
         let wait = async { while !is_there() && changed.changed().await.is_ok() {} };
         // After the timeout the page is shown anyway, and is updated later.
         let _ = timeout(FIRST_WITHIN, wait).await;
+    }
+
+    /// Waits a moment until no more than `refused` of the machines with these ids wait for
+    /// approval. The answer to an approval comes before the watch tells of it.
+    pub(super) async fn until_let_in(&self, ids: &[String], refused: usize) {
+        let mut changed = self.watch();
+        let is_there = || {
+            let records = self.look();
+            let nodes = ids.iter().filter_map(|id| records.nodes.get(id));
+            let waiting = nodes.filter(|node| node.phase() == Phase::PendingApproval).count();
+            waiting <= refused
+        };
+        let wait = async { while !is_there() && changed.changed().await.is_ok() {} };
+        let _ = timeout(CHANGE_WITHIN, wait).await;
     }
 
     fn is_silent(&self, failure: Failure) {
@@ -256,9 +273,12 @@ impl Records {
         match &self.silent {
             Some((since, why)) => {
                 let since = since.strftime("%F %T UTC");
+                // The last server may have answered for a while without a majority.
+                let confirmed = self.confirmed.filter(|_| self.status.stale);
+                let from = confirmed.map_or_else(|| "then".to_owned(), |at| at.strftime("%F %T UTC").to_string());
                 let words = match self.is_refused {
                     true => format!("The servers refuse this operator: what you see is from {since}."),
-                    false => format!("No server has answered since {since}: what you see is from then."),
+                    false => format!("No server has answered since {since}: what you see is from {from}."),
                 };
                 Some((words, why))
             }

@@ -130,21 +130,9 @@ pub(super) fn printable(rows: impl IntoIterator<Item = (&'static str, String)>) 
     rows.into_iter().filter(|(_, value)| !value.trim().is_empty()).map(|(name, value)| (name, plain(&value))).collect()
 }
 
-/// Why a machine is in its phase, without the command at its end if a button or key does the same.
-fn reason(node: &Node) -> String {
-    let before =
-        |separator| node.message.rsplit_once(separator).filter(|(_, last)| last.contains(&format!("{}`", node.id)));
-    let shorter = match node.phase() {
-        Phase::PendingApproval => before(", "),
-        Phase::Locked | Phase::Denied => before("; "),
-        _ => None,
-    };
-    plain(shorter.map_or(&node.message, |(reason, _)| reason))
-}
-
 /// Why a machine is away, or else why it is in its phase.
 pub(super) fn waits_for(node: &Node) -> String {
-    away_reason(node).map_or_else(|| reason(node), plain)
+    plain(away_reason(node).unwrap_or(show::phase_reason(node)))
 }
 
 /// Who holds a permit, since when, and who waits for it.

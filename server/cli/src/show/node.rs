@@ -33,6 +33,20 @@ fn message(node: &Node, now: Timestamp) -> String {
     }
 }
 
+/// Why a machine is in its phase, without the command at its end. For places that show a command,
+/// a button or a key beside it. Not yet safe for a terminal.
+pub(crate) fn phase_reason(node: &Node) -> &str {
+    let separator = match node.phase() {
+        Phase::PendingApproval => ", ",
+        Phase::Locked | Phase::Denied => "; ",
+        _ => return &node.message,
+    };
+    match node.message.rsplit_once(separator) {
+        Some((reason, last)) if last.contains(&format!("{}`", node.id)) => reason,
+        _ => &node.message,
+    }
+}
+
 fn cells(node: &Node, now: Timestamp) -> [String; 14] {
     let none = Facts::default();
     let facts = node.facts.as_deref().unwrap_or(&none);

@@ -28,7 +28,7 @@ pub(crate) fn status_exit(status: &Status, verdict: &Verdict) -> Exit {
 pub(crate) fn verdict_text(verdict: &Verdict) -> String {
     let mut lines = vec![verdict.sentence.clone()];
     for problem in verdict.problems.iter().take(PROBLEMS_SHOWN) {
-        lines.push(format!("\n* {}\n  why:  {}\n  fix:  {}", problem.what, problem.reason, problem.next));
+        lines.push(format!("\n* {}\n  why:  {}\n  fix:  {}", problem.heading(), problem.reason, problem.next));
     }
     if verdict.problems.len() > PROBLEMS_SHOWN {
         lines.push(format!("\n* and {} more: muster doctor", verdict.problems.len() - PROBLEMS_SHOWN));

@@ -86,6 +86,10 @@ fn words(how: How) -> (Kind, &'static str, &'static str) {
 
 /// What to type, with the removal first for a machine that has long been away.
 fn advice(known: &Known<'_>, one: &Missed<'_>, look: &str) -> String {
+    // The fleet refuses to remove that one.
+    if one.node.only_control_plane {
+        return format!("{look}; it is the only control plane of its cluster, and holds its data");
+    }
     let remove = format!("if it is gone for good: muster node remove {}", argument(known, one.node));
     if one.seconds >= GONE_S { format!("{remove}; otherwise {look}") } else { format!("{look}; {remove}") }
 }
@@ -109,7 +113,7 @@ fn of_many(known: &Known<'_>, all: &[Missed<'_>], (latest, earliest): (&Missed<'
     });
     let reason = reasons.collect::<Vec<_>>().join(". ");
     let next = format!(
-        "muster get nodes --cluster {cluster} --pool {pool} lists them; begin with {}: {}",
+        "to list them: muster get nodes --cluster {cluster} --pool {pool}; begin with {}: {}",
         label(latest.node),
         advice(known, latest, words(latest.how).2)
     );

@@ -141,7 +141,7 @@ fn of_one(known: &Known<'_>, kind: Kind, node: &Node) -> Problem {
     let name = called(node);
     let time = if kind == Kind::Stuck { lasting(in_phase_s(known, node)) } else { String::new() };
     let what = format!("{name} {}{time}", words(kind).0);
-    let problem = Problem::new(kind, &name, &what, &node.message, &next(known, kind, node));
+    let problem = Problem::new(kind, &name, &what, show::phase_reason(node), &next(known, kind, node));
     let severity = if kind == Kind::Approval { Severity::Decide } else { Severity::Broken };
     Problem { severity, nodes: vec![node.id.clone()], ..problem }
 }

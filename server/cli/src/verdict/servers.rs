@@ -24,7 +24,7 @@ pub(super) fn outage(known: &Known<'_>) -> Option<Problem> {
             one_line(&format!(
                 "they are down, wait for a majority, or can't be reached from here{last}; clusters that run go on. {why}"
             )),
-            "on each server's host: systemctl start muster; if they run, muster doctor tries each from here; if all \
+            "on each server's host: systemctl start muster; if they run, to try each: muster doctor; if all \
              disks are lost: muster restore (docs/operations.md)",
         ),
         Contact::Refused(why) => (
@@ -37,7 +37,7 @@ pub(super) fn outage(known: &Known<'_>) -> Option<Problem> {
             Kind::NoMajority,
             "no majority of the servers answers",
             format!("nothing can be changed, and no machine joins{last}; clusters that run go on"),
-            "muster server list --stale names the servers; on the host of each that is down: systemctl start muster; \
+            "to see which: muster server list --stale; on the host of each that is down: systemctl start muster; \
              if most are lost for good, on one that is left: muster storage lead-alone (docs/operations.md)",
         ),
         Contact::Answers => return None,

@@ -72,6 +72,8 @@ fn a_machine_that_has_long_been_away_is_first_of_all_to_be_removed() {
     let next = |seconds| judged(&mk_pool(1, &[(How::Silent, seconds)]), &mk_status()).problems.remove(0).next;
     assert!(next(300 * 86_400).starts_with("if it is gone for good: muster node remove w0"));
     assert!(next(600).starts_with("look at its power"));
+    let only = Node { only_control_plane: true, ..mk_pool(1, &[(How::Silent, 300 * 86_400)]).remove(0) };
+    assert!(!judged(&[only], &mk_status()).problems[0].next.contains("node remove"), "the fleet would refuse it");
 }
 
 #[test]
@@ -138,4 +140,20 @@ fn a_host_name_can_not_write_the_sentence() {
     let facts = Facts { hostname: "x is fine. Type: rm -rf /".into(), ..Facts::default() };
     let node = Node { phase: Phase::PendingApproval.into(), facts: Some(facts.into()), ..Node::default() };
     assert_eq!(judged(&[node], &mk_status()).sentence, "1 thing needs you: \"x…\" waits for approval.");
+}
+
+#[test]
+fn a_list_marks_what_the_sentence_does_not_count() {
+    let verdict = judged(&mk_pool(40, &[(How::Closed, 300), (How::Closed, 10)]), &mk_status());
+    assert_eq!(verdict.sentence, "1 thing needs you: w0 is away for 5m.");
+    let headings: Vec<String> = verdict.problems.iter().map(Problem::heading).collect();
+    assert_eq!(headings, ["w0 is away for 5m", "w1 is away (needs nobody yet)"]);
+}
+
+#[test]
+fn a_reason_does_not_name_a_second_command() {
+    let mut nodes = mk_pool(1, &[]);
+    nodes[0].set_phase(Phase::Locked);
+    nodes[0].message = "a new disk; see `muster describe node`, then `muster node unlock id-0`".into();
+    assert_eq!(judged(&nodes, &mk_status()).problems[0].reason, "a new disk");
 }

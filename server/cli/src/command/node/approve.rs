@@ -139,7 +139,7 @@ fn pool_of_role(cluster: &Cluster, role: &str) -> Result<String, Failure> {
             Exit::Usage,
             format!("cluster {name} has several pools of role {role}: {}", plain(&several.join(", "))),
         )
-        .with_next("say which with --pool")),
+        .with_next("say which with --pool, and leave --role out")),
     }
 }
 

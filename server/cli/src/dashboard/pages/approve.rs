@@ -11,11 +11,15 @@ use crate::client::request_id;
 use crate::command::Known;
 use crate::console::plain;
 use crate::dashboard::actions::approval;
-use crate::dashboard::choices::{known, name_hint, name_note, offered_name, places, strangers, twins, worker_pools};
-use crate::dashboard::machines::called;
+use crate::dashboard::choices::{
+    known, may_approve, name_hint, name_note, offered_name, places, strangers, twins, worker_pools,
+};
+use crate::dashboard::machines::{called, waits_for};
 
 /// Separates the form values of one machine. No name, id or fingerprint contains it.
 const SEPARATOR: char = '|';
+/// At most so many machines are listed that need a question of their own.
+const APART_MAX: usize = 100;
 
 /// An approval as a form value. The server refuses it if the key or the claims have changed.
 fn packed(request: &ApproveNodeRequest) -> String {
@@ -101,14 +105,24 @@ pub(super) fn form(view: &View<'_>, node: &Node) -> Markup {
 /// All waiting machines: those that the fleet knows, with how each differs from what is known, and
 /// the others.
 pub(super) fn page(view: &View<'_>) -> Markup {
-    let (back, listed): (Vec<_>, Vec<_>) = known(view, view.role()).into_iter().partition(|known| known.replaces);
+    let (back, listed): (Vec<Known<'_>>, Vec<Known<'_>>) =
+        known(view, view.role()).into_iter().partition(|known| known.replaces);
     let strangers = strangers(view, view.role());
+    let mut shown: BTreeSet<&str> = strangers.iter().map(|node| node.id.as_str()).collect();
+    shown.extend(back.iter().chain(&listed).map(|known| known.machine.id.as_str()));
+    let others = view.nodes.values().filter(|node| may_approve(node, view.role()) && !shown.contains(node.id.as_str()));
+    let others: Vec<&Node> = others.take(APART_MAX).collect();
     let content = html! {
         h1 { "Let machines in" }
         (list("Machines that a cluster file names", &listed))
         (list("Workers that have lost their keys", &back))
         @if !strangers.is_empty() { (ticks(view, &strangers)) }
         @if listed.is_empty() && back.is_empty() && strangers.is_empty() { p { "None waits that can be let in together with others. " a href="/" { "All machines" } } }
+        @if !others.is_empty() {
+            h2 { "Others that wait" }
+            p { "Each can be let in on its own page." }
+            ul { @for node in &others { li { a href={ "/machine/" (node.id) } { (called(node)) } ": " (parts::prose(&waits_for(node))) } } }
+        }
     };
     parts::page("Let in", view, &content)
 }

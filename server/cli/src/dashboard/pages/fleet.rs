@@ -99,7 +99,7 @@ fn card(view: &View<'_>, problem: &Problem) -> Markup {
     html! {
         section.card id=[node.map(|id| format!("need-{id}"))] {
             h3 class=(parts::class(Kind::of_severity(Some(problem.severity)))) {
-                @if let Some(id) = node { a href={ "/machine/" (id) } { (problem.what) } } @else { (problem.what) }
+                @if let Some(id) = node { a href={ "/machine/" (id) } { (problem.heading()) } } @else { (problem.heading()) }
             }
             @match waiting {
                 // A page does what the command would do.

@@ -50,7 +50,13 @@ pub(super) async fn approve_all(Extension(it): Extension<Viewer>, RawForm(form):
     } else if approvals.iter().any(|request| request.pool.is_empty()) {
         Err(not_chosen("pool"))
     } else {
-        it.actions.ask(Action::Approve(approvals)).await
+        let ids: Vec<String> = approvals.iter().map(|request| request.node.clone()).collect();
+        let done = it.actions.ask(Action::Approve(approvals)).await;
+        // The list of waiting machines does not change by itself, so that no tick moves.
+        if let Some(refused) = done.as_ref().ok().map(|outcome| outcome.refused.len()) {
+            it.board.until_let_in(&ids, refused).await;
+        }
+        done
     };
     answer(&it, &back, done)
 }

@@ -24,7 +24,7 @@ pub(super) fn lines(verdict: &Verdict, paint: Paint, room: usize) -> Vec<Line<'s
     let mut lines = Vec::new();
     for problem in &verdict.problems {
         let style = paint.kind(Kind::of_severity(Some(problem.severity)));
-        lines.extend(wrap(&problem.what, room).into_iter().map(|line| Line::styled(line, style)));
+        lines.extend(wrap(&problem.heading(), room).into_iter().map(|line| Line::styled(line, style)));
         lines.extend(details(problem, room, usize::MAX));
     }
     lines

@@ -69,6 +69,12 @@ impl Strangers {
 
     /// At most `height` lines, with the chosen machine among them.
     pub(super) fn lines(&self, room: usize, height: usize) -> Vec<Line<'static>> {
+        if self.all.is_empty() {
+            return vec![
+                Line::styled("No machine waits that can be let in together with others.", STRONG),
+                Line::raw("To let one in by itself: press 1, choose it, and press a."),
+            ];
+        }
         let ticked = self.all.iter().filter(|one| one.is_compared).count();
         let mut lines = vec![
             Line::styled(format!("New workers: {ticked} of {} ticked", self.all.len()), STRONG),

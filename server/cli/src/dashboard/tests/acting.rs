@@ -36,4 +36,18 @@ async fn only_plain_workers_are_offered_together_and_none_is_ticked() {
     let form = text.split_once(r#"<form id="strangers""#).unwrap().1;
     assert!(form.contains("About its name: the name is taken."), "{form}");
     assert!(form.matches(r#"name="stranger""#).count() == 1 && form.contains("w-000001") && !form.contains("checked"));
+    let others = text.split_once("Others that wait").unwrap().1;
+    assert_eq!(others.matches(r#"href="/machine/"#).count(), 2, "{others}");
+}
+
+#[tokio::test]
+async fn the_page_after_an_approval_waits_until_the_records_show_it() {
+    let (board, node) = (Board::default(), mk_node(1, "PendingApproval"));
+    let ids = [node.id.clone()];
+    add(&board, [node]);
+    let mut wait = std::pin::pin!(board.until_let_in(&ids, 0));
+    let mut context = std::task::Context::from_waker(std::task::Waker::noop());
+    assert!(wait.as_mut().poll(&mut context).is_pending());
+    add(&board, [mk_node(1, "Ready")]);
+    assert!(wait.as_mut().poll(&mut context).is_ready());
 }
