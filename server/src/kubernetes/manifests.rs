@@ -63,9 +63,18 @@ async fn apply_manifests(client: &Client, server: &Server, cluster: &Cluster) ->
     let objects = manifests::open(server, cluster).map_err(|err| format!("{err:#}"))?;
     apply(client, objects.expose()).await.map_err(|problem| {
         let secrets = objects.secret_values();
-        let secrets = secrets.iter().filter(|value| !value.is_empty());
-        secrets.fold(problem, |text, value| text.replace(value.as_str(), "[redacted]"))
+        secrets.iter().filter(|value| !value.is_empty()).fold(problem, |text, value| redact(&text, value))
     })
+}
+
+/// Takes a secret out of a text, also one of which only the beginning is left after clipping.
+fn redact(text: &str, secret: &str) -> String {
+    let text = text.replace(secret, "[redacted]");
+    let beginning = secret.char_indices().nth(8).map_or(secret, |(end, _)| &secret[..end]);
+    match text.split_once(beginning).filter(|_| beginning != secret) {
+        Some((before, _)) => format!("{before}[redacted]"),
+        None => text,
+    }
 }
 
 /// Applies all objects, as kubectl does also after one was refused. Returns the first problem.
@@ -127,4 +136,15 @@ fn path(api: &str, listed: &Value, one: &Value) -> Option<String> {
     }
     let namespace = one["metadata"]["namespace"].as_str().filter(|namespace| !namespace.is_empty());
     Some(format!("{api}/namespaces/{}/{plural}/{name}", namespace.unwrap_or("default")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::redact;
+
+    #[test]
+    fn a_secret_that_was_cut_off_with_the_message_is_taken_out_too() {
+        assert_eq!(redact("403 not hunter2, sorry", "hunter2"), "403 not [redacted], sorry");
+        assert_eq!(redact("403 not correct horse bat…", "correct horse battery staple"), "403 not [redacted]");
+    }
 }
