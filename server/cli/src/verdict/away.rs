@@ -64,7 +64,7 @@ fn words(how: How) -> (Kind, &'static str, &'static str) {
         How::Silent => (
             Kind::Silent,
             "it fell silent: its power is off, its network is cut, or it hangs",
-            "look at its power, its cable and its console",
+            "look at its power and its cable, and on its console: ip address; ip route",
         ),
         How::Closed => (
             Kind::AgentGone,
@@ -88,7 +88,7 @@ fn words(how: How) -> (Kind, &'static str, &'static str) {
 fn advice(known: &Known<'_>, one: &Missed<'_>, look: &str) -> String {
     // The fleet refuses to remove that one.
     if one.node.only_control_plane {
-        return format!("{look}; it is the only control plane of its cluster, and holds its data");
+        return format!("{look}; do not remove it: it is the only control plane of its cluster");
     }
     let remove = format!("if it is gone for good: muster node remove {}", argument(known, one.node));
     if one.seconds >= GONE_S { format!("{remove}; otherwise {look}") } else { format!("{look}; {remove}") }
