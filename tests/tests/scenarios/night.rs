@@ -104,6 +104,13 @@ impl Night {
     /// Goes down the terminal's list of problems until the words are on the screen.
     fn in_terminal(&mut self, words: &[&str]) -> Result<()> {
         self.terminal.press("g")?;
+        // Keys that come before the next frame would move the first lines out before they are
+        // drawn.
+        until("the top of the list", CLOSED, || {
+            let text = self.terminal.sees(MOMENT, &[])?;
+            ensure!(!text.contains('▲'), "{text}");
+            Ok(())
+        })?;
         until("the words in the terminal", CLOSED, || {
             let seen = has_all(&self.terminal.sees(MOMENT, &[])?, words);
             self.terminal.press("j")?;

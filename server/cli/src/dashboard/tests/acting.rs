@@ -37,7 +37,7 @@ async fn only_plain_workers_are_offered_together_and_none_is_ticked() {
     assert!(form.contains("About its name: the name is taken."), "{form}");
     assert!(form.matches(r#"name="stranger""#).count() == 1 && form.contains("w-000001") && !form.contains("checked"));
     let others = text.split_once("Others that wait").unwrap().1;
-    assert_eq!(others.matches(r#"href="/machine/"#).count(), 2, "{others}");
+    assert_eq!(others.matches(r#"href="/machine/"#).count(), 3, "{others}");
 }
 
 #[tokio::test]
