@@ -78,7 +78,7 @@ impl Browser {
     /// Like [`Browser::start`], with more arguments for Chromium.
     ///
     /// # Errors
-    /// As there.
+    /// If Chromium does not start, or is missing although `MUSTER_TESTS_REQUIRE` names `browser`.
     pub async fn start_with(home: &Path, more: &[&str]) -> Result<Option<Self>> {
         if let Some(missing) = PROGRAMS.into_iter().find(|name| tool(name).is_none()) {
             crate::skip_part("browser", &format!("`{missing}` is not installed"))?;

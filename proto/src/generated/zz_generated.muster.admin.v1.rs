@@ -259,7 +259,7 @@ pub struct ManifestsStatus {
     /// What they wait for, or why they failed.
     #[prost(string, tag = "4")]
     pub message: ::prost::alloc::string::String,
-    /// When they were stored, or tried last.
+    /// When they entered that state.
     #[prost(message, optional, tag = "5")]
     pub since: ::core::option::Option<crate::Timestamp>,
 }

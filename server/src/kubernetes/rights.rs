@@ -62,8 +62,8 @@ fn path(binding: &Value) -> String {
 }
 
 /// Applies an object server-side.
-pub(super) async fn put(client: &Client, path: &str, binding: &Value) -> Result<(), Trouble> {
-    let body = Zeroizing::new(binding.to_string().into_bytes());
+pub(super) async fn put(client: &Client, path: &str, object: &Value) -> Result<(), Trouble> {
+    let body = Zeroizing::new(object.to_string().into_bytes());
     raw(client, Method::PATCH, &format!("{path}?{OWNER}"), Some(("application/apply-patch+yaml", body))).await.map(drop)
 }
 

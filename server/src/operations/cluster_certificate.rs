@@ -4,7 +4,9 @@ use std::ops::RangeInclusive;
 
 use anyhow::Context as _;
 use muster_kubeadm::operator_rbac;
-use muster_secrets::pki::{CertificateRequest, LinkTerms, certificates_to_pem, file, issue_for_request, not_after_ms};
+use muster_secrets::pki::{
+    CertificateRequest, ClientTerms, certificates_to_pem, file, issue_for_request, not_after_ms,
+};
 use muster_state::{
     Digest,
     command::ReleaseClusterCertificate,
@@ -72,7 +74,7 @@ pub async fn issue(server: &Server, cluster: &Cluster, order: Order) -> Result<(
     server.ledger.propose(release).await?;
     let authority = link_identity::authority(cluster).context("the cluster has no ca.crt")?;
     let ca_key = Secret::ClusterKey(&cluster.id, file::CA_KEY).open(&keys.sealer, sealed)?;
-    let terms = LinkTerms { user: &user, group };
+    let terms = ClientTerms { user: &user, group };
     let certificate = issue_for_request((authority, ca_key.as_slice()), &request, terms, now_ms, until_ms)
         .map_err(|error| OperationError::NotNow(format!("cluster {}: {error}", cluster.spec.name)))?;
     let end_ms = not_after_ms(&certificate).context("reading the new certificate")?;

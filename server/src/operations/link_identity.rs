@@ -5,7 +5,7 @@
 use anyhow::Context as _;
 use muster_kubeadm::link_rbac::GROUP;
 use muster_secrets::pki::{
-    LinkTerms, file, issue_for_link,
+    ClientTerms, file, issue_for_link,
     kubeconfig::{Kubeconfig, Login},
 };
 use muster_secrets::seal::SecretText;
@@ -49,7 +49,7 @@ fn certified_by(server: &Server, cluster: &Cluster, crt: &str, key: &str) -> any
     let authority = pem(cluster, crt).with_context(|| format!("the cluster has no {crt}"))?;
     let key = Secret::ClusterKey(&cluster.id, key).open(&server.keys()?.sealer, sealed)?;
     let user = format!("muster:server:{}", server.id);
-    let terms = LinkTerms { user: &user, group: GROUP };
+    let terms = ClientTerms { user: &user, group: GROUP };
     Ok(Some(issue_for_link(authority, &key, terms, server.ledger.clock_ms())?))
 }
 

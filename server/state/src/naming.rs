@@ -11,11 +11,8 @@ use crate::{
     facts::Facts,
     limits,
     record::{Admission, Cluster, Node, Origin, Pool, Standing, TokenStanding},
-    version::Version,
+    version::NAMES,
 };
-
-/// The version with which pools got `names:`, and clusters began to remember names.
-pub(crate) const SINCE: Version = Version(6);
 
 /// What becomes of the name that a machine claims.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -110,7 +107,7 @@ impl State {
 
     /// Notes that a name was given in a cluster, so that no claim gets it later.
     pub(crate) fn remember_name(&mut self, cluster: &ClusterId, name: &NodeName) {
-        let Some(cluster) = self.clusters.get_mut(cluster).filter(|_| self.version >= SINCE) else { return };
+        let Some(cluster) = self.clusters.get_mut(cluster).filter(|_| self.version >= NAMES) else { return };
         let past = &mut cluster.past_names;
         if past.names.len() < limits::PAST_NAMES_MAX {
             past.names.insert(name.clone());

@@ -40,6 +40,9 @@ const NEWEST: Version = Version(6);
 pub const HEALTH: Version = Version(6);
 /// From this version on clusters have manifests, and operators get certificates for them.
 pub const KUBECTL: Version = Version(6);
+/// From this version on pools have `names:`, clusters remember past names, and an operator's name
+/// may have dots.
+pub const NAMES: Version = Version(6);
 
 /// Does a command use what belongs to a version?
 type Uses = fn(&Command) -> bool;
@@ -49,7 +52,7 @@ type Uses = fn(&Command) -> bool;
 const CAME_WITH: &[(Version, Uses)] = &[
     (HEALTH, |command| matches!(command, Command::RecordDetached(ended) if !crate::is_default(&ended.how))),
     (KUBECTL, is_of_kubectl),
-    (Version(6), names_nodes_by_claims),
+    (NAMES, names_nodes_by_claims),
 ];
 
 fn is_of_kubectl(command: &Command) -> bool {

@@ -74,6 +74,20 @@ fn manifests_are_due_until_their_present_revision_is_applied() {
 }
 
 #[test]
+fn manifests_that_fail_again_for_another_reason_have_failed_since_the_first_try() {
+    let mut world = formed();
+    world.done(manifests(1));
+    let mut fail = |why: &str| {
+        world.now_ms += 10 * 60 * 1000;
+        let job = world.done(open(Task::ApplyManifests(1)));
+        (ends(&mut world, job, friendly::failed(why)), cluster(&world).manifests().unwrap().since_ms)
+    };
+    let (first, second) = (fail("no webhook at 10.244.1.7"), fail("no webhook at 10.244.2.9"));
+    assert_ne!(first.0, second.0);
+    assert_eq!(first.1, second.1);
+}
+
+#[test]
 fn a_certificate_is_released_only_for_the_key_and_role_that_an_operator_has_at_that_moment() {
     let mut world = formed();
     let end_ms = world.now_ms + 60_000;

@@ -21,7 +21,7 @@ pub enum AuditCommand {
 /// A part of the log.
 #[derive(Debug, Args)]
 pub struct ListAuditArgs {
-    /// Only the last while, e.g. 90d, or from a time on (UTC), e.g. 2026-12-01 or 2026-12-01T08:00
+    /// Only since then: a duration such as 90d, or a time in UTC, 2026-12-01 or 2026-12-01T08:00
     #[arg(long, value_parser = values::Since::parse, value_name = "WHEN", default_value = "7d")]
     pub since: values::Since,
 }

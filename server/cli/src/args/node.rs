@@ -62,7 +62,8 @@ pub struct ApproveArgs {
     #[arg(long, value_name = "sha256:HEX")]
     pub fingerprint: Option<String>,
     /// Lines of `NAME sha256:HEX`, read from the machines' consoles. A control plane that the
-    /// command does not name is let in only with such a line, or with a token that was made for it
+    /// command does not name is let in only with such a line, or with a token that was made for it.
+    /// With --all or -l that holds for workers too
     #[arg(long, value_name = "FILE")]
     pub fingerprints: Option<PathBuf>,
     /// Role: picks the pool if the cluster has one pool of that role

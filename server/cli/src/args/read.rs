@@ -92,7 +92,7 @@ pub struct EventsArgs {
     /// Go on and print what comes
     #[arg(short, long)]
     pub watch: bool,
-    /// Only the last while, e.g. 1h, or from a time on (UTC), e.g. 2026-12-01 or 2026-12-01T08:00
+    /// Only since then: a duration such as 1h, or a time in UTC, 2026-12-01 or 2026-12-01T08:00
     #[arg(long, value_parser = values::Since::parse, value_name = "WHEN")]
     pub since: Option<values::Since>,
     /// Only of this node: id, unique prefix of it, or name

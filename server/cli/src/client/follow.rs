@@ -103,7 +103,7 @@ pub(crate) async fn without_end<T>(
 ) -> Result<T, Failure> {
     match next(Patience::Short).await {
         Err(failure) if failure.exit == Exit::Unreachable => {
-            console.say(&format!("{}; what is shown may be out of date. Trying on", failure.message));
+            console.say(&format!("{}; what is shown may be out of date. Trying again", failure.message));
             let answer = next(Patience::Endless).await?;
             console.say("a server answers again");
             Ok(answer)

@@ -1,8 +1,8 @@
 //! `muster node`: what an operator decides about machines.
 
 mod approve;
-mod approve_many;
-mod approve_several;
+mod approve_known;
+mod approve_new;
 mod import;
 mod known;
 mod remove_waiting;
@@ -125,7 +125,7 @@ pub(super) async fn run(
             return super::describe::describe_node(&node, session, console).await.map(|()| Exit::Done);
         }
         NodeCommand::Approve(args) if args.matching || args.returned => {
-            return approve_many::run(&args, session, cluster, console).await;
+            return approve_known::run(&args, session, cluster, console).await;
         }
         NodeCommand::Approve(args) if args.nodes.len() != 1 || args.fingerprints.is_some() => {
             let is_of_one = args.replace || args.beside || args.undo || args.force;
@@ -133,7 +133,7 @@ pub(super) async fn run(
                 let why = "--name, --fingerprint, --replace, --beside, --undo and --force are for one machine";
                 return Err(Failure::new(Exit::Usage, why).with_next("approve that machine alone"));
             }
-            return approve_several::run(&args, session, cluster, console).await;
+            return approve_new::run(&args, session, cluster, console).await;
         }
         NodeCommand::Approve(args) => return approve::run(&args, session, cluster, console).await,
         NodeCommand::Import(args) => return import::run(&args, session, cluster, console).await,

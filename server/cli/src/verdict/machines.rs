@@ -23,10 +23,11 @@ pub(super) fn judge(known: &Known<'_>) -> (BTreeMap<String, MachineState>, Vec<P
         pools.entry((&node.cluster, &node.pool)).or_default().push(node);
     }
     let mut problems: Vec<Problem> = pools.values().flat_map(|pool| away::of_pool(known, pool)).collect();
-    let hopeful = with_custodian_soon(known, &problems);
+    let (custodian_soon, plugin_soon) = (with_custodian_soon(known, &problems), with_plugin_soon(known));
     let (mut states, mut kinds) = (BTreeMap::new(), BTreeMap::<Kind, Vec<&Node>>::new());
     for node in &known.nodes {
-        let kind = kind(known, node).filter(|kind| *kind != Kind::NoCustodian || !hopeful.contains(&*node.cluster));
+        let kind = kind(known, node, plugin_soon.contains(&node.cluster));
+        let kind = kind.filter(|kind| *kind != Kind::NoCustodian || !custodian_soon.contains(&*node.cluster));
         let state = match (kind, node.phase()) {
             _ if node.away.is_some() => MachineState::Away,
             (Some(kind), _) => {
@@ -64,7 +65,7 @@ fn in_phase_s(known: &Known<'_>, node: &Node) -> i64 {
 }
 
 /// What is wrong with a machine, apart from being away.
-fn kind(known: &Known<'_>, node: &Node) -> Option<Kind> {
+fn kind(known: &Known<'_>, node: &Node, has_plugin_soon: bool) -> Option<Kind> {
     match (node.phase(), node.trouble()) {
         (Phase::PendingApproval, _) => Some(Kind::Approval),
         (Phase::Locked, _) => Some(Kind::Locked),
@@ -74,7 +75,7 @@ fn kind(known: &Known<'_>, node: &Node) -> Option<Kind> {
         (_, Trouble::KubeletDown) => Some(Kind::KubeletDown),
         (_, Trouble::NotReady) => (in_phase_s(known, node) >= API_LAG_S).then_some(Kind::NotReady),
         (_, Trouble::NoNetworkPlugin) => {
-            let grace_s = if has_plugin_soon(known, node) { PLUGIN_START_S } else { API_LAG_S };
+            let grace_s = if has_plugin_soon { PLUGIN_START_S } else { API_LAG_S };
             (in_phase_s(known, node) >= grace_s).then_some(Kind::NoNetworkPlugin)
         }
         (Phase::Ready | Phase::Denied, _) => None,
@@ -82,12 +83,13 @@ fn kind(known: &Known<'_>, node: &Node) -> Option<Kind> {
     }
 }
 
-/// Whether the machine's cluster has manifests that have not failed, or a node that is Ready.
-fn has_plugin_soon(known: &Known<'_>, node: &Node) -> bool {
-    known.clusters.iter().filter(|cluster| show::cluster_name(cluster) == node.cluster).any(|cluster| {
+/// The clusters that have manifests which have not failed, or a node that is Ready.
+fn with_plugin_soon(known: &Known<'_>) -> BTreeSet<String> {
+    let clusters = known.clusters.iter().filter(|cluster| {
         let are_coming = cluster.manifests.as_ref().is_some_and(|manifests| manifests.state() != Manifests::Failed);
         are_coming || cluster.control_planes_ready + cluster.workers_ready > 0
-    })
+    });
+    clusters.map(|cluster| show::cluster_name(cluster)).collect()
 }
 
 /// What a machine is called inside a sentence. Before it is let in, that is the host name that it

@@ -16,7 +16,7 @@ pub const LINK_LIFETIME_MS: u64 = 3600 * 1000;
 
 /// Who is to be certified: the user and the group of Kubernetes.
 #[derive(Debug, Clone, Copy)]
-pub struct LinkTerms<'a> {
+pub struct ClientTerms<'a> {
     /// Common name: the user.
     pub user: &'a str,
     /// Organisation: the group.
@@ -28,7 +28,12 @@ pub struct LinkTerms<'a> {
 ///
 /// # Errors
 /// If the two can't be read, do not belong together or are out of date.
-pub fn issue_for_link(authority: &str, key: &[u8], terms: LinkTerms<'_>, now_ms: u64) -> Result<TlsIdentity, PkiError> {
+pub fn issue_for_link(
+    authority: &str,
+    key: &[u8],
+    terms: ClientTerms<'_>,
+    now_ms: u64,
+) -> Result<TlsIdentity, PkiError> {
     let own = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let certificate = sign((authority, key), &own, terms, now_ms, now_ms.saturating_add(LINK_LIFETIME_MS))?;
     let own = PrivatePkcs8KeyDer::from(own.serialized_der().to_vec());
@@ -44,7 +49,7 @@ pub fn issue_for_link(authority: &str, key: &[u8], terms: LinkTerms<'_>, now_ms:
 pub fn issue_for_request(
     authority: (&str, &[u8]),
     request: &CertificateRequest,
-    terms: LinkTerms<'_>,
+    terms: ClientTerms<'_>,
     now_ms: u64,
     until_ms: u64,
 ) -> Result<CertificateDer<'static>, PkiError> {
@@ -54,7 +59,7 @@ pub fn issue_for_request(
 fn sign(
     (authority, key): (&str, &[u8]),
     holder: &impl PublicKeyData,
-    terms: LinkTerms<'_>,
+    terms: ClientTerms<'_>,
     now_ms: u64,
     wanted_until_ms: u64,
 ) -> Result<CertificateDer<'static>, PkiError> {
@@ -87,7 +92,7 @@ mod tests {
     use crate::pki::{ClusterPki, KeyAlgorithm, PkiFile, file};
 
     const NOW_MS: u64 = 1_800_000_000_000;
-    const TERMS: LinkTerms<'_> = LinkTerms { user: "muster:server:1", group: "muster:link" };
+    const TERMS: ClientTerms<'_> = ClientTerms { user: "muster:server:1", group: "muster:link" };
 
     fn mk_pki(algorithm: KeyAlgorithm) -> (String, String) {
         let pki = ClusterPki::generate(algorithm, NOW_MS).unwrap();

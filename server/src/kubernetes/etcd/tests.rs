@@ -16,7 +16,7 @@ use muster_proto::etcd::{
     Member, MemberListRequest, MemberListResponse, MemberRemoveRequest, MemberRemoveResponse,
     cluster_server::{Cluster, ClusterServer},
 };
-use muster_secrets::pki::{ClusterPki, KeyAlgorithm, LinkTerms, PkiFile, file, issue_for_link};
+use muster_secrets::pki::{ClientTerms, ClusterPki, KeyAlgorithm, PkiFile, file, issue_for_link};
 use muster_state::{etcd::check_removal, limits, record::WatchedMember};
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
@@ -100,7 +100,7 @@ async fn who_is_not_of_etcds_authority_is_told_nothing_and_tells_nothing() {
     let other = mk_pki();
     let text = |pki: &ClusterPki, name| pki.files.get(name).map(PkiFile::expose).unwrap().to_owned();
     let identity = |pki: &ClusterPki, crt, key| {
-        let terms = LinkTerms { user: "muster:server:1", group: "muster:link" };
+        let terms = ClientTerms { user: "muster:server:1", group: "muster:link" };
         issue_for_link(&text(pki, crt), text(pki, key).as_bytes(), terms, now_ms()).unwrap()
     };
     let (crt, key) = (file::ETCD_CA_CRT, file::ETCD_CA_KEY);
@@ -145,7 +145,7 @@ async fn an_etcd_with_more_members_than_any_has_is_not_believed_and_none_of_them
         let _ = served.serve_connection(TokioIo::new(stream), TowerToHyperService::new(crowded)).await;
     });
     let text = |name| pki.files.get(name).map(PkiFile::expose).unwrap();
-    let terms = LinkTerms { user: "muster:server:1", group: "muster:link" };
+    let terms = ClientTerms { user: "muster:server:1", group: "muster:link" };
     let identity = issue_for_link(text(file::CA_CRT), text(file::CA_KEY).as_bytes(), terms, now_ms()).unwrap();
     let client = Client::new(vec![target], text(file::CA_CRT), identity).unwrap();
     tokio::select! {

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use muster_secrets::pki::{LinkTerms, PkiFile, file, issue_for_link};
+use muster_secrets::pki::{ClientTerms, PkiFile, file, issue_for_link};
 use muster_state::record::{BootstrapTokenState, LinkCondition};
 
 use super::{
@@ -95,7 +95,7 @@ async fn the_first_address_that_answers_as_the_cluster_is_taken() {
     let (pki, other) = (mk_pki(), mk_pki());
     let (double, stranger) = (Double::start(&pki).await, Double::start(&other).await);
     let text = |name| pki.files.get(name).map(PkiFile::expose).unwrap();
-    let terms = LinkTerms { user: "muster:server:1", group: muster_kubeadm::link_rbac::GROUP };
+    let terms = ClientTerms { user: "muster:server:1", group: muster_kubeadm::link_rbac::GROUP };
     let identity = issue_for_link(text(file::CA_CRT), text(file::CA_KEY).as_bytes(), terms, now_ms()).unwrap();
     let target = |port| Target { host: "127.0.0.1".into(), port };
     let targets = vec![target(1), target(stranger.port), target(double.port)];

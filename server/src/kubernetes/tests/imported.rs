@@ -2,7 +2,7 @@
 
 use muster_kubeadm::rbac::{self, CsrApproval};
 use muster_secrets::pki::{
-    ClusterPki, LinkTerms, PkiFile, certificates_to_pem, file, issue_for_link, key_to_pem,
+    ClientTerms, ClusterPki, PkiFile, certificates_to_pem, file, issue_for_link, key_to_pem,
     kubeconfig::{Kubeconfig, Login},
 };
 use muster_secrets::seal::SecretBytes;
@@ -29,7 +29,7 @@ fn mk_kubeconfig(pki: &ClusterPki, port: u16, login: Login) -> Kubeconfig {
 
 /// A client certificate of that group.
 fn certified(pki: &ClusterPki, group: &str) -> Login {
-    let terms = LinkTerms { user: "ann", group };
+    let terms = ClientTerms { user: "ann", group };
     let key = text(pki, file::CA_KEY);
     let identity = issue_for_link(&text(pki, file::CA_CRT), key.as_bytes(), terms, now_ms()).unwrap();
     let chain = certificates_to_pem(&identity.chain);

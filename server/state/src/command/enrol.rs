@@ -17,7 +17,7 @@ use crate::{
     limits,
     record::{Certificate, Identity, Instances, JobKinds, Labelling, Node, Standing},
     state::{Change, Context},
-    version::Version,
+    version::HEALTH,
 };
 
 /// Redeems a credential *and* binds a machine to its keys in one step. This is what makes a token
@@ -107,7 +107,7 @@ impl Enrol {
 
     /// Records that a node can't attach because of its clock, or that it can again.
     fn note_clock(self, state: &mut State, id: &NodeId) {
-        let Some(node) = state.nodes.get_mut(id).filter(|_| state.version >= Version(6)) else { return };
+        let Some(node) = state.nodes.get_mut(id).filter(|_| state.version >= HEALTH) else { return };
         if node.facts.wrong_clock != self.facts.wrong_clock {
             node.facts.wrong_clock = self.facts.wrong_clock;
             state.touch(id);

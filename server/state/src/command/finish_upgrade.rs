@@ -18,7 +18,7 @@ impl FinishUpgrade {
             Upgrade::None => {}
             Upgrade::Waits(servers) => return Err(Refusal::UpgradeWaits(servers)),
             Upgrade::Ready(version) => {
-                if std::mem::replace(&mut state.version, version) < crate::naming::SINCE {
+                if std::mem::replace(&mut state.version, version) < crate::version::NAMES {
                     state.remember_earlier_names();
                 }
                 let text =

@@ -1,3 +1,5 @@
+use std::mem::discriminant;
+
 use serde::{Deserialize, Serialize};
 
 use super::record_link::check_linked;
@@ -37,7 +39,11 @@ impl State {
         } else if cluster.manifests_due().is_some_and(|revision| *task == Task::ApplyManifests(revision)) {
             let outcome = problem.map_or(ManifestsOutcome::Applied, |why| ManifestsOutcome::Failed(limits::clip(why)));
             if let Some(manifests) = cluster.manifests.as_mut().filter(|manifests| manifests.outcome != outcome) {
-                (manifests.outcome, manifests.since_ms) = (outcome, self.now_ms);
+                // The reason may differ from try to try. They have failed since the first one.
+                if discriminant(&manifests.outcome) != discriminant(&outcome) {
+                    manifests.since_ms = self.now_ms;
+                }
+                manifests.outcome = outcome;
                 // What helps a node without a network plugin depends on the outcome.
                 self.touch_cluster(id);
             }

@@ -22,7 +22,7 @@ pub enum StreamEnd {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Departure {
-    /// What was seen.
+    /// How the stream ended, as far as its server could tell.
     pub how: StreamEnd,
     /// When it was recorded, milliseconds since the Unix epoch.
     pub at_ms: u64,

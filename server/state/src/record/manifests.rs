@@ -16,7 +16,7 @@ pub struct Manifests {
     pub secret: SealedSecret,
     /// What became of this revision.
     pub outcome: ManifestsOutcome,
-    /// When they were stored, or when the outcome changed, in milliseconds since 1970.
+    /// When they were stored, applied, or first refused, in milliseconds since 1970.
     pub since_ms: u64,
 }
 

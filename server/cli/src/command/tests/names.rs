@@ -44,11 +44,14 @@ async fn all_that_wait_are_let_in_after_one_question_and_a_name_that_two_claim_g
 }
 
 #[tokio::test]
-async fn a_machine_with_another_key_than_the_file_has_for_its_host_name_is_left_out_also_with_yes() {
+async fn with_a_file_of_fingerprints_a_machine_that_it_lacks_or_has_another_key_for_is_left_out() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("keys");
     std::fs::write(&file, format!("h1 sha256:{}\n", "cd".repeat(32))).unwrap();
     let line = format!("node approve -l rack=aa --role worker --yes --fingerprints {}", file.display());
+    let ran = run(&line, rack()).await;
+    assert!(names(&ran).is_empty() && ran.err.contains("does not list it"), "{}", ran.err);
+    std::fs::write(&file, format!("h1 sha256:{}\nh2 sha256:{}\n", "cd".repeat(32), "ab".repeat(32))).unwrap();
     assert_eq!(names(&run(&line, rack()).await), ["w-naa02"]);
 }
 

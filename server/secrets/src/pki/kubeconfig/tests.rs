@@ -1,7 +1,7 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::pki::{ClusterPki, KeyAlgorithm, LinkTerms, PkiFile, certificates_to_pem, file, issue_for_link};
+use crate::pki::{ClientTerms, ClusterPki, KeyAlgorithm, PkiFile, certificates_to_pem, file, issue_for_link};
 
 const NOW_MS: u64 = 1_800_000_000_000;
 
@@ -15,7 +15,7 @@ fn text(pki: &ClusterPki, name: &str) -> String {
 
 /// A user with a certificate of that cluster.
 fn certified(pki: &ClusterPki) -> Value {
-    let terms = LinkTerms { user: "ann", group: "admins" };
+    let terms = ClientTerms { user: "ann", group: "admins" };
     let identity = issue_for_link(&text(pki, file::CA_CRT), text(pki, file::CA_KEY).as_bytes(), terms, NOW_MS).unwrap();
     let key = pem::encode("PRIVATE KEY", identity.key.secret_der());
     json!({

@@ -35,8 +35,8 @@ pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
         |options| format!("muster node approve {} --fingerprint {}{options}", machine.id, machine.identity.key);
     let refused = state.why_token_was_refused(&machine.facts);
     let remarks = [forgotten(state, machine, twin), like_removed(state, machine), almost_listed(state, machine)];
-    let has_remark =
-        remarks.iter().any(Option::is_some) || state.removed_like(&machine.identity.key, &machine.facts).is_some();
+    let was_removed = state.removed_like(&machine.identity.key, &machine.facts).is_some();
+    let has_remark = was_removed || remarks.iter().any(Option::is_some);
     let token = machine.enrolment_token.as_ref().and_then(|id| state.enrolment_tokens.get(id));
     let bound = token.filter(|token| token.revoked_ms.is_none() && to.is_some_and(|to| to.cluster == token.cluster));
     let named = state.named_for(machine);
@@ -55,7 +55,7 @@ pub(super) fn render(state: &State, machine: &Node, shown: Wire) -> Wire {
         returns_as: former.map(Node::label).unwrap_or_default(),
         returns_from: former.map(|former| cluster_name(state, former)).unwrap_or_default(),
         undo_as: undoable.map(Node::label).unwrap_or_default(),
-        like_removed: undoable.is_some() || state.removed_like(&machine.identity.key, &machine.facts).is_some(),
+        like_removed: undoable.is_some() || was_removed,
         offer: Some(offer(state, machine, None)),
         has_remark,
         ..shown

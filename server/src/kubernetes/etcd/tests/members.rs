@@ -13,7 +13,7 @@ use std::{
 };
 
 use http::uri::PathAndQuery;
-use muster_secrets::pki::{ClusterPki, LinkTerms, PkiFile, file, issue_for_link};
+use muster_secrets::pki::{ClientTerms, ClusterPki, PkiFile, file, issue_for_link};
 use prost::Message;
 use rcgen::{ExtendedKeyUsagePurpose, Issuer, KeyPair, SanType};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
@@ -159,7 +159,7 @@ impl Etcd {
     }
 
     fn identity(&self) -> muster_trust::TlsIdentity {
-        let terms = LinkTerms { user: "muster:server:1", group: "muster:link" };
+        let terms = ClientTerms { user: "muster:server:1", group: "muster:link" };
         let key = self.text(file::ETCD_CA_KEY).as_bytes();
         issue_for_link(self.text(file::ETCD_CA_CRT), key, terms, now_ms()).unwrap()
     }

@@ -8,7 +8,7 @@ use muster_proto::admin::v1::{ApproveNodeRequest, ListNodesRequest, Node};
 use muster_proto::enrolment::v1::Phase;
 
 use super::approve::{TargetPool, target};
-use super::approve_many::{approve_each, read_fingerprints};
+use super::approve_known::{approve_each, read_fingerprints};
 use super::{Fingerprints, has_labels};
 use crate::args::ApproveArgs;
 use crate::client::{Session, request_id};
@@ -39,8 +39,7 @@ pub(super) async fn run(
         console.next("muster get nodes");
         return Ok(Exit::Done);
     }
-    let fingerprints = fingerprints.unwrap_or_default();
-    all.iter_mut().for_each(|one| one.left_out = one.obstacle(&fingerprints, !args.nodes.is_empty()));
+    all.iter_mut().for_each(|one| one.left_out = one.obstacle(fingerprints.as_ref(), !args.nodes.is_empty()));
     settle_rivals(&mut all);
     all.sort_by_cached_key(|one| (one.to.cluster.clone(), one.name.clone()));
     console.warn(table(&all).render(false).trim_end());
@@ -109,12 +108,12 @@ impl Candidate {
     }
 
     /// `is_named`: the operator has picked this machine, as for a single approval.
-    fn obstacle(&self, fingerprints: &Fingerprints, is_named: bool) -> Option<&'static str> {
+    fn obstacle(&self, fingerprints: Option<&Fingerprints>, is_named: bool) -> Option<&'static str> {
         let machine = &self.machine;
-        let is_listed = fingerprints.get(&self.name).map(|key| key.to_string() == machine.key_fingerprint);
+        let has_key_of = |name: &str| Some(fingerprints?.get(name)?.to_string() == machine.key_fingerprint);
+        let is_listed = has_key_of(&self.name);
         // With `--yes` it may get another name than the one under which the file has it.
-        let of_offer = machine.offer.as_ref().and_then(|offer| fingerprints.get(&offer.name));
-        let is_other = of_offer.is_some_and(|key| key.to_string() != machine.key_fingerprint);
+        let as_offered = machine.offer.as_ref().and_then(|offer| has_key_of(&offer.name));
         let is_proved = is_named || is_listed == Some(true) || machine.has_own_token;
         Some(if !machine.returns_as.is_empty() {
             "it was a node before: muster node approve --returned"
@@ -122,8 +121,10 @@ impl Candidate {
             "it looks like a node, or was one: see muster get nodes"
         } else if self.to.pool.is_empty() {
             "it has no pool: give --role or --pool"
-        } else if is_listed == Some(false) || is_other {
+        } else if is_listed == Some(false) || as_offered == Some(false) {
             "its fingerprint is not the one in the file"
+        } else if fingerprints.is_some() && as_offered.is_none() && !is_proved {
+            "the file of fingerprints does not list it"
         } else if self.to.role == Role::ControlPlane.word() && !is_proved {
             "a control plane gets its cluster's keys: name it in the command, or give --fingerprints"
         } else if machine.has_remark && !is_named {
