@@ -1,6 +1,6 @@
 //! Detects diverged replicas. At the end of each window of the log, every voter proposes its state
-//! hash, and the state counts them. A server that differs from the majority stops at once, even the
-//! leader.
+//! hash, and the state counts them. A server that differs from the majority stops within a second,
+//! even the leader.
 //!
 //! Such a server may hold corrupt state, in memory or in a snapshot. It ends as after a disk
 //! failure: no more responses and no final snapshot. After a restart it rebuilds its state from
@@ -12,19 +12,44 @@
 //! Absent on purpose: repairs. A divergence has a cause, and a person needs the error message to
 //! find it.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
-use muster_state::{Change, Digest, State, command::CompareState, record::ServerStanding};
+use muster_state::{
+    Change, Digest, State,
+    command::CompareState,
+    record::{Comparison, ServerStanding},
+};
 use muster_storage::process;
+use tokio::time::timeout;
 
 use crate::ledger::{Checkpoint, Ledger, Stopped};
+
+/// How long a server that is known to be wrong may take to say so, before it stops.
+const REPORT_WITHIN: Duration = Duration::from_secs(1);
 
 /// Compares until it ends the process. Begin it when the state here is up to date.
 pub async fn run(ledger: Ledger, server: u64) {
     let old = ledger.read(disputes);
     tokio::select! {
         () = speak(&ledger, server) => {}
-        why = listen(&ledger, server, &old) => if let Ok(why) = why { process::end(&why) },
+        why = listen(&ledger, server, &old) => if let Ok(why) = why {
+            report_late(&ledger, server).await;
+            process::end(&why)
+        },
+    }
+}
+
+/// Reports this server's wrong hash if the others have decided without it, as they do while it
+/// lags. Otherwise no event would say why it has stopped.
+async fn report_late(ledger: &Ledger, server: u64) {
+    let own = ledger.checkpoints().borrow().clone();
+    let is_untold = |own: &&Checkpoint| {
+        let is_wrong = |it: &Comparison| it.condemns(&Digest(own.digest)) && !it.seen.contains_key(&server);
+        ledger.read(|state| state.comparisons.get(&own.index).is_some_and(is_wrong))
+    };
+    if let Some(&Checkpoint { index, digest }) = own.iter().find(is_untold) {
+        // It stops whatever becomes of this.
+        let _ = timeout(REPORT_WITHIN, ledger.propose(CompareState { server, index, seen: Digest(digest) })).await;
     }
 }
 

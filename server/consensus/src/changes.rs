@@ -52,12 +52,17 @@ pub struct Changes<M: Machine> {
 impl<M: Machine> Changes<M> {
     /// Waits for the next item; `None` once this server's consensus has stopped.
     pub async fn next(&mut self) -> Option<Update<M>> {
-        if self.missed.swap(false, Ordering::AcqRel) {
-            // Drop the queued updates: the state already contains them.
-            while self.updates.try_recv().is_ok() {}
+        if self.missed.load(Ordering::Acquire) {
+            self.skip();
             return Some(Update::Resync);
         }
         self.updates.recv().await
+    }
+
+    /// Drops the items that have come so far. State that is read afterwards contains them all.
+    pub fn skip(&mut self) {
+        self.missed.swap(false, Ordering::AcqRel);
+        while self.updates.try_recv().is_ok() {}
     }
 }
 

@@ -295,7 +295,12 @@ fn to_json(form: &impl Serialize) -> String {
 }
 
 fn from_json<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Result<T, Error> {
-    serde_json::from_slice(bytes).map_err(|error| Error::form(what, place(&error)))
+    // One check of all bytes costs less than a check of each string in them.
+    from_text(what, std::str::from_utf8(bytes).map_err(|_| Error::form(what, "not UTF-8"))?)
+}
+
+fn from_text<T: DeserializeOwned>(what: &'static str, json: &str) -> Result<T, Error> {
+    serde_json::from_str(json).map_err(|error| Error::form(what, place(&error)))
 }
 
 fn from_formatted<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Result<T, Error> {

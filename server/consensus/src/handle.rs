@@ -19,13 +19,14 @@ use super::election_events::ElectionEvents;
 use super::error::{OpenError, ReadError};
 use super::log_store::LogStore;
 use super::machine::Machine;
-use super::network::{Expecting, Links};
+use super::network::Links;
 use super::options::{self, Options, Timings};
 use super::parts::{self, Disk, Running, STOP_WAIT_MAX};
 use super::peer::PeerHandle;
 use super::peer_liveness::PeerLiveness;
 use super::pending::{CommandQueue, PendingProposals};
 use super::pre_vote::PreVoter;
+use super::replication_pace::Expecting;
 use super::state_hash::Checkpoint;
 use super::state_machine::{Shared, StateMachine};
 use super::status::{Role, Status};
@@ -128,10 +129,11 @@ impl<M: Machine> Consensus<M> {
         let started = tasks.start(timings, counters.clone(), snapshots, disk);
         let leader_lost = election_events.leader_lost();
         let pre_voter = PreVoter { election_events, liveness: liveness.clone(), timings };
+        let peer = PeerHandle::new(raft.clone(), shared.clone(), started.arrivals, pre_voter, time.clone(), expecting);
         Ok(Self {
             inner: Arc::new(Inner {
                 id,
-                peer: PeerHandle::new(raft.clone(), shared.clone(), started.arrivals, pre_voter, time.clone()),
+                peer,
                 raft,
                 transport,
                 timings,

@@ -47,6 +47,7 @@ mod pre_vote;
 pub mod proposal;
 mod proposer;
 mod reads;
+mod replication_pace;
 pub mod runtime;
 mod snapshot_receiver;
 mod state_hash;

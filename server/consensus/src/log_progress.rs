@@ -5,20 +5,39 @@
 //! on the disks of a majority. A restarted leader may have lost entries that it had sent, so it
 //! must not continue in its old term.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use muster_state::planted::{Bug, is_planted};
 use tokio::sync::watch;
 
-/// Indices of the last entry in memory and on disk. Clones share them.
+/// Indices of the last entry in memory, on disk and committed. Clones share them.
 #[derive(Clone, Debug)]
 pub(super) struct LogProgress {
     appended: watch::Sender<Option<u64>>,
     durable: watch::Sender<Option<u64>>,
+    committed: Arc<AtomicU64>,
 }
 
 impl LogProgress {
     /// For a log that was opened and ends with this entry.
     pub(super) fn new(last: Option<u64>) -> Self {
-        Self { appended: watch::Sender::new(last), durable: watch::Sender::new(last) }
+        Self { appended: watch::Sender::new(last), durable: watch::Sender::new(last), committed: Arc::default() }
+    }
+
+    /// The last index of the log in memory; 0 if it is empty.
+    pub(super) fn appended(&self) -> u64 {
+        self.appended.borrow().unwrap_or(0)
+    }
+
+    /// The commit index; 0 before the first commit since the start.
+    pub(super) fn committed(&self) -> u64 {
+        self.committed.load(Ordering::Relaxed)
+    }
+
+    /// Notes the commit index.
+    pub(super) fn set_committed(&self, index: u64) {
+        self.committed.store(index, Ordering::Relaxed);
     }
 
     /// Notes that the log in memory ends with this entry.

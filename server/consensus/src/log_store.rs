@@ -222,6 +222,7 @@ impl<M: Machine> RaftLogStorage<TypeConfig<M>> for LogStore<M> {
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
         if let Some(id) = committed {
             self.reader.store.note_committed(codec::render_log_id(&id));
+            self.log_progress.set_committed(id.index);
         }
         self.committed = committed;
         Ok(())

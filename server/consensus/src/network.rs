@@ -1,9 +1,8 @@
 //! openraft's network traits on top of any [`Transport`]: deadlines, back-off and error conversion.
 
-use std::collections::BTreeSet;
 use std::error::Error;
 use std::fmt::Display;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::RPCTypes;
@@ -19,6 +18,7 @@ use super::election_events::ElectionEvents;
 use super::log_progress::LogProgress;
 use super::machine::Machine;
 use super::peer_liveness::PeerLiveness;
+use super::replication_pace::{self, Expecting, Pace};
 use super::transport::{Append, Ballot, SnapshotChunk, Transport, TransportError, in_time};
 use super::types::{LogId, Peer, ServerId, TypeConfig, Vote};
 
@@ -35,23 +35,6 @@ const SLOW_LINK_BYTES: usize = 128 * 1024;
 /// That command would otherwise be delayed, because openraft sends no entries to a follower until
 /// the previous message is answered.
 const FOLLOWED_WITHIN: Duration = Duration::from_millis(5);
-
-/// Followers that have commands in uncommitted entries. They wait for the replies, so they get the
-/// new commit index without delay. Cheap to clone.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Expecting(Arc<Mutex<BTreeSet<ServerId>>>);
-
-impl Expecting {
-    /// Commands of that server are in the next entry.
-    pub(super) fn note(&self, server: ServerId) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(server);
-    }
-
-    /// Returns whether `server` was noted since the last call, and clears the note.
-    fn take(&self, server: ServerId) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(&server)
-    }
-}
 
 /// Creates the links to peers that openraft asks for.
 pub struct Links<M: Machine> {
@@ -90,6 +73,7 @@ impl<M: Machine> RaftNetworkFactory<TypeConfig<M>> for Links<M> {
             election_events: self.election_events.clone(),
             log_progress: self.log_progress.clone(),
             expecting: self.expecting.clone(),
+            pace: Pace::default(),
             taken: None,
             has_failed: false,
         }
@@ -106,6 +90,7 @@ pub struct Link<M: Machine> {
     election_events: ElectionEvents,
     log_progress: LogProgress,
     expecting: Expecting,
+    pace: Pace,
     taken: Option<LastAccepted>,
     /// The last `AppendEntries`, with entries or as a heartbeat, failed.
     has_failed: bool,
@@ -168,11 +153,40 @@ impl<M: Machine> Link<M> {
         let Some(taken) = self.taken.filter(|taken| taken.vote == rpc.vote && taken.last == rpc.prev_log_id) else {
             return false;
         };
-        if !rpc.entries.is_empty() || rpc.leader_commit == taken.committed || self.expecting.take(self.to) {
+        if !rpc.entries.is_empty() || rpc.leader_commit == taken.committed || self.is_waited_for(&taken) {
             return false;
         }
         let followed = self.log_progress.wait_appended_after(taken.last.map(|last| last.index));
         tokio::time::timeout(FOLLOWED_WITHIN, followed).await.is_ok()
+    }
+
+    /// Whether the peer waits for a commit index that it has not been told.
+    fn is_waited_for(&self, taken: &LastAccepted) -> bool {
+        self.expecting.waits(self.to, taken.committed.map(|id| id.index))
+    }
+
+    /// Repeats the commit index that the peer knows, if the new one can wait.
+    fn hold_commit_back(&self, rpc: &mut Append<M>) {
+        let Some((taken, last)) = self.taken.zip(rpc.entries.last()) else { return };
+        let committed = rpc.leader_commit.map(|id| id.index);
+        if self.pace.holds_commit_back(last.log_id.index, committed, Instant::now()) && !self.is_waited_for(&taken) {
+            rpc.leader_commit = taken.committed;
+        }
+    }
+
+    /// Pauses after a message that the peer has accepted, if no commit needed its response.
+    /// openraft sends nothing meanwhile, and then all new entries in one message.
+    async fn pause_if_not_needed(&mut self, accepted: LastAccepted, has_entries: bool, latest: Instant) {
+        let now = Instant::now();
+        if self.taken.is_none_or(|before| before.committed != accepted.committed) {
+            self.pace.commit_told(now);
+        }
+        let Some(last) = accepted.last.filter(|_| has_entries) else { return };
+        let (committed, appended) = (self.log_progress.committed(), self.log_progress.appended());
+        if self.pace.entries_accepted(last.index, committed, appended, now) {
+            let waits = self.expecting.until_waits(self.to, accepted.committed.map(|id| id.index));
+            let _ = tokio::time::timeout_at(latest.min(now + replication_pace::INTERVAL), waits).await;
+        }
     }
 
     fn failed<E: Error>(&self, sent: &MessageSummary, error: TransportError, within: Duration) -> Failed<E> {
@@ -194,7 +208,7 @@ impl<M: Machine> Link<M> {
 impl<M: Machine> RaftNetwork<TypeConfig<M>> for Link<M> {
     async fn append_entries(
         &mut self,
-        rpc: Append<M>,
+        mut rpc: Append<M>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<ServerId>, Failed<Infallible>> {
         // openraft would treat a later response as a timeout.
@@ -202,6 +216,8 @@ impl<M: Machine> RaftNetwork<TypeConfig<M>> for Link<M> {
         if self.is_overtaken(&rpc).await {
             return Ok(AppendEntriesResponse::Success);
         }
+        self.hold_commit_back(&mut rpc);
+        let has_entries = !rpc.entries.is_empty();
         let bytes = rpc.entries.iter().map(codec::entry_bytes).sum();
         let sent = MessageSummary { action: RPCTypes::AppendEntries, entries: rpc.entries.len(), bytes };
         let last = rpc.entries.last().map(|entry| entry.log_id).or(rpc.prev_log_id);
@@ -218,7 +234,11 @@ impl<M: Machine> RaftNetwork<TypeConfig<M>> for Link<M> {
         if self.has_failed && matches!(answer, Ok(AppendEntriesResponse::HigherVote(_))) {
             tokio::time::sleep_until(latest.min(Instant::now() + HIGHER_VOTE_AFTER)).await;
         }
-        self.taken = matches!(answer, Ok(AppendEntriesResponse::Success)).then_some(taken);
+        let taken = matches!(answer, Ok(AppendEntriesResponse::Success)).then_some(taken);
+        if let Some(accepted) = taken {
+            self.pause_if_not_needed(accepted, has_entries, latest).await;
+        }
+        self.taken = taken;
         self.has_failed = answer.is_err();
         answer
     }

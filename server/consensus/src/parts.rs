@@ -18,12 +18,12 @@ use super::election_events::ElectionEvents;
 use super::election_timer::ElectionTimer;
 use super::leadership::Leadership;
 use super::machine::Machine;
-use super::network::Expecting;
 use super::options::Timings;
 use super::peer_liveness::PeerLiveness;
 use super::pending::{CommandQueue, PendingProposals};
 use super::proposer::{ARRIVED_MAX, Arrived, Proposer};
 use super::reads::{READS_MAX, Reads};
+use super::replication_pace::Expecting;
 use super::state_machine::Shared;
 use super::supervisor::Supervisor;
 use super::transport::Transport;
@@ -154,6 +154,7 @@ impl<M: Machine> Tasks<'_, M> {
             leader_lost: self.election_events.leader_lost(),
             handing_over: hands_over,
             local,
+            urgent: commands.urgent.clone(),
             arrived,
             closing: closing.clone(),
         };

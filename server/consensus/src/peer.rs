@@ -16,6 +16,7 @@ use super::machine::Machine;
 use super::pre_vote::{PreVote, PreVoter};
 use super::proposal::{Forwarded, Proposal};
 use super::proposer::Arrived;
+use super::replication_pace::Expecting;
 use super::snapshot_receiver::SnapshotReceiver;
 use super::state_machine::Shared;
 use super::status::{self, Member};
@@ -35,6 +36,7 @@ pub struct PeerHandle<M: Machine> {
     election_events: ElectionEvents,
     pre_voter: PreVoter,
     time: Arc<Timekeeper<M>>,
+    expecting: Expecting,
 }
 
 impl<M: Machine> Clone for PeerHandle<M> {
@@ -48,6 +50,7 @@ impl<M: Machine> Clone for PeerHandle<M> {
             election_events: self.election_events.clone(),
             pre_voter: self.pre_voter.clone(),
             time: self.time.clone(),
+            expecting: self.expecting.clone(),
         }
     }
 }
@@ -103,6 +106,7 @@ impl<M: Machine> PeerHandle<M> {
         arrived: mpsc::Sender<Arrived<M>>,
         pre_voter: PreVoter,
         time: Arc<Timekeeper<M>>,
+        expecting: Expecting,
     ) -> Self {
         Self {
             raft,
@@ -113,6 +117,7 @@ impl<M: Machine> PeerHandle<M> {
             election_events: pre_voter.election_events.clone(),
             pre_voter,
             time,
+            expecting,
         }
     }
 
@@ -218,7 +223,7 @@ impl<M: Machine> PeerHandle<M> {
     /// [`PeerError::NotAMember`].
     pub async fn read_index(&self, from: ServerId) -> Result<Result<u64, ReadError>, PeerError> {
         self.admit_member(from)?;
-        Ok(read_index(&self.raft).await)
+        Ok(read_index(&self.raft).await.inspect(|index| self.expecting.note(from, *index)))
     }
 
     /// Starts an election at the request of the leader, which is handing over. Has no effect if

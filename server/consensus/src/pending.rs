@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::Duration;
 
 use muster_state::planted::{Bug, is_planted};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use super::batcher;
 use super::client_sessions::ClientSessions;
@@ -79,6 +79,8 @@ impl<M: Machine> Consensus<M> {
 pub(super) struct CommandQueue<M: Machine> {
     /// Units of [`batcher::ROOM_BYTES`] that no waiting command holds.
     pub(super) room: Arc<Semaphore>,
+    /// Notified for each command that cannot wait: see [`Machine::can_wait`].
+    pub(super) urgent: Arc<Notify>,
     sender: RwLock<Option<mpsc::Sender<Waiting<M>>>>,
 }
 
@@ -87,13 +89,21 @@ impl<M: Machine> CommandQueue<M> {
     pub(super) fn new() -> (Self, mpsc::Receiver<Waiting<M>>) {
         let units = batcher::ROOM_BYTES / batcher::ROOM_UNIT_BYTES;
         let (sender, receiver) = mpsc::channel(units);
-        (Self { room: Arc::new(Semaphore::new(units)), sender: RwLock::new(Some(sender)) }, receiver)
+        (
+            Self { room: Arc::new(Semaphore::new(units)), urgent: Arc::default(), sender: RwLock::new(Some(sender)) },
+            receiver,
+        )
     }
 
     fn push(&self, waiting: Waiting<M>) -> Result<(), ProposeError> {
         let sender = self.sender.read().unwrap_or_else(PoisonError::into_inner);
+        let is_urgent = !waiting.command.can_wait();
         // It has a place for each unit of room, so it is never full.
-        sender.as_ref().and_then(|sender| sender.try_send(waiting).ok()).ok_or(ProposeError::Unavailable)
+        sender.as_ref().and_then(|sender| sender.try_send(waiting).ok()).ok_or(ProposeError::Unavailable)?;
+        if is_urgent {
+            self.urgent.notify_one();
+        }
+        Ok(())
     }
 
     /// Takes no more commands.

@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_state::planted::{Bug, is_planted};
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -32,13 +32,13 @@ use super::clock::keeper::Timekeeper;
 use super::codec;
 use super::error::{ForwardError, ProposeError};
 use super::machine::Machine;
-use super::network::Expecting;
 use super::pending::{PendingProposals, Waiting};
 use super::proposal::{Forwarded, Proposal};
+use super::replication_pace::Expecting;
 use super::state_machine::Shared;
 use super::transport::Transport;
 use super::types::{LogId, Raft, ServerMetrics};
-use batch_delay::BatchDelay;
+use batch_delay::{BatchDelay, Delay};
 use forwarding::ForwardOutcome;
 use in_flight::{ENTRY_WITHIN, EntryEnd, Waiter, Writing};
 use role::KnownLeader;
@@ -83,6 +83,8 @@ pub(super) struct Proposer<M: Machine> {
     /// tasks keep running, because one of them may be doing the handover.
     pub(super) handing_over: watch::Receiver<bool>,
     pub(super) local: mpsc::Receiver<Waiting<M>>,
+    /// Notified when `local` gets a command that cannot wait.
+    pub(super) urgent: Arc<Notify>,
     pub(super) arrived: mpsc::Receiver<Arrived<M>>,
     /// Cancelled when this server stops. Queued commands are still answered if there is a leader.
     pub(super) closing: CancellationToken,
@@ -107,7 +109,7 @@ struct Running<M: Machine> {
     paused_until: Option<Instant>,
     batch_delay: BatchDelay,
     /// When the waiting commands are sent, even if no more arrive.
-    goes_at: Option<Instant>,
+    delay: Option<Delay>,
     own_first: bool,
 }
 
@@ -140,7 +142,7 @@ impl<M: Machine> Proposer<M> {
             forwards_ended,
             paused_until: None,
             batch_delay: BatchDelay::default(),
-            goes_at: None,
+            delay: None,
             own_first: false,
         };
         running.run().await;
@@ -169,7 +171,7 @@ impl<M: Machine> Running<M> {
 
     /// Sends queued commands, up to the limit of entries or proposals in flight.
     async fn send_what_waits(&mut self) {
-        self.goes_at = None;
+        self.delay = None;
         while self.may_send() && !self.waits_for_more() {
             let waiting = self.waiting();
             let sent = match self.role.clone() {
@@ -245,7 +247,8 @@ impl<M: Machine> Running<M> {
                 self.held.push_front(Arrived { proposal, done });
                 return;
             }
-            self.parts.expecting.note(proposal.id.server);
+            // No other entry is in flight, so this one is the next to be applied.
+            self.parts.expecting.note(proposal.id.server, self.applied.borrow().map_or(0, |id| id.index) + 1);
             proposals.push((None, proposal));
             waiters.push(Waiter::Peer(done));
         }
@@ -281,21 +284,29 @@ impl<M: Machine> Running<M> {
         place && self.paused_until.is_none()
     }
 
-    /// Commands, and proposals of other servers, that are in no entry or proposal yet.
+    /// Commands that were taken from the queues, and are in no entry or proposal yet.
     fn waiting(&self) -> usize {
-        let arrived = self.held.len() + self.parts.arrived.len();
-        self.queued.len() + self.parts.local.len() + arrived
+        self.queued.len() + self.held.iter().map(|arrived| arrived.proposal.commands().len()).sum::<usize>()
     }
 
     /// Whether to wait for more commands before sending. Retries are never delayed.
     fn waits_for_more(&mut self) -> bool {
+        self.take_queued();
         let goes_on = self.again.is_empty() && !self.parts.closing.is_cancelled();
-        // What is still in a channel is looked at in the next turn, which comes at once.
         let own = self.queued.iter().map(|waiting| waiting.command.can_wait());
         let others = self.held.iter().flat_map(|arrived| arrived.proposal.commands()).map(M::can_wait);
         let can_wait = own.chain(others).zip(1..).all(|(can_wait, count)| can_wait && count < ENTRY_COMMANDS_MAX);
-        self.goes_at = if goes_on { self.batch_delay.until(self.waiting(), can_wait, Instant::now()) } else { None };
-        self.goes_at.is_some()
+        self.delay = if goes_on { self.batch_delay.of(self.waiting(), can_wait, Instant::now()) } else { None };
+        self.delay.is_some()
+    }
+
+    /// Takes this server's commands from their queue, and if it leads the proposals of others.
+    fn take_queued(&mut self) {
+        self.queued.extend(std::iter::from_fn(|| self.parts.local.try_recv().ok()));
+        if matches!(self.role, KnownLeader::Leads(_)) {
+            let room = ARRIVED_MAX.saturating_sub(self.held.len());
+            self.held.extend(std::iter::from_fn(|| self.parts.arrived.try_recv().ok()).take(room));
+        }
     }
 
     async fn wait(&mut self) -> Event<M> {
@@ -303,9 +314,12 @@ impl<M: Machine> Running<M> {
         let may_pack = may_send && self.parts.pending.has_room();
         let leads = matches!(self.role, KnownLeader::Leads(_));
         let may_take = self.held.len() < ARRIVED_MAX && (may_send || !leads);
-        let alarm = self.paused_until.or(self.goes_at);
+        let alarm = self.paused_until.or(self.delay.map(|delay| delay.until));
+        // In a burst, commands that can wait do not even wake this thread.
+        let in_burst = self.delay.is_some_and(|delay| delay.is_burst);
         let (pause, paused) = (alarm.unwrap_or_else(Instant::now), alarm.is_some());
-        let full = !self.parts.pending.has_room();
+        // Commands that could have gone are left only by a full window, which may be free by now.
+        let full = !self.parts.pending.has_room() || (may_send && alarm.is_none() && !self.queued.is_empty());
         let closes = self.parts.closing.is_cancelled();
         let leaderless = self.role == KnownLeader::Nobody;
         let Self { parts, group, applied, entries, forward_ends, .. } = self;
@@ -326,7 +340,8 @@ impl<M: Machine> Running<M> {
             }
             () = tokio::time::sleep_until(pause), if paused => Event::Look,
             Some(arrived) = parts.arrived.recv(), if may_take => Event::Arrived(arrived),
-            Some(waiting) = parts.local.recv(), if may_pack => Event::Local(waiting),
+            Some(waiting) = parts.local.recv(), if may_pack && !in_burst => Event::Local(waiting),
+            () = parts.urgent.notified(), if in_burst => Event::Look,
             () = parts.closing.cancelled(), if !closes => Event::Look,
             () = tokio::time::sleep(TIDY_PAUSE), if leaderless => Event::Look,
         }

@@ -48,6 +48,7 @@ struct Server {
 }
 
 struct Group {
+    mesh: Mesh<State>,
     servers: Vec<Server>,
     stop: CancellationToken,
 }
@@ -102,7 +103,7 @@ async fn mk_group(voters: u8) -> Group {
             stop.clone().run_until_cancelled_owned(run(server.ledger.clone(), id)),
         );
     }
-    Group { servers, stop }
+    Group { mesh, servers, stop }
 }
 
 async fn join(ledger: &Ledger, id: u8) {
@@ -199,6 +200,20 @@ async fn a_follower_that_goes_another_way_is_stopped_and_no_other() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_that_goes_another_way_is_stopped_and_no_other() {
     goes_another_way_and_is_stopped(true).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_that_hears_the_verdict_together_with_its_window_still_says_that_it_differs() {
+    let group = mk_group(3).await;
+    group.mesh.isolate(3);
+    spoil(&group.servers[2], 1);
+    group.servers[0].ledger.propose(RecordServer { generation: 2, ..mk_record(1) }).await.unwrap();
+    group.write(0, 1).await;
+    until(|| group.servers[0].ledger.read(|state| state.comparisons.values().find_map(|one| one.agreed))).await;
+    group.mesh.mend();
+    until(|| group.why(2)).await;
+    until(|| (group.told(0) == [Some(3)]).then_some(())).await;
+    group.end().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -36,6 +36,8 @@ pub(super) struct Log {
     /// then have any index.
     first: Option<u64>,
     slots: VecDeque<Slot>,
+    /// The sum over all slots.
+    payload_bytes: usize,
     purged: Option<PurgePoint>,
     /// Digest of the last purged record; zero if it was purged without ever having been here.
     anchor: Digest,
@@ -83,7 +85,12 @@ impl Log {
 
     /// Bytes of all payloads present.
     pub(super) fn payload_bytes(&self) -> usize {
-        self.slots.iter().map(|slot| slot.payload_bytes).sum()
+        self.payload_bytes
+    }
+
+    fn push(&mut self, slot: Slot) {
+        self.payload_bytes += slot.payload_bytes;
+        self.slots.push_back(slot);
     }
 
     /// Adds one record at the end.
@@ -101,7 +108,7 @@ impl Log {
             batch.put(record::record_key(index), bytes);
         }
         self.first.get_or_insert(index);
-        self.slots.push_back(Slot { digest, payload_bytes: payload.len() });
+        self.push(Slot { digest, payload_bytes: payload.len() });
         self.put_extent(batch)
     }
 
@@ -109,7 +116,7 @@ impl Log {
     pub(super) fn truncate(&mut self, batch: &mut Batch, from: u64) -> Result<(), Error> {
         while self.range().end > from {
             let index = self.range().end - 1;
-            self.slots.pop_back();
+            self.payload_bytes -= self.slots.pop_back().map_or(0, |slot| slot.payload_bytes);
             batch.delete(record::record_key(index));
         }
         if self.slots.is_empty() && self.purged.is_none() {
@@ -132,6 +139,7 @@ impl Log {
                 break;
             };
             batch.delete(record::record_key(index));
+            self.payload_bytes -= slot.payload_bytes;
             self.first = Some(index + 1);
             anchor = if index == point.index { slot.digest } else { Digest::default() };
         }
@@ -198,7 +206,7 @@ impl Log {
                     "it does not continue the record before it",
                 ));
             }
-            self.slots.push_back(Slot { digest: opened.digest, payload_bytes: opened.payload.len() });
+            self.push(Slot { digest: opened.digest, payload_bytes: opened.payload.len() });
             Ok(())
         })
     }

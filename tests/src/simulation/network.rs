@@ -135,13 +135,13 @@ impl Network {
         match inner.servers.get(&to) {
             _ if !inner.network_faults.passes(from, to) => Arrival::Swallowed,
             None => Arrival::NobodyThere,
-            Some(server) => Arrival::At(server.clone()),
+            Some(server) => Arrival::At(Box::new(server.clone())),
         }
     }
 }
 
 enum Arrival {
-    At(ServerHandle),
+    At(Box<ServerHandle>),
     /// The machine is there and nobody listens: the sender hears so.
     NobodyThere,
     Swallowed,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use muster_state::Stamp;
 use serde::{Deserialize, Serialize};
 
-use super::{Error, from_json, place, to_json};
+use super::{Error, from_text, place, to_json};
 use crate::machine::Machine;
 use crate::proposal::{Proposal, ProposalHeader, ProposalId};
 use crate::types::{Batch, Part};
@@ -117,7 +117,7 @@ impl HeaderForm {
 /// [`Error::Form`], also for a command this program does not know.
 pub fn parse_batch<M: Machine>(json: &str) -> Result<Batch<M>, Error> {
     let what = "a batch of commands";
-    let form: BatchForm<M::Command> = from_json(what, json.as_bytes())?;
+    let form: BatchForm<M::Command> = from_text(what, json)?;
     let stamp = Stamp { now_ms: form.now_ms };
     let Some(headers) = form.proposals else {
         let all = Part { header: None, commands: form.commands.into() };

@@ -15,8 +15,22 @@ use tokio::time::Instant;
 /// The time between two batches of commands that can wait, while each batch holds more than one.
 const BURST_INTERVAL: Duration = Duration::from_millis(25);
 
-/// How long the first of them waits at most.
-const WAIT_MAX: Duration = Duration::from_millis(2);
+/// How long the first command waits for each one that is expected: what it takes to answer a caller
+/// and to read its next command.
+const WAIT_FOR_EACH: Duration = Duration::from_micros(250);
+
+/// The least and the most that this wait is given in all.
+const WAIT_MIN: Duration = Duration::from_millis(2);
+const WAIT_MAX: Duration = Duration::from_millis(8);
+
+/// A wait for more commands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Delay {
+    /// When the commands are sent, even if no more arrive.
+    pub(super) until: Instant,
+    /// More commands that can wait do not end it.
+    pub(super) is_burst: bool,
+}
 
 /// Decides when enough is there for the next entry or proposal.
 #[derive(Debug, Default)]
@@ -28,19 +42,20 @@ pub(super) struct BatchDelay {
 }
 
 impl BatchDelay {
-    /// Until when to wait for more commands, given that `waiting` are queued, and whether all of
+    /// How to wait for more commands, given that `waiting` are queued, and whether all of
     /// them can wait and leave room for more. `None` means send now.
-    pub(super) fn until(&mut self, waiting: usize, can_wait: bool, now: Instant) -> Option<Instant> {
+    pub(super) fn of(&mut self, waiting: usize, can_wait: bool, now: Instant) -> Option<Delay> {
         let next = self.last_at.map(|at| at + BURST_INTERVAL).filter(|next| *next > now);
         if can_wait && next.is_some() && self.last > 1 && waiting > 0 {
-            return next;
+            return next.map(|until| Delay { until, is_burst: true });
         }
         if waiting == 0 || waiting >= self.last {
             self.until = None;
             return None;
         }
-        let until = *self.until.get_or_insert(now + WAIT_MAX);
-        (until > now).then_some(until)
+        let wait = WAIT_FOR_EACH.saturating_mul(u32::try_from(self.last).unwrap_or(u32::MAX));
+        let until = *self.until.get_or_insert(now + wait.clamp(WAIT_MIN, WAIT_MAX));
+        (until > now).then_some(Delay { until, is_burst: false })
     }
 
     /// Records the size of the batch that was just sent.
@@ -52,32 +67,42 @@ impl BatchDelay {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::batcher::ENTRY_COMMANDS_MAX;
 
     #[test]
     fn a_lone_command_never_waits_and_others_wait_shortly_for_as_many_as_went_before() {
         let (mut batch_delay, now) = (BatchDelay::default(), Instant::now());
-        assert_eq!(batch_delay.until(1, false, now), None);
+        assert_eq!(batch_delay.of(1, false, now), None);
         batch_delay.sent(1, now);
-        assert_eq!(batch_delay.until(1, false, now), None);
+        assert_eq!(batch_delay.of(1, false, now), None);
         batch_delay.sent(20, now);
-        let until = now + WAIT_MAX;
-        assert_eq!(batch_delay.until(3, false, now), Some(until));
-        assert_eq!(batch_delay.until(19, false, now + WAIT_MAX / 2), Some(until));
-        assert_eq!(batch_delay.until(20, false, now + WAIT_MAX / 2), None);
-        assert_eq!(batch_delay.until(3, false, now), Some(until));
-        assert_eq!(batch_delay.until(3, false, until), None, "those who were expected did not come");
+        let until = now + 20 * WAIT_FOR_EACH;
+        assert_eq!(batch_delay.of(3, false, now), Some(Delay { until, is_burst: false }));
+        assert_eq!(batch_delay.of(19, false, now + WAIT_MIN), Some(Delay { until, is_burst: false }));
+        assert_eq!(batch_delay.of(20, false, now + WAIT_MIN), None);
+        assert_eq!(batch_delay.of(3, false, now), Some(Delay { until, is_burst: false }));
+        assert_eq!(batch_delay.of(3, false, until), None, "those who were expected did not come");
         batch_delay.sent(3, now);
-        assert_eq!(batch_delay.until(3, false, until), None);
+        assert_eq!(batch_delay.of(3, false, until), None);
+    }
+
+    #[test]
+    fn the_wait_is_bounded_however_many_went_before() {
+        let (mut batch_delay, now) = (BatchDelay::default(), Instant::now());
+        for (last, wait) in [(2, WAIT_MIN), (ENTRY_COMMANDS_MAX, WAIT_MAX)] {
+            batch_delay.sent(last, now);
+            assert_eq!(batch_delay.of(1, false, now).map(|delay| delay.until), Some(now + wait));
+        }
     }
 
     #[test]
     fn commands_that_can_wait_do_so_only_in_a_burst_and_never_hold_up_another() {
         let (mut batch_delay, now) = (BatchDelay::default(), Instant::now());
         batch_delay.sent(1, now);
-        assert_eq!(batch_delay.until(1, true, now), None, "there is no burst");
+        assert_eq!(batch_delay.of(1, true, now), None, "there is no burst");
         batch_delay.sent(2, now);
-        assert_eq!(batch_delay.until(9, true, now), Some(now + BURST_INTERVAL));
-        assert_eq!(batch_delay.until(9, false, now), None, "an operator's command is among them");
-        assert_eq!(batch_delay.until(9, true, now + BURST_INTERVAL), None);
+        assert_eq!(batch_delay.of(9, true, now), Some(Delay { until: now + BURST_INTERVAL, is_burst: true }));
+        assert_eq!(batch_delay.of(9, false, now), None, "an operator's command is among them");
+        assert_eq!(batch_delay.of(9, true, now + BURST_INTERVAL), None);
     }
 }

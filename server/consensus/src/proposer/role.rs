@@ -27,9 +27,7 @@ impl<M: Machine> Running<M> {
 
     /// Drops abandoned commands while there is no leader, to free their room in the queue.
     fn tidy(&mut self) {
-        while let Ok(waiting) = self.parts.local.try_recv() {
-            self.queued.push_back(waiting);
-        }
+        self.take_queued();
         self.queued.retain(|waiting| !waiting.caller.reply.is_closed());
     }
 
