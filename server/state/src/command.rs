@@ -176,10 +176,11 @@ macro_rules! commands {
     ($($module:ident :: $command:ident: $effect:ident -> $reply:ty),* $(,)?) => {
         $(pub use $module::$command;)*
 
-        /// All commands. The names and fields are a stored encoding: add, never rename.
+        /// All commands. The names and fields are a stored encoding: add, never rename. Each is
+        /// boxed: the largest has a KiB, and a command is moved many times on its way.
         #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
         #[allow(missing_docs, reason = "each variant is documented at its type")]
-        pub enum Command { $($command($command)),* }
+        pub enum Command { $($command(Box<$command>)),* }
 
         /// All replies.
         #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -208,12 +209,12 @@ macro_rules! commands {
             }
 
             pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<Reply, Refusal> {
-                match self { $(Self::$command(command) => TypedCommand::apply(command, state, context).map(Reply::$command)),* }
+                match self { $(Self::$command(command) => TypedCommand::apply(*command, state, context).map(Reply::$command)),* }
             }
         }
 
         $(impl From<$command> for Command {
-            fn from(command: $command) -> Self { Self::$command(command) }
+            fn from(command: $command) -> Self { Self::$command(Box::new(command)) }
         }
 
         impl TypedCommand for $command {

@@ -109,6 +109,9 @@ impl fmt::Display for Mark {
 /// another UUID and another serial number are enough: a card may have moved along, and the BMCs of
 /// a whole series may show one MAC address.
 pub(crate) fn other_hardware(version: Version, before: &Facts, now: &Facts) -> Option<String> {
+    if before == now {
+        return None;
+    }
     let is_other_board = version >= HARDWARE && crate::twins::are_two_machines(before, now);
     let marks = |facts: &Facts| Mark::of(facts).collect::<BTreeSet<_>>();
     let (before, now) = (marks(before), marks(now));

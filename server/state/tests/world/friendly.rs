@@ -30,7 +30,7 @@ pub(crate) fn next(state: &State) -> Vec<Command> {
 
 /// It opens a task, or is one of the reports that [`next`] makes on tasks and orders.
 pub(crate) fn is_of_task(command: &Command) -> bool {
-    matches!(command, Command::OpenTask(_) | Command::Report(Report { attempt: 0, .. }))
+    matches!(command, Command::OpenTask(_)) || matches!(command, Command::Report(report) if report.attempt == 0)
 }
 
 pub(crate) fn member(name: &str, learner: bool) -> EtcdMember {
