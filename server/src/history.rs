@@ -7,6 +7,7 @@
 //! moved aside. They are stored in sled, which no other module uses.
 
 mod audit;
+mod value;
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -15,6 +16,7 @@ use std::time::Duration;
 
 use muster_state::State;
 use muster_state::record::Event;
+use muster_state::version::Version;
 use muster_storage::process::blocking;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
@@ -29,8 +31,6 @@ const LOOK: Duration = Duration::from_secs(1);
 /// New events are written once there are this many, or after a minute.
 const ENOUGH: u64 = 2_048;
 const LOOKS_MAX: u32 = 60;
-/// Events per read from the state. A reader blocks the applying of entries.
-const PAGE: usize = 256;
 /// Events per sled value. sled's overhead for a value costs as much as many events.
 const TOGETHER: usize = 64;
 /// sled's page cache, in bytes. Old events are seldom read.
@@ -47,6 +47,8 @@ struct HistoryStore {
     directory: PathBuf,
     /// `None` after a disk error, until the files are reopened.
     files: Mutex<Option<Files>>,
+    /// The version of the state that is in force, once [`run`] has seen it.
+    version: Mutex<Version>,
 }
 
 #[derive(Clone, Debug)]
@@ -93,13 +95,19 @@ impl History {
         if let Err(error) = &opened {
             tracing::error!(%error, "events and the audit log are not kept on this disk for now");
         }
-        Self(Some(Arc::new(HistoryStore { directory: directory.to_owned(), files: Mutex::new(opened.ok()) })))
+        let (directory, files) = (directory.to_owned(), Mutex::new(opened.ok()));
+        Self(Some(Arc::new(HistoryStore { directory, files, version: Mutex::default() })))
+    }
+
+    /// The version of the state whose programs must be able to read what is written.
+    fn version(&self) -> Version {
+        self.0.as_ref().map(|store| *store.version.lock()).unwrap_or_default()
     }
 
     /// Runs `work` on the files. After one disk error, sled 0.34.7 fails every call even when the
     /// disk has recovered, so the next call reopens them.
     fn with<T: Default>(&self, work: impl FnOnce(&Files) -> Result<T, ::sled::Error>) -> Result<T, ::sled::Error> {
-        let Some(HistoryStore { directory, files }) = self.0.as_deref() else { return Ok(T::default()) };
+        let Some(HistoryStore { directory, files, .. }) = self.0.as_deref() else { return Ok(T::default()) };
         let opened = {
             let mut files = files.lock();
             match &*files {
@@ -131,21 +139,22 @@ impl History {
         self.with(read).unwrap_or_default()
     }
 
-    /// Writes these down, and forgets the oldest of too many.
-    pub(crate) fn keep(&self, events: &[Event]) -> Result<(), ::sled::Error> {
-        let Some(last) = events.last() else { return Ok(()) };
-        let mut batch = ::sled::Batch::default();
-        for together in events.chunks(TOGETHER) {
-            // Cannot fail: events are also serialised in snapshots.
-            let value = serde_json::to_vec(together).unwrap_or_default();
-            batch.insert(&key(together.last().map_or(0, |event| event.sequence)), value);
+    /// Writes these down, and forgets the oldest of too many. Returns the sequence of the last one.
+    pub(crate) fn keep(&self, events: impl IntoIterator<Item = Event>) -> Result<Option<u64>, ::sled::Error> {
+        let (mut events, mut batch, mut last) = (events.into_iter(), ::sled::Batch::default(), None);
+        loop {
+            let together: Vec<Event> = events.by_ref().take(TOGETHER).collect();
+            let Some(event) = together.last() else { break };
+            batch.insert(&key(event.sequence), value::render(&together, self.version()));
+            last = Some(event.sequence);
         }
+        let Some(last) = last else { return Ok(None) };
         self.with(|Files { events, .. }| {
-            for old in events.range(..key(last.sequence.saturating_sub(KEPT_MAX))) {
+            for old in events.range(..key(last.saturating_sub(KEPT_MAX))) {
                 batch.remove(old?.0);
             }
             events.apply_batch(batch)?;
-            events.flush().map(drop)
+            events.flush().map(|_| Some(last))
         })
     }
 }
@@ -159,8 +168,8 @@ fn records<T: DeserializeOwned>(
     limit: usize,
 ) -> Result<Vec<T>, ::sled::Error> {
     let mut found = Vec::new();
-    for value in tree.range(key(after.saturating_add(1))..).values() {
-        for record in serde_json::from_slice::<Vec<T>>(&value?).unwrap_or_default() {
+    for bytes in tree.range(key(after.saturating_add(1))..).values() {
+        for record in value::parse(&bytes?) {
             if sequence(&record) > after && found.len() < limit {
                 after = sequence(&record);
                 found.push(record);
@@ -190,27 +199,36 @@ pub async fn run(ledger: Ledger, history: History, shutdown: CancellationToken) 
             () = tokio::time::sleep(LOOK) => looks += 1,
             () = shutdown.cancelled() => looks = LOOKS_MAX,
         }
-        let last = ledger.read(|state| state.last_event);
+        let (last, version) = ledger.read(|state| (state.last_event, state.version));
+        if let Some(store) = &history.0 {
+            *store.version.lock() = version;
+        }
         if last == kept || (last.saturating_sub(kept) < ENOUGH && looks < LOOKS_MAX) {
             continue;
         }
         looks = 0;
-        let (mut new, before) = (Vec::new(), kept);
-        while let Some(page) = Some(ledger.read(|state| page(state, kept))).filter(|page| !page.is_empty()) {
-            kept = page.last().map_or(kept, |event| event.sequence);
-            new.extend(page);
-        }
-        let keeper = history.clone();
-        if let Err(error) = blocking(move || keeper.keep(&new)).await {
-            tracing::warn!(%error, "events could not be written to this server's history; trying on");
-            kept = before;
+        let (keeper, ledger) = (history.clone(), ledger.clone());
+        match blocking(move || keeper.keep(new_events(&ledger, kept, last))).await {
+            Ok(written) => kept = written.unwrap_or(kept),
+            Err(error) => tracing::warn!(%error, "events could not be written to this server's history; trying on"),
         }
     }
 }
 
+/// The state's events after `after`, at least up to `last`. They are read a few at a time, because
+/// a reader blocks the applying of entries.
+fn new_events(ledger: &Ledger, mut after: u64, last: u64) -> impl Iterator<Item = Event> {
+    let next_page = move || {
+        let page = (after < last).then(|| ledger.read(|state| page(state, after)))?;
+        after = page.last()?.sequence;
+        Some(page)
+    };
+    std::iter::from_fn(next_page).flatten()
+}
+
 fn page(state: &State, after: u64) -> Vec<Event> {
     let first = state.events.partition_point(|event| event.sequence <= after);
-    state.events.range(first..).take(PAGE).cloned().collect()
+    state.events.range(first..).take(TOGETHER).cloned().collect()
 }
 
 #[cfg(test)]
@@ -239,11 +257,11 @@ mod tests {
         let home = tempfile::tempdir().unwrap();
         let path = home.path().join("events");
         let events: Vec<_> = (1..=200).map(mk_event).collect();
-        History::open(&path).keep(&events).unwrap();
+        History::open(&path).keep(events).unwrap();
         let history = History::open(&path);
         assert_eq!((history.last(), sequences(&history.read(62, 4))), (200, vec![63, 64, 65, 66]));
         assert_eq!(history.read(199, 9), [mk_event(200)]);
-        history.keep(&[mk_event(KEPT_MAX + 100)]).unwrap();
+        history.keep([mk_event(KEPT_MAX + 100)]).unwrap();
         assert_eq!(sequences(&history.read(0, 1)), [65], "those before are a million events old");
         assert_eq!(history.read(200, 9), [mk_event(KEPT_MAX + 100)]);
     }
@@ -253,8 +271,8 @@ mod tests {
         let home = tempfile::tempdir().unwrap();
         let history = History::open(&home.path().join("events"));
         let events: Vec<_> = (1..=150).map(mk_event).collect();
-        history.keep(&events[..100]).unwrap();
-        history.keep(&events[30..]).unwrap();
+        history.keep(events[..100].to_vec()).unwrap();
+        history.keep(events[30..].to_vec()).unwrap();
         assert_eq!(history.read(0, usize::MAX), events);
         assert_eq!(sequences(&history.read(98, 4)), [99, 100, 101, 102]);
     }
@@ -279,7 +297,7 @@ mod tests {
         let path = home.path().join("events");
         std::fs::write(&path, b"no directory").unwrap();
         let history = History::open(&path);
-        history.keep(&[mk_event(1)]).unwrap();
+        history.keep([mk_event(1)]).unwrap();
         assert_eq!(history.last(), 1);
         assert!(home.path().join("events.damaged").exists());
     }
@@ -307,13 +325,13 @@ mod tests {
         }
         let home = tempfile::tempdir().unwrap();
         let history = History::open(&home.path().join("events"));
-        history.keep(&[mk_event(1)]).unwrap();
+        history.keep([mk_event(1)]).unwrap();
         fill_disk(true);
-        assert!(history.keep(&[mk_event(2)]).is_err());
-        assert!(history.keep(&[mk_event(2)]).is_err());
+        assert!(history.keep([mk_event(2)]).is_err());
+        assert!(history.keep([mk_event(2)]).is_err());
         fill_disk(false);
         let began = std::time::Instant::now();
-        while let Err(error) = history.keep(&[mk_event(2)]) {
+        while let Err(error) = history.keep([mk_event(2)]) {
             assert!(began.elapsed() < Duration::from_secs(30), "{error}");
         }
         assert_eq!(history.read(0, 9), [mk_event(1), mk_event(2)]);
@@ -322,7 +340,7 @@ mod tests {
     #[test]
     fn without_a_disk_there_is_nothing() {
         let history = History::default();
-        history.keep(&[mk_event(1)]).unwrap();
+        history.keep([mk_event(1)]).unwrap();
         assert_eq!((history.last(), history.read(0, 9)), (0, Vec::new()));
     }
 }

@@ -6,7 +6,7 @@ use std::io;
 use muster_state::record::AuditRecord;
 use muster_storage::process::blocking;
 
-use super::{Files, History, TOGETHER, key, records};
+use super::{Files, History, TOGETHER, key, records, value};
 
 impl History {
     /// The last record here.
@@ -38,7 +38,7 @@ impl History {
 
     fn read_last(&self) -> io::Result<Option<AuditRecord>> {
         let last = self.with(|files| files.audit.last())?;
-        Ok(last.and_then(|(_, value)| serde_json::from_slice::<Vec<AuditRecord>>(&value).ok()?.pop()))
+        Ok(last.and_then(|(_, last)| value::parse(&last).pop()))
     }
 
     /// As [`History::audit_records_after`], but blocking.
@@ -58,7 +58,7 @@ impl History {
         let written = self.with(|Files { audit, .. }| {
             for together in records.chunks(TOGETHER) {
                 let last = together.last().map_or(0, |record| record.sequence);
-                audit.insert(key(last), serde_json::to_vec(together).unwrap_or_default())?;
+                audit.insert(key(last), value::render(together, self.version()))?;
             }
             audit.flush().map(drop)
         });

@@ -74,7 +74,7 @@ impl Founded {
     pub(crate) fn forget_events(&self, home: &std::path::Path, count: usize) -> History {
         let events = self.server.ledger.read(|state| state.events.iter().cloned().collect::<Vec<_>>());
         let history = History::open(home);
-        history.keep(&events).unwrap();
+        history.keep(events).unwrap();
         self.consensus.tamper(|state| drop(state.events.drain(..count)));
         history
     }
