@@ -236,7 +236,15 @@ pub struct Stopped;
 
 impl Watch {
     /// Waits until something of concern changed, or until changes were missed and it may have.
+    /// Several changes are told as one.
     pub async fn changed(&mut self) -> Result<(), Stopped> {
-        self.changes.next().await.map(|_| ()).ok_or(Stopped)
+        self.changes.next().await.ok_or(Stopped)?;
+        self.mark_seen();
+        Ok(())
+    }
+
+    /// The changes so far wake this watcher no more. Read the state afterwards.
+    pub fn mark_seen(&mut self) {
+        self.changes.skip();
     }
 }

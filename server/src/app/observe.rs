@@ -16,6 +16,11 @@ use crate::{
 
 /// How often everything is looked at.
 const EVERY: Duration = Duration::from_secs(1);
+/// Figures about nodes need a look at each of them. For so many nodes more they are taken one look
+/// later, but at least at every [`LOOKS_APART_MAX`]th.
+const NODES_PER_LOOK: usize = 1_000;
+/// A third of Prometheus' usual interval of 15 seconds.
+const LOOKS_APART_MAX: usize = 5;
 /// Maximum entries by which the state may lag behind the log. With more, this server's answers are
 /// stale.
 const LAG_MAX: u64 = 1_000;
@@ -76,7 +81,7 @@ impl Stage {
 /// Reports until it is dropped.
 pub(super) async fn run(stage: Stage, sessions: Sessions, reporter: HealthReporter) {
     let (mut sampler, mut before, mut tick) = (FleetSampler::default(), metrics::Raft::default(), interval(EVERY));
-    loop {
+    for look in 0_usize.. {
         tick.tick().await;
         let HealthInputs { sealed, ledger, shown, serves } = stage.0.borrow().clone();
         metrics::sealed(sealed.is_some());
@@ -92,9 +97,14 @@ pub(super) async fn run(stage: Stage, sessions: Sessions, reporter: HealthReport
             let now = figures(&status);
             metrics::raft(&before, &now);
             before = now;
-            let fleet_ms = ledger.now_ms();
-            ledger.read(|state| sampler.sample(state, fleet_ms));
-            connected(&ledger, &sessions);
+            let apart = ledger.read(|state| 1 + state.nodes.len() / NODES_PER_LOOK).min(LOOKS_APART_MAX);
+            if look.is_multiple_of(apart) {
+                let fleet_ms = ledger.now_ms();
+                ledger.read(|state| sampler.sample(state, fleet_ms));
+                connected(&ledger, &sessions);
+            } else {
+                ledger.read(|state| sampler.count_events(state));
+            }
         }
     }
 }

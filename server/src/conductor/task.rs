@@ -30,6 +30,11 @@ const SETTLE: Duration = Duration::from_millis(5);
 /// Planning scans every node and blocks the state machine, for milliseconds with ten thousand
 /// nodes. So the pause after a plan is this many times as long as the planning took.
 const LOOKS_SHARE: u32 = 10;
+/// After a plan that found nothing to do, the pause doubles up to this, plus [`PAUSE_PER_NODE`].
+/// Most changes of a busy fleet need no plan.
+const FRUITLESS_PAUSE_MAX: Duration = Duration::from_millis(40);
+/// What each node adds to the longest pause: 0.2 s for ten thousand.
+const PAUSE_PER_NODE: Duration = Duration::from_micros(20);
 
 /// Plans and proposes, in each term in which this server leads.
 pub async fn run(server: Server) {
@@ -39,27 +44,43 @@ pub async fn run(server: Server) {
 async fn conduct_term(server: Server) {
     let mut watch = server.ledger.watch(|change| !matches!(change, Change::Event(_)));
     let mut swept: Option<Instant> = None;
-    let mut silent = BTreeMap::new();
+    let (mut silent, mut pause) = (BTreeMap::new(), SETTLE);
     loop {
         let sweeps = swept.is_none_or(|swept| swept.elapsed() >= TICK);
         if sweeps {
             swept = Some(Instant::now());
         }
-        let settle = SETTLE.max(conduct(&server, sweeps, &mut silent).await * LOOKS_SHARE);
+        watch.mark_seen();
+        pause = next_pause(pause, conduct(&server, sweeps, &mut silent).await);
+        let next = Instant::now() + pause;
         tokio::select! {
             () = tokio::time::sleep(TICK) => {}
             changed = watch.changed() => if changed.is_err() { return },
         }
-        tokio::time::sleep(settle).await;
+        tokio::time::sleep(next.saturating_duration_since(Instant::now()).max(SETTLE)).await;
     }
 }
 
-/// Makes and carries out one plan. Returns how long the planning took. `silent` keeps since
-/// when this leader has missed each server.
-async fn conduct(server: &Server, sweeps: bool, silent: &mut BTreeMap<u64, Instant>) -> Duration {
+/// What one plan cost and found.
+#[derive(Clone, Copy)]
+struct Planning {
+    took: Duration,
+    nodes: usize,
+    found_work: bool,
+}
+
+/// The least time until the next plan.
+fn next_pause(before: Duration, Planning { took, nodes, found_work }: Planning) -> Duration {
+    let for_nodes = PAUSE_PER_NODE.saturating_mul(u32::try_from(nodes).unwrap_or(u32::MAX));
+    let pause = if found_work { for_nodes / 2 } else { (2 * before).min(FRUITLESS_PAUSE_MAX + for_nodes) };
+    pause.max(SETTLE).max(took * LOOKS_SHARE)
+}
+
+/// Makes and carries out one plan. `silent` keeps since when this leader has missed each server.
+async fn conduct(server: &Server, sweeps: bool, silent: &mut BTreeMap<u64, Instant>) -> Planning {
     let live = live(&server.ledger);
     let (began, now_ms) = (Instant::now(), server.ledger.now_ms());
-    let planned = server.ledger.read(|state| {
+    let (planned, nodes) = server.ledger.read(|state| {
         let is_attached = &|node: &Node| node.attached.is_some_and(|at| live.contains(&at.server));
         let mut planned = plan(View { state, now_ms, is_attached, sweeps });
         let missed = state.servers.keys().filter(|id| !live.contains(id));
@@ -68,9 +89,9 @@ async fn conduct(server: &Server, sweeps: bool, silent: &mut BTreeMap<u64, Insta
             let lost = silent.iter().filter(|(_, since)| since.elapsed() >= LOST_AFTER);
             planned.extend(streams_of_lost(state, &lost.map(|(id, _)| *id).collect()));
         }
-        planned
+        (planned, state.nodes.len())
     });
-    let looked = began.elapsed();
+    let planning = Planning { took: began.elapsed(), nodes, found_work: !planned.is_empty() };
     // Proposed concurrently, so that the batcher puts them into one log entry. Each command makes
     // its own checks. The tasks end with the term.
     let mut tasks = JoinSet::new();
@@ -79,7 +100,7 @@ async fn conduct(server: &Server, sweeps: bool, silent: &mut BTreeMap<u64, Insta
         tasks.spawn(async move { carry_out(&server, planned).await });
     }
     while tasks.join_next().await.is_some() {}
-    looked
+    planning
 }
 
 /// The servers whose attachments count: this one, and those that answer it.
@@ -120,5 +141,20 @@ fn proposed(outcome: Result<(), OperationError>, failure: &'static str) -> Resul
             tracing::error!(err = %format!("{other:#}"), "{failure}");
             Ok(())
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn plans_that_find_nothing_get_rarer_and_one_that_finds_work_ends_that() {
+        let fruitless = Planning { took: Duration::ZERO, nodes: 0, found_work: false };
+        let pauses = std::iter::successors(Some(SETTLE), |pause| Some(next_pause(*pause, fruitless)));
+        assert_eq!(pauses.take(5).map(|pause| pause.as_millis()).collect::<Vec<_>>(), [5, 10, 20, 40, 40]);
+        assert_eq!(next_pause(FRUITLESS_PAUSE_MAX, Planning { found_work: true, ..fruitless }), SETTLE);
+        assert_eq!(next_pause(TICK, Planning { nodes: 10_000, ..fruitless }), Duration::from_millis(240));
+        assert_eq!(next_pause(SETTLE, Planning { took: TICK, ..fruitless }), TICK * LOOKS_SHARE);
     }
 }

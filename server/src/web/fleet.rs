@@ -1,5 +1,5 @@
-//! Metrics from the replicated state, sampled about once a second and compared with the previous
-//! sample.
+//! Metrics from the replicated state, sampled every one to five seconds and compared with the
+//! previous sample.
 //!
 //! Every server sees the same state, so a dashboard takes the maximum over servers, not the sum.
 
@@ -48,12 +48,19 @@ impl FleetSampler {
         tokens(state);
         certificates(state);
         control_plane_certificates(state, now_ms.max(state.now_ms));
+        self.count_events(state);
         if let Some(last) = &self.last {
-            events(state, last.event);
             joins(state, &last.phases);
         }
         let phases = state.nodes.values().map(|node| (node.id.clone(), node.phase)).collect();
         self.last = Some(Last { event: state.last_event, phases });
+    }
+
+    /// Counts the new events alone. Call it between samples: the state keeps only the latest.
+    pub fn count_events(&mut self, state: &State) {
+        if let Some(last) = &mut self.last {
+            events(state, std::mem::replace(&mut last.event, state.last_event));
+        }
     }
 }
 

@@ -30,7 +30,7 @@ pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Option<Planned> {
 /// that node, and it is waited for. Otherwise a node that claims that address, or else the lowest
 /// id among those that are attached: a permit that was freed must not return to a dead machine.
 fn candidate<'a>(view: View<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
-    let ready = || view.state.nodes_of(&cluster.id).filter(|node| node.is_control_plane() && node.may_begin());
+    let ready = || view.state.control_planes(&cluster.id).filter(|node| node.may_begin());
     let named =
         |name: &muster_state::NodeName| ready().find(|node| node.placement().is_some_and(|place| place.name == *name));
     let host = cluster.spec.endpoint_host();

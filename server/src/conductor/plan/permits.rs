@@ -70,7 +70,7 @@ fn waits(view: View<'_>, cluster: &Cluster, node: &Node) -> bool {
 fn next<'a>(view: View<'a>, cluster: &'a Cluster) -> Option<&'a Node> {
     let is_next =
         |node: &&Node| node.locked.is_none() && node.is_proven() && wants(node) && !waits(view, cluster, node);
-    let waiting = view.state.nodes_of(&cluster.id).filter(is_next);
+    let waiting = view.state.control_planes(&cluster.id).filter(is_next);
     let permit = cluster.permit(PermitKind::EtcdJoin);
     let turn = |node: &&Node| {
         let since = node.timeline.last().map_or(0, |entry| entry.at_ms);
@@ -88,7 +88,9 @@ fn wants(node: &Node) -> bool {
 /// Fails each attempt whose permit an operator has freed in the middle of its step. That step would
 /// never be open again. The next attempt begins with a reset of the machine.
 pub(super) fn taken_away(view: View<'_>) -> impl Iterator<Item = Planned> {
-    view.state.nodes.values().filter(|node| node.locked.is_none() && node.is_proven()).filter_map(move |node| {
+    // Only control planes hold permits.
+    let control_planes = view.state.clusters.keys().flat_map(|cluster| view.state.control_planes(cluster));
+    control_planes.filter(|node| node.locked.is_none() && node.is_proven()).filter_map(move |node| {
         let step = node.current_step().filter(|step| step.state == JobState::Running)?;
         let why = "nothing, since it was away when its permit was freed; it is reset when it comes back";
         (!view.state.may_run(node, step.kind)).then(|| Planned::give_up(step, node.attempt, Cause::Interrupted, why))
