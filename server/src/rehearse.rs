@@ -54,8 +54,13 @@ pub async fn run(args: RehearseArgs, fleet: Option<Context>) -> anyhow::Result<(
     let fault = fault_of(&args)?;
     crate::logging::start(&Log { level: "warn,openraft=error,muster_agent=error".into(), ..Log::default() }, None)?;
     allow_files_for(args.nodes)?;
-    let home = tempfile::Builder::new().prefix("muster-rehearsal-").tempdir()?;
-    let (mut servers, mut machines) = (Servers::new(home.path())?, Machines::new(home.path()));
+    let home = tempfile::Builder::new().prefix(machines::DIRECTORY_PREFIX).tempdir()?;
+    let memory = if args.keep { None } else { machines::directory_in_memory(args.nodes) };
+    let mut machines = Machines::new(memory.as_ref().unwrap_or(&home).path());
+    let mut servers = Servers::new(home.path())?;
+    if let Some(memory) = &memory {
+        eprintln!("So many machines can't share one disk: their files are in memory, in {}.", memory.path().display());
+    }
     let outcome = match fleet {
         Some(context) => on_fleet(&args, fault, &context, &mut servers, &mut machines).await,
         None => on_own_servers(&args, fault, &mut servers, &mut machines).await,

@@ -3,7 +3,9 @@
 
 use std::{
     fmt::Display,
+    fs::Permissions,
     net::Ipv4Addr,
+    os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -11,6 +13,7 @@ use std::{
 use anyhow::{Context as _, bail};
 use muster_agent::{Executor, FactSource, Facts, Rehearsal, RehearsalOptions, ServerUrl, Settings, Token};
 use muster_trust::Pin;
+use tempfile::TempDir;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
@@ -19,6 +22,25 @@ use muster_cli::muster_token::MusterToken;
 
 /// The file in a machine's directory that names its faults.
 const FAULTS: &str = "rehearsal.faults";
+
+/// How the names of a rehearsal's temporary directories begin.
+pub(super) const DIRECTORY_PREFIX: &str = "muster-rehearsal-";
+/// With more machines than this, one disk for all of them takes longer than the servers do.
+const ON_DISK_MAX: u32 = 2_000;
+/// Where Linux has a file system in memory.
+const IN_MEMORY: &str = "/dev/shm";
+/// What the files of one machine take there, with room to spare: a page for each of a handful.
+const MACHINE_BYTES: u64 = 64 * 1024;
+
+/// A private directory in memory for the files of so many machines, where a network-booted machine
+/// has them too. `None` if they are few, or if there is no room.
+pub(super) fn directory_in_memory(machines: u32) -> Option<TempDir> {
+    let room = rustix::fs::statvfs(IN_MEMORY).ok()?;
+    let fits = room.f_bavail.saturating_mul(room.f_frsize) >= u64::from(machines) * MACHINE_BYTES;
+    let mut private = tempfile::Builder::new();
+    private.prefix(DIRECTORY_PREFIX).permissions(Permissions::from_mode(0o700));
+    (machines > ON_DISK_MAX && fits).then(|| private.tempdir_in(IN_MEMORY).ok())?
+}
 
 /// All machines of a rehearsal.
 pub(super) struct Machines {
@@ -148,5 +170,16 @@ impl Machines {
 impl Machine {
     async fn run(self, power: CancellationToken) -> anyhow::Result<()> {
         muster_agent::run(self.settings, Executor::Rehearsal(self.rehearsal), power).await.map(drop).context(self.name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn few_machines_stay_on_the_disk_and_so_do_more_than_memory_holds() {
+        assert!(directory_in_memory(ON_DISK_MAX).is_none());
+        assert!(directory_in_memory(u32::MAX).is_none());
     }
 }
