@@ -60,6 +60,8 @@ pub(crate) enum Kind {
     Refused,
     /// No majority of the voters answers.
     NoMajority,
+    /// No leader was reached, and a majority has answered only moments ago.
+    NoLeader,
     /// One server does not answer the leader.
     ServerDown,
     /// The fleet's data was put back to an earlier time.

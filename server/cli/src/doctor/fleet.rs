@@ -114,7 +114,7 @@ impl Fleet {
     fn finding(&self, problem: &Problem) -> Finding {
         let about = match problem.kind {
             _ if !problem.nodes.is_empty() => "machines",
-            Kind::NoMajority => "quorum",
+            Kind::NoMajority | Kind::NoLeader => "quorum",
             Kind::CertificatesEnd | Kind::AuthorityEnds => "certificates",
             Kind::LinkDown | Kind::EtcdMemberDown | Kind::ManifestsFailed | Kind::SnapshotOld => "clusters",
             Kind::MaintenanceStopped | Kind::MaintenanceWaits => "clusters",

@@ -52,7 +52,15 @@ fn one_line(text: &str) -> String {
 /// What is wrong while a majority answers.
 pub(super) fn problems(known: &Known<'_>) -> Vec<Problem> {
     let Some(status) = known.status else { return Vec::new() };
-    status.servers.iter().filter_map(of_server).chain(rollback(status)).collect()
+    status.servers.iter().filter_map(of_server).chain(no_leader(status)).chain(rollback(status)).collect()
+}
+
+/// Only the leader knows which servers answer. Without it, nothing says that all is well.
+fn no_leader(status: &Status) -> Option<Problem> {
+    let reason = "the servers may be electing one, which takes about a second; changes wait for it";
+    let problem = Problem::new(Kind::NoLeader, FLEET, "no leader was reached", reason, "ask again: muster status");
+    let is_unknown = members(status).any(|server| server.state() == State::Unknown);
+    is_unknown.then_some(Problem { severity: Severity::Notice, ..problem })
 }
 
 fn of_server(server: &Server) -> Option<Problem> {

@@ -52,6 +52,13 @@ fn a_machine_that_is_away_is_shown_at_once_and_needs_a_person_after_five_minutes
 }
 
 #[test]
+fn all_is_not_well_while_no_leader_says_which_servers_answer() {
+    let mut status = mk_status();
+    status.servers[0].set_state(State::Unknown);
+    assert_eq!(judged(&mk_pool(1, &[]), &status).sentence, "Nothing needs you yet, but no leader was reached.");
+}
+
+#[test]
 fn a_tenth_of_a_pool_needs_a_person_at_once_and_is_one_line() {
     assert!(said(41, &[(How::Silent, 120); 4]).starts_with("Nothing needs you yet, but 4 machines"));
     assert_eq!(
