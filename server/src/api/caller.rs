@@ -51,7 +51,7 @@ pub fn address<T>(request: &Request<T>) -> Option<IpAddr> {
 /// The listener has verified the role already; asked again here so that a service mounted on the
 /// wrong listener answers nobody.
 fn peer<T>(request: &Request<T>, role: Role) -> Result<&Peer, Status> {
-    let peer = request.extensions().get::<Connection>().and_then(|connection| connection.peer.as_ref());
+    let peer = request.extensions().get::<Connection>().and_then(|connection| connection.peer.as_deref());
     peer.filter(|peer| peer.spiffe.role() == role)
         .ok_or_else(|| Status::unauthenticated("this call needs a certificate of another role"))
 }

@@ -3,32 +3,32 @@
 
 use std::io;
 
-use muster_proto::Connector;
+use muster_proto::{Connector, admin::v1::admin_service_server::AdminServiceServer};
 use muster_trust::Peer;
 use tokio::{io::duplex, runtime::Handle};
-use tonic::{
-    service::Routes,
-    transport::{Channel, Endpoint, Server},
-};
+use tonic::transport::{Channel, Endpoint, Server};
 
-use super::listener::Accepted;
+use super::{admin::Admin, listener::Accepted, middleware::Guarded};
 use crate::web::grpc::GrpcMetrics;
 
 /// The buffer size in each direction, in bytes.
 const ON_THE_WAY: usize = 64 * 1024;
 
-/// The operators' services, without a socket. Cheap to clone.
+/// The operators' service behind its checks.
+pub type Operators = Guarded<AdminServiceServer<Admin>>;
+
+/// The operators' service, without a socket. Cheap to clone.
 #[derive(Clone)]
 pub struct Inside {
-    routes: Routes,
+    service: Operators,
     runtime: Handle,
 }
 
 impl Inside {
-    /// `routes` as the operators' listener has them. Calls are answered on the present runtime.
+    /// `service` as the operators' listener has it. Calls are answered on the present runtime.
     #[must_use]
-    pub fn new(routes: Routes) -> Self {
-        Self { routes, runtime: Handle::current() }
+    pub fn new(service: Operators) -> Self {
+        Self { service, runtime: Handle::current() }
     }
 
     /// A channel for a caller that has proved to be that operator. Like an outside connection, it
@@ -41,8 +41,7 @@ impl Inside {
             let accepted = Accepted::from_inside(far, operator.clone());
             let served = Server::builder()
                 .layer(GrpcMetrics::of_contracts())
-                .add_routes(inside.routes.clone())
-                .serve_with_incoming(tokio_stream::once(Ok::<_, io::Error>(accepted)));
+                .serve_with_incoming(inside.service.clone(), tokio_stream::once(Ok::<_, io::Error>(accepted)));
             inside.runtime.spawn(served);
             async { Ok(near) }
         });

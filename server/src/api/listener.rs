@@ -102,7 +102,7 @@ pub struct Connection {
     /// Where it comes from.
     pub remote: SocketAddr,
     /// Who it is; absent on the enrolment listener.
-    pub peer: Option<Peer>,
+    pub peer: Option<Arc<Peer>>,
     calls: Calls,
     /// Cancelled when the connection is gone, or must go.
     over: CancellationToken,
@@ -115,16 +115,16 @@ impl Connection {
     /// A connection that begins now.
     pub(crate) fn new(remote: SocketAddr, peer: Option<Peer>) -> Self {
         let (over, heard) = (CancellationToken::new(), LastHeard::now());
-        Self { remote, peer, calls: Calls::none_yet(), over, is_watched: Arc::default(), heard }
+        Self { remote, peer: peer.map(Arc::new), calls: Calls::none_yet(), over, is_watched: Arc::default(), heard }
     }
 
-    /// Closes the connection and all its streams at most about a second after `reason` completes.
-    /// Only the first call has an effect.
-    pub(crate) fn ends_with(&self, reason: impl Future<Output = ()> + Send + 'static) {
+    /// Closes the connection and all its streams at most about a second after the future of
+    /// `reason` completes. Only the first call has an effect.
+    pub(crate) fn ends_with<F: Future<Output = ()> + Send + 'static>(&self, reason: impl FnOnce() -> F) {
         if self.is_watched.swap(true, Ordering::Relaxed) {
             return;
         }
-        let (over, calls) = (self.over.clone(), self.calls.clone());
+        let (over, calls, reason) = (self.over.clone(), self.calls.clone(), reason());
         tokio::spawn(async move {
             if over.run_until_cancelled(reason).await.is_some() {
                 // Let active calls finish, so that an operator who revoked their own rights still

@@ -1,19 +1,20 @@
 //! Middleware: the checks before a call reaches its service, and the headers of its answer.
 
-use std::{sync::Arc, time::Duration};
-
-use axum::{
-    body::Body,
-    extract::Request,
-    middleware::{Next, from_fn},
-    response::Response,
+use std::{
+    convert::Infallible,
+    sync::Arc,
+    task::{Context, Poll},
+    time::Duration,
 };
+
+use futures_util::future::BoxFuture;
 use http::{HeaderMap, HeaderValue};
 use http_body_util::BodyExt as _;
 use muster_state::Digest;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
-use tonic::{Status, service::Routes};
+use tonic::{Status, body::Body};
+use tower::Service;
 
 use super::{
     access::{Listener, allows, role_for},
@@ -42,48 +43,80 @@ const LIST: &str = "/muster.admin.v1.AdminService/ListServers";
 /// shorter than a client's timeout.
 const SERVES_WITHIN: Duration = Duration::from_secs(4);
 
-/// Wraps a listener's services. Only the calls in the access table are answered, and a running call
-/// keeps its connection open.
-pub fn guard(routes: Routes, listener: Listener) -> Routes {
-    let refusals = RefusedCalls::default();
-    let pass = move |request: Request, next: Next| {
-        let refusals = refusals.clone();
-        async move {
-            let (call, attempt) = (begin_call(&request), Attempt::of(&request));
-            let answer = match check_access(listener, &request) {
-                None => next.run(request).await,
-                Some(refused) => refused.into_http(),
-            };
-            refusals.note(&attempt, answer.headers());
-            hold_connection(answer, call)
-        }
-    };
-    routes.into_axum_router().layer(from_fn(pass)).into()
+type Request = http::Request<Body>;
+type Response = http::Response<Body>;
+
+/// A gRPC service, as tonic generates them: it is always ready.
+pub trait Grpc:
+    Service<Request, Response = Response, Error = Infallible, Future: Send + 'static> + Clone + Send + Sync + 'static
+{
 }
 
-/// Wraps the operators' services. Each call is also checked for the caller's role, and answers get
-/// headers about the fleet. Until `serves` is cancelled, most calls wait.
-pub fn guard_operators(routes: Routes, server: Server, serves: CancellationToken) -> Routes {
-    let (server, refusals) = (Arc::new(server), RefusedCalls::default());
-    // A single layer does all of it, because each layer clones the layers behind it for every call.
-    let pass = move |request: Request, next: Next| {
-        let (server, serves, refusals) = (server.clone(), serves.clone(), refusals.clone());
-        async move {
+impl<S> Grpc for S where
+    S: Service<Request, Response = Response, Error = Infallible, Future: Send + 'static>
+        + Clone
+        + Send
+        + Sync
+        + 'static
+{
+}
+
+/// A listener's service behind its checks. Only the calls in the access table are answered, and a
+/// running call keeps its connection open. Cheap to clone.
+#[derive(Clone)]
+pub struct Guarded<S> {
+    service: S,
+    checks: Arc<Checks>,
+}
+
+struct Checks {
+    listener: Listener,
+    refusals: RefusedCalls,
+    /// For operators: the server, and what is cancelled once it serves.
+    operators: Option<(Arc<Server>, CancellationToken)>,
+}
+
+/// Puts a listener's service behind its checks.
+pub fn guard<S: Grpc>(service: S, listener: Listener) -> Guarded<S> {
+    Guarded { service, checks: Arc::new(Checks { listener, refusals: RefusedCalls::default(), operators: None }) }
+}
+
+/// The same for operators. Each call is also checked for the caller's role, and answers get headers
+/// about the fleet. Until `serves` is cancelled, most calls wait.
+pub fn guard_operators<S: Grpc>(service: S, server: Server, serves: CancellationToken) -> Guarded<S> {
+    let (listener, operators) = (Listener::Operators, Some((Arc::new(server), serves)));
+    Guarded { service, checks: Arc::new(Checks { listener, refusals: RefusedCalls::default(), operators }) }
+}
+
+impl<S: Grpc> Service<Request> for Guarded<S> {
+    type Response = Response;
+    type Error = Infallible;
+    type Future = BoxFuture<'static, Result<Response, Infallible>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, request: Request) -> Self::Future {
+        let Self { mut service, checks } = self.clone();
+        Box::pin(async move {
             let (call, attempt) = (begin_call(&request), Attempt::of(&request));
-            let mut refused = check_access(Listener::Operators, &request);
-            if refused.is_none() {
-                refused = wait_to_serve(&serves, request.uri().path()).await;
+            let mut refused = check_access(checks.listener, &request);
+            if let Some((server, serves)) = checks.operators.as_ref().filter(|_| refused.is_none()) {
+                refused = wait_to_serve(serves, request.uri().path()).await;
+                refused = refused.or_else(|| check_operator(server, &request));
             }
-            let mut answer = match refused.or_else(|| check_operator(&server, &request)) {
-                None => next.run(request).await,
+            let mut answer = match refused {
+                None => service.call(request).await?,
                 Some(refused) => refused.into_http(),
             };
-            refusals.note(&attempt, answer.headers());
-            describe_fleet(&server, answer.headers_mut());
-            hold_connection(answer, call)
-        }
-    };
-    routes.into_axum_router().layer(from_fn(pass)).into()
+            checks.refusals.note(&attempt, answer.headers());
+            if let Some((server, _)) = &checks.operators {
+                describe_fleet(server, answer.headers_mut());
+            }
+            Ok(hold_connection(answer, call))
+        })
+    }
 }
 
 /// Why the call is refused, if it is. The operator's role is looked up in the state for every call:
@@ -98,11 +131,13 @@ fn check_operator(server: &Arc<Server>, request: &Request) -> Option<Status> {
     let (name, key) = (peer.spiffe.id(), Digest(*peer.spki_fingerprint.as_bytes()));
     match server.ledger.read(|state| state.role_of_operator(name, &key)) {
         Some(role) if role >= needed => {
-            let left_ms = peer.not_after_ms.saturating_sub(server.ledger.clock_ms());
-            let (server, name) = (server.clone(), name.to_owned());
-            connection.ends_with(async move {
-                // No stream outlives the certificate that it began with.
-                let _ = timeout(Duration::from_millis(left_ms), until_revoked(&server, &name, &key)).await;
+            connection.ends_with(|| {
+                let left_ms = peer.not_after_ms.saturating_sub(server.ledger.clock_ms());
+                let (server, name) = (server.clone(), name.to_owned());
+                async move {
+                    // No stream outlives the certificate that it began with.
+                    let _ = timeout(Duration::from_millis(left_ms), until_revoked(&server, &name, &key)).await;
+                }
             });
             None
         }
@@ -159,8 +194,8 @@ async fn wait_to_serve(serves: &CancellationToken, path: &str) -> Option<Status>
 }
 
 fn describe_fleet(server: &Server, headers: &mut HeaderMap) {
-    let servers = server.urls().operators.join(",");
-    if let Ok(servers) = HeaderValue::from_str(&servers)
+    let servers = server.ledger.read(|state| server.places.operator_urls(state, server.id)).join(",");
+    if let Ok(servers) = HeaderValue::try_from(servers)
         && servers.len() <= SERVERS_BYTES_MAX
     {
         headers.insert(SERVERS, servers);

@@ -11,9 +11,9 @@ use rustls::time_provider::TimeProvider;
 use tokio::net::TcpListener;
 use tokio_stream::StreamExt as _;
 use tokio_util::sync::CancellationToken;
-use tonic::service::{Routes, interceptor::InterceptedService};
+use tonic::body::Body;
 use tonic::transport::{Server, server::Connected};
-use tonic::{Request, Status};
+use tower::ServiceExt as _;
 
 use super::access::Listener;
 use super::listener::{Connection, Limits, accept};
@@ -67,7 +67,7 @@ where
         }
         accepted
     });
-    let routes = Routes::new(InterceptedService::new(service, name_caller));
+    let service = guard(service.map_request(name_caller), Listener::Peers);
     let served = Server::builder()
         .max_concurrent_streams(STREAMS_PER_CONNECTION)
         .initial_stream_window_size(WINDOW_BYTES)
@@ -77,8 +77,7 @@ where
         .http2_keepalive_timeout(Some(KEEPALIVE_TIMEOUT))
         .http2_max_header_list_size(HEADERS_MAX)
         .layer(GrpcMetrics::of_contracts())
-        .add_routes(guard(routes, Listener::Peers))
-        .serve_with_incoming_shutdown(incoming, shutdown.cancelled_owned());
+        .serve_with_incoming_shutdown(service, incoming, shutdown.cancelled_owned());
     Ok(async move {
         if let Err(err) = served.await {
             tracing::error!(err = %err, "the peers' listener ended");
@@ -96,10 +95,10 @@ fn watch(connection: Connection, ended: impl Fn(ServerId)) -> Option<impl Future
 }
 
 /// Gives the service the caller's identity from the TLS connection.
-fn name_caller(mut request: Request<()>) -> Result<Request<()>, Status> {
+fn name_caller(mut request: http::Request<Body>) -> http::Request<Body> {
     let peer = request.extensions().get::<Connection>().and_then(|connection| connection.peer.clone());
     if let Some(peer) = peer {
         request.extensions_mut().insert(Caller(peer));
     }
-    Ok(request)
+    request
 }

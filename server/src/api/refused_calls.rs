@@ -5,11 +5,9 @@
 //! unlimited.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
-use axum::extract::Request;
-use http::{HeaderMap, Uri};
+use http::{HeaderMap, Request, Uri};
 use muster_trust::Pin;
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -29,14 +27,14 @@ const REASON_MAX: usize = 200;
 pub(super) struct Attempt(Option<Connection>, Uri);
 
 impl Attempt {
-    pub(super) fn of(request: &Request) -> Self {
+    pub(super) fn of<B>(request: &Request<B>) -> Self {
         Self(request.extensions().get::<Connection>().cloned(), request.uri().clone())
     }
 }
 
-/// The refused calls of one listener. Cheap to clone.
-#[derive(Clone, Default)]
-pub(super) struct RefusedCalls(Arc<Mutex<Counts>>);
+/// The refused calls of one listener.
+#[derive(Default)]
+pub(super) struct RefusedCalls(Mutex<Counts>);
 
 impl RefusedCalls {
     /// Logs the attempt if the answer with these headers denies it, whichever check or service has

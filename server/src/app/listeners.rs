@@ -13,7 +13,7 @@ use rustls::server::ResolvesServerCert;
 use tokio::net::TcpListener;
 use tokio_stream::{Stream, StreamExt as _};
 use tokio_util::sync::CancellationToken;
-use tonic::{service::Routes, transport::server::Connected as _};
+use tonic::transport::server::Connected as _;
 
 use crate::{
     api::{
@@ -21,10 +21,10 @@ use crate::{
         admin::Admin,
         enrolment::Enrolment,
         fleet_clock::FleetClock,
-        inside::Inside,
+        inside::{Inside, Operators},
         join::Join,
         listener::{Accepted, Limits, accept},
-        middleware,
+        middleware::{self, Grpc, Guarded},
     },
     dashboard::{self, Desk},
     discovery,
@@ -115,11 +115,11 @@ impl Listen<'_> {
         self.listen(Listener::Operators, socket, OPERATORS, self.for_operators(serves))
     }
 
-    fn for_operators(&self, serves: &CancellationToken) -> Routes {
+    fn for_operators(&self, serves: &CancellationToken) -> Operators {
         let admin = AdminServiceServer::new(Admin { server: self.server.clone() })
             .max_decoding_message_size(FROM_OPERATORS_MAX)
             .max_encoding_message_size(TO_OPERATORS_MAX);
-        middleware::guard_operators(Routes::new(admin), self.server.clone(), serves.clone())
+        middleware::guard_operators(admin, self.server.clone(), serves.clone())
     }
 
     /// Starts the listener for operators' browsers, whose calls wait like those of
@@ -148,8 +148,8 @@ impl Listen<'_> {
         let join = JoinServiceServer::new(Join { server: self.server.clone() })
             .max_decoding_message_size(FROM_AGENTS_MAX)
             .max_encoding_message_size(TO_AGENTS_MAX);
-        let enrolment = middleware::guard(Routes::new(enrolment), Listener::Enrolment);
-        let join = middleware::guard(Routes::new(join), Listener::Nodes);
+        let enrolment = middleware::guard(enrolment, Listener::Enrolment);
+        let join = middleware::guard(join, Listener::Nodes);
         let enrolment = self.listen(Listener::Enrolment, sockets.enrolment, ENROLMENT, enrolment)?;
         let nodes = self.listen(Listener::Nodes, sockets.nodes, NODES, join)?;
         Ok(async move {
@@ -177,14 +177,13 @@ impl Listen<'_> {
         })
     }
 
-    /// `routes` are behind a guard of [`middleware`].
-    fn listen(
+    fn listen<S: Grpc>(
         &self,
         listener: Listener,
         socket: TcpListener,
         limits: Limits,
-        routes: Routes,
-    ) -> anyhow::Result<impl Future<Output = ()> + use<>> {
+        service: Guarded<S>,
+    ) -> anyhow::Result<impl Future<Output = ()> + use<S>> {
         let role = match listener {
             Listener::Enrolment => None,
             Listener::Nodes => Some(Role::Node),
@@ -211,8 +210,7 @@ impl Listen<'_> {
                 .http2_keepalive_timeout(Some(KEEPALIVE_TIMEOUT))
                 .http2_max_header_list_size(HEADERS_MAX)
                 .layer(GrpcMetrics::of_contracts())
-                .add_routes(routes)
-                .serve_with_incoming_shutdown(incoming, stop.cancelled_owned())
+                .serve_with_incoming_shutdown(service, incoming, stop.cancelled_owned())
                 .await;
             if let Err(err) = served {
                 tracing::error!(?listener, err = %err, "a listener ended");

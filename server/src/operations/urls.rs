@@ -70,29 +70,35 @@ impl UrlSettings {
     /// this server's. For this server, `id`, its current settings are used, since its registered
     /// addresses may be outdated.
     pub fn urls(&self, state: &State, id: u64) -> Urls {
-        let list = |written: &Vec<String>, own: &Vec<String>, of: fn(&Urls) -> &Vec<String>, per_relay| {
-            if !written.is_empty() {
-                return written.clone();
-            }
-            let mut all: Vec<String> = Vec::new();
-            let members = state.servers.values().filter(|server| server.standing.is_member());
-            let urls = members.flat_map(|server| {
-                let urls = if server.id == id { own } else { of(&server.urls) };
-                urls.iter().take(if is_voter(state, server) { usize::MAX } else { per_relay })
-            });
-            for url in urls {
-                if !all.contains(url) {
-                    all.push(url.clone());
-                }
-            }
-            if all.is_empty() { own.clone() } else { all }
-        };
-        let Self { written, own, discovery: _, boot: _ } = self;
         Urls {
-            enrolment: list(&written.enrolment, &own.enrolment, |urls| &urls.enrolment, RELAY_URLS_MAX),
-            nodes: list(&written.nodes, &own.nodes, |urls| &urls.nodes, RELAY_URLS_MAX),
-            operators: list(&written.operators, &own.operators, |urls| &urls.operators, 0),
+            enrolment: self.list(state, id, |urls| &urls.enrolment, RELAY_URLS_MAX),
+            nodes: self.list(state, id, |urls| &urls.nodes, RELAY_URLS_MAX),
+            operators: self.operator_urls(state, id),
         }
+    }
+
+    /// The operators' list of [`UrlSettings::urls`] alone.
+    pub fn operator_urls(&self, state: &State, id: u64) -> Vec<String> {
+        self.list(state, id, |urls| &urls.operators, 0)
+    }
+
+    fn list(&self, state: &State, id: u64, of: fn(&Urls) -> &Vec<String>, per_relay: usize) -> Vec<String> {
+        let (written, own) = (of(&self.written), of(&self.own));
+        if !written.is_empty() {
+            return written.clone();
+        }
+        let mut all: Vec<String> = Vec::new();
+        let members = state.servers.values().filter(|server| server.standing.is_member());
+        let urls = members.flat_map(|server| {
+            let urls = if server.id == id { own } else { of(&server.urls) };
+            urls.iter().take(if is_voter(state, server) { usize::MAX } else { per_relay })
+        });
+        for url in urls {
+            if !all.contains(url) {
+                all.push(url.clone());
+            }
+        }
+        if all.is_empty() { own.clone() } else { all }
     }
 
     /// `http://HOST:PORT` where machines that boot fetch their agent. They run it as root and can't

@@ -34,7 +34,7 @@ use crate::sessions::Sessions;
 /// The caller, as authenticated by TLS. The listener adds it to each request; requests without it
 /// are refused.
 #[derive(Clone, Debug)]
-pub struct Caller(pub muster_trust::Peer);
+pub struct Caller(pub Arc<muster_trust::Peer>);
 
 /// Answers the calls of other servers.
 #[derive(Clone)]

@@ -26,6 +26,9 @@ const KIB: usize = 1024;
 const SOCKET: usize = 8 * KIB;
 /// An idle connection with TLS, HTTP and one open call; see docs/performance.md.
 const AT_REST: usize = 40 * KIB;
+/// The same once all its buffers are in memory, as they are with huge pages, and with an agent's
+/// stream; see docs/performance.md.
+const ATTACHED: usize = 60 * KIB;
 /// What rustls buffers of an incomplete handshake message, or of output that the peer does not
 /// read.
 const TLS_BUFFER: usize = 64 * KIB;
@@ -55,7 +58,7 @@ pub fn shares() -> Vec<(&'static str, u64)> {
         ("downloads", web::CONNECTIONS_MAX, SOCKET + HEADER_BYTES_MAX + 2 * CHUNK_BYTES),
         ("discovery", DISCOVERY.connections, https),
         ("browsers", BROWSERS.connections, https + SIGN_IN_BYTES_MAX),
-        ("nodes, operators and servers", NODES.connections + OPERATORS.connections + PEERS.connections, AT_REST),
+        ("nodes, operators and servers", NODES.connections + OPERATORS.connections + PEERS.connections, ATTACHED),
         ("hostile nodes", HOSTILE_NODES * PER_NODE_MAX, of_machine(MACHINES_CALLS, FROM_AGENTS_MAX)),
         ("the state and a snapshot of it", 2, STATE_BYTES_MAX as usize),
     ];
