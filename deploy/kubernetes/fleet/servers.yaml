@@ -86,7 +86,7 @@ spec:
           resources:
             requests: {cpu: 250m, memory: 256Mi}
             # Above the sum of the server's own limits: docs/threat-model.md.
-            limits: {memory: 12Gi}
+            limits: {memory: 13Gi}
           volumeMounts:
             - *settings
             - *data
