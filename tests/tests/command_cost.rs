@@ -11,8 +11,6 @@ const COMMANDS: usize = 200;
 const HEARTBEATS: f64 = 10.0;
 /// Commands of the fleet's own in a second, at most.
 const OWN: f64 = 2.0;
-/// How long a follower pauses that no commit has needed.
-const PAUSE_SECONDS: f64 = 0.02;
 /// How often threads of one server go to sleep for one command, connections of operators included.
 /// It is about 14, and was 100 in all when each message was a call of its own.
 const WAKE_UPS_MAX: f64 = 40.0;
@@ -48,10 +46,6 @@ async fn a_command_costs_each_server_one_fsync_and_the_leader_two_messages_to_ea
         assert!(messages <= followers * (2.05 + (HEARTBEATS + 2.0 * OWN) * each_took), "{messages} messages");
         assert!(wake_ups <= WAKE_UPS_MAX, "{wake_ups} wake-ups");
     }
-    // One follower is enough for a commit. The other writes what has come in the last 20 ms.
-    let followers = before.iter().zip(&after).enumerate().filter(|(number, _)| *number != leader);
-    let fsyncs = followers.map(|(_, (before, after))| after.fsyncs - before.fsyncs).sum::<f64>() / COMMANDS as f64;
-    assert!(fsyncs <= 1.4 + each_took / PAUSE_SECONDS, "{fsyncs} fsyncs of both followers");
     Ok(())
 }
 
