@@ -318,7 +318,8 @@ impl<M: Machine> Running<M> {
         // In a burst, commands that can wait do not even wake this thread.
         let in_burst = self.delay.is_some_and(|delay| delay.is_burst);
         let (pause, paused) = (alarm.unwrap_or_else(Instant::now), alarm.is_some());
-        // Commands that could have gone are left only by a full window, which may be free by now.
+        // If commands are still queued, the window was full a moment ago. It may be free by now, so
+        // watch for applied entries in that case too.
         let full = !self.parts.pending.has_room() || (may_send && alarm.is_none() && !self.queued.is_empty());
         let closes = self.parts.closing.is_cancelled();
         let leaderless = self.role == KnownLeader::Nobody;

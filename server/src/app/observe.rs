@@ -16,10 +16,10 @@ use crate::{
 
 /// How often everything is looked at.
 const EVERY: Duration = Duration::from_secs(1);
-/// Figures about nodes need a look at each of them. For so many nodes more they are taken one look
-/// later, but at least at every [`LOOKS_APART_MAX`]th.
+/// Metrics about nodes need a scan of all nodes. For each group of this many nodes, the scans are
+/// one second further apart.
 const NODES_PER_LOOK: usize = 1_000;
-/// A third of Prometheus' usual interval of 15 seconds.
+/// The most seconds between two scans. Prometheus usually asks every 15 seconds.
 const LOOKS_APART_MAX: usize = 5;
 /// Maximum entries by which the state may lag behind the log. With more, this server's answers are
 /// stale.

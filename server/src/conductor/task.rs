@@ -32,8 +32,9 @@ const SETTLE: Duration = Duration::from_millis(5);
 const LOOKS_SHARE: u32 = 10;
 /// After a plan that found nothing to do, the pause doubles up to this, plus [`PAUSE_PER_NODE`].
 /// Most changes of a busy fleet need no plan.
-const FRUITLESS_PAUSE_MAX: Duration = Duration::from_millis(40);
-/// What each node adds to the longest pause: 0.2 s for ten thousand.
+const IDLE_PAUSE_MAX: Duration = Duration::from_millis(40);
+/// What each node adds to the longest pause: 0.2 s for ten thousand. Half of it is the pause after
+/// a plan that found work.
 const PAUSE_PER_NODE: Duration = Duration::from_micros(20);
 
 /// Plans and proposes, in each term in which this server leads.
@@ -72,7 +73,7 @@ struct Planning {
 /// The least time until the next plan.
 fn next_pause(before: Duration, Planning { took, nodes, found_work }: Planning) -> Duration {
     let for_nodes = PAUSE_PER_NODE.saturating_mul(u32::try_from(nodes).unwrap_or(u32::MAX));
-    let pause = if found_work { for_nodes / 2 } else { (2 * before).min(FRUITLESS_PAUSE_MAX + for_nodes) };
+    let pause = if found_work { for_nodes / 2 } else { (2 * before).min(IDLE_PAUSE_MAX + for_nodes) };
     pause.max(SETTLE).max(took * LOOKS_SHARE)
 }
 
@@ -150,11 +151,11 @@ mod tests {
 
     #[test]
     fn plans_that_find_nothing_get_rarer_and_one_that_finds_work_ends_that() {
-        let fruitless = Planning { took: Duration::ZERO, nodes: 0, found_work: false };
-        let pauses = std::iter::successors(Some(SETTLE), |pause| Some(next_pause(*pause, fruitless)));
+        let idle = Planning { took: Duration::ZERO, nodes: 0, found_work: false };
+        let pauses = std::iter::successors(Some(SETTLE), |pause| Some(next_pause(*pause, idle)));
         assert_eq!(pauses.take(5).map(|pause| pause.as_millis()).collect::<Vec<_>>(), [5, 10, 20, 40, 40]);
-        assert_eq!(next_pause(FRUITLESS_PAUSE_MAX, Planning { found_work: true, ..fruitless }), SETTLE);
-        assert_eq!(next_pause(TICK, Planning { nodes: 10_000, ..fruitless }), Duration::from_millis(240));
-        assert_eq!(next_pause(SETTLE, Planning { took: TICK, ..fruitless }), TICK * LOOKS_SHARE);
+        assert_eq!(next_pause(IDLE_PAUSE_MAX, Planning { found_work: true, ..idle }), SETTLE);
+        assert_eq!(next_pause(TICK, Planning { nodes: 10_000, ..idle }), Duration::from_millis(240));
+        assert_eq!(next_pause(SETTLE, Planning { took: TICK, ..idle }), TICK * LOOKS_SHARE);
     }
 }

@@ -25,7 +25,8 @@ const FAULTS: &str = "rehearsal.faults";
 
 /// How the names of a rehearsal's temporary directories begin.
 pub(super) const DIRECTORY_PREFIX: &str = "muster-rehearsal-";
-/// With more machines than this, one disk for all of them takes longer than the servers do.
+/// The most machines that keep their files on the disk. With 5,000 on one disk, creating their
+/// files took more processor time than the servers did.
 const ON_DISK_MAX: u32 = 2_000;
 /// Where Linux has a file system in memory.
 const IN_MEMORY: &str = "/dev/shm";

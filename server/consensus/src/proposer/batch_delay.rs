@@ -15,11 +15,10 @@ use tokio::time::Instant;
 /// The time between two batches of commands that can wait, while each batch holds more than one.
 const BURST_INTERVAL: Duration = Duration::from_millis(25);
 
-/// How long the first command waits for each one that is expected: what it takes to answer a caller
-/// and to read its next command.
+/// The wait for more commands is this long for each command of the previous batch.
 const WAIT_FOR_EACH: Duration = Duration::from_micros(250);
 
-/// The least and the most that this wait is given in all.
+/// The bounds of that wait.
 const WAIT_MIN: Duration = Duration::from_millis(2);
 const WAIT_MAX: Duration = Duration::from_millis(8);
 
