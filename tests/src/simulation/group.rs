@@ -52,6 +52,8 @@ struct Inner {
     servers: BTreeMap<ServerId, Arc<Server>>,
     /// Who should vote. Whoever is a member beside them should be a learner.
     voters: BTreeSet<ServerId>,
+    /// Servers that are being replaced, or were. They are never wanted as voters again.
+    leaving: BTreeSet<ServerId>,
     /// Numbers that were given out and have not come yet.
     skipped: BTreeSet<ServerId>,
     leaders: BTreeMap<u64, ServerId>,
@@ -162,11 +164,19 @@ impl Group {
     /// Who should vote from now on; a minimum of two stays.
     pub fn change_wanted(&self, leaves: Option<ServerId>, comes: Option<ServerId>) {
         let mut inner = self.inner();
+        let comes = comes.filter(|id| !inner.leaving.contains(id));
         inner.voters.extend(comes);
         if let Some(leaves) = leaves.filter(|_| inner.voters.len() > 2) {
             inner.voters.remove(&leaves);
         }
         self.journal.note(format_args!("wanted voters {:?}", inner.voters));
+    }
+
+    /// Like [`Group::change_wanted`], for a server that leaves for good.
+    pub fn replace_wanted(&self, leaves: ServerId, comes: ServerId) {
+        let votes = self.wanted().contains(&leaves);
+        self.inner().leaving.insert(leaves);
+        self.change_wanted(Some(leaves), Some(comes).filter(|_| votes));
     }
 
     /// Returns the ids of the servers that should vote.
@@ -277,7 +287,6 @@ impl Group {
             return false;
         }
         leaving.retire();
-        self.inner().voters.remove(&id);
         self.journal.note(format_args!("server {id} is out"));
         true
     }

@@ -62,9 +62,7 @@ pub async fn bring(group: Arc<Group>, number: u64, fault: Fault) {
             let votes = group.wanted().contains(&id);
             group.change_wanted(Some(id), None);
             tokio::time::sleep(lasts).await;
-            // It may have been replaced meanwhile.
-            let stays = group.servers().iter().any(|server| server.id == id);
-            group.change_wanted(None, Some(id).filter(|_| votes && stays));
+            group.change_wanted(None, Some(id).filter(|_| votes));
         }
     }
     group.journal.note(format_args!("fault {number} ends"));
@@ -136,8 +134,7 @@ async fn replace(group: &Group, leaves: &Arc<Server>, out_of_turn: bool) {
     }
     let comes = group.add_server(out_of_turn);
     group.start(&comes).await;
-    let votes = group.wanted().contains(&leaves.id);
-    group.change_wanted(Some(leaves.id), Some(comes.id).filter(|_| votes));
+    group.replace_wanted(leaves.id, comes.id);
     for _ in 0..REMOVALS {
         tokio::time::sleep(Duration::from_millis(500)).await;
         if leaves.is_gone() || group.remove(leaves).await {
