@@ -12,7 +12,7 @@ use muster_proto::enrolment::v1::{
     enrolment_service_server::EnrolmentService, refused::Reason,
 };
 use muster_state::{
-    Digest, NodeId, Refusal,
+    NodeId, Refusal,
     record::{Certificate, Standing},
 };
 use tokio::{
@@ -168,7 +168,7 @@ async fn conversation(
     let (nonce, proof) = prove(server, asked, answers, challenged).await?;
     let claims = statement::parse_machine(&proof.statement).map_err(SignError::Statement)?;
     strangers.count_machine(server, from, &proof, &claims)?;
-    let key = strangers::key_of(&claims.csr_der);
+    let csr = claims.csr_der.clone();
     let enrolled = enrol_machine::run(server, &nonce, claims, statement::proof(proof, from)).await?;
     if let Some(certificate) = enrolled.certificate {
         return Ok(issued(server, &enrolled.node, certificate));
@@ -177,7 +177,7 @@ async fn conversation(
     let mut watch = server.ledger.watch_node(&enrolled.node);
     let closing = Instant::now() + PENDING_TIMEOUT;
     let node = loop {
-        if let Some(node) = is_admitted(server, &enrolled.node, key)? {
+        if let Some(node) = is_admitted(server, &enrolled.node, &csr)? {
             break node;
         }
         answers
@@ -251,12 +251,15 @@ async fn next(asked: &mut Streaming<EnrolRequest>, deadline: Instant) -> Result<
     }
 }
 
-/// The node that the machine with this id and key is, if it is let in by now. A denial, a lock or a
-/// removal ends the conversation.
-fn is_admitted(server: &Server, id: &NodeId, key: Option<Digest>) -> Result<Option<NodeId>, End> {
+/// The node that the machine with this id and certificate request is, if it is let in by now. A
+/// denial, a lock or a removal ends the conversation.
+fn is_admitted(server: &Server, id: &NodeId, csr: &[u8]) -> Result<Option<NodeId>, End> {
     server.ledger.read(|state| {
         // One that has come back goes on here, so that its TPM need not sign again.
-        let worker = || state.node_of_key(&key?).filter(|node| node.is_returning() && Some(node.identity.key) == key);
+        let worker = || {
+            let key = strangers::key_of(csr)?;
+            state.node_of_key(&key).filter(|node| node.is_returning() && node.identity.key == key)
+        };
         let Some(node) = state.nodes.get(id).or_else(worker) else {
             let text = "this entry of the queue is gone: an operator removed it, or the machine goes on as another node; asking again";
             return Err(End::Refused(refused(Reason::Unavailable, text.into(), true)));
