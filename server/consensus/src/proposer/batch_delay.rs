@@ -5,15 +5,20 @@
 //! waits for as many commands as the previous entry had. A single caller never waits.
 //!
 //! Agents that attach do not wait for each other's replies, so they come one by one. While many of
-//! them come, and nothing else, batches are [`BURST_INTERVAL`] apart: on a follower, and again
-//! on the leader.
+//! them come, and nothing else, batches are some tens of milliseconds apart: on a follower, and
+//! again on the leader.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The time between two batches of commands that can wait, while each batch holds more than one.
-const BURST_INTERVAL: Duration = Duration::from_millis(25);
+/// The time between two batches of commands that can wait, for each command of the first batch.
+/// There is none after a batch of one.
+const BURST_FOR_EACH: Duration = Duration::from_millis(2);
+
+/// The bounds of that time.
+const BURST_MIN: Duration = Duration::from_millis(25);
+const BURST_MAX: Duration = Duration::from_millis(60);
 
 /// The wait for more commands is this long for each command of the previous batch.
 const WAIT_FOR_EACH: Duration = Duration::from_micros(250);
@@ -44,7 +49,9 @@ impl BatchDelay {
     /// How to wait for more commands, given that `waiting` are queued, and whether all of
     /// them can wait and leave room for more. `None` means send now.
     pub(super) fn of(&mut self, waiting: usize, can_wait: bool, now: Instant) -> Option<Delay> {
-        let next = self.last_at.map(|at| at + BURST_INTERVAL).filter(|next| *next > now);
+        let for_last = |each: Duration| each.saturating_mul(u32::try_from(self.last).unwrap_or(u32::MAX));
+        let interval = for_last(BURST_FOR_EACH).clamp(BURST_MIN, BURST_MAX);
+        let next = self.last_at.map(|at| at + interval).filter(|next| *next > now);
         if can_wait && next.is_some() && self.last > 1 && waiting > 0 {
             return next.map(|until| Delay { until, is_burst: true });
         }
@@ -52,8 +59,8 @@ impl BatchDelay {
             self.until = None;
             return None;
         }
-        let wait = WAIT_FOR_EACH.saturating_mul(u32::try_from(self.last).unwrap_or(u32::MAX));
-        let until = *self.until.get_or_insert(now + wait.clamp(WAIT_MIN, WAIT_MAX));
+        let wait = for_last(WAIT_FOR_EACH).clamp(WAIT_MIN, WAIT_MAX);
+        let until = *self.until.get_or_insert(now + wait);
         (until > now).then_some(Delay { until, is_burst: false })
     }
 
@@ -100,8 +107,17 @@ mod tests {
         batch_delay.sent(1, now);
         assert_eq!(batch_delay.of(1, true, now), None, "there is no burst");
         batch_delay.sent(2, now);
-        assert_eq!(batch_delay.of(9, true, now), Some(Delay { until: now + BURST_INTERVAL, is_burst: true }));
+        assert_eq!(batch_delay.of(9, true, now), Some(Delay { until: now + BURST_MIN, is_burst: true }));
         assert_eq!(batch_delay.of(9, false, now), None, "an operator's command is among them");
-        assert_eq!(batch_delay.of(9, true, now + BURST_INTERVAL), None);
+        assert_eq!(batch_delay.of(9, true, now + BURST_MIN), None);
+    }
+
+    #[test]
+    fn batches_of_a_larger_burst_are_further_apart_up_to_a_bound() {
+        let (mut batch_delay, now) = (BatchDelay::default(), Instant::now());
+        for (last, interval) in [(20, 20 * BURST_FOR_EACH), (ENTRY_COMMANDS_MAX, BURST_MAX)] {
+            batch_delay.sent(last, now);
+            assert_eq!(batch_delay.of(1, true, now), Some(Delay { until: now + interval, is_burst: true }));
+        }
     }
 }
