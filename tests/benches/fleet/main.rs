@@ -15,6 +15,8 @@
 //! - one change of 2 KiB for each watcher: a put of the key that it watches, `LockNode` with a
 //!   reason that becomes its instruction.
 //!
+//! At the end, agents attach to Muster's leader, which is killed, and then to the other servers.
+//!
 //! With `--pages 10 --watchers 10000 --seconds 20` it measures `muster dashboard --web` instead.
 //!
 //! Rows are measured in turns, and the middle one of the rounds is printed. "CPU" is what the
@@ -42,6 +44,8 @@ use crate::table::Table;
 
 /// Commands in all rounds of one row: a fleet keeps 50,000 enrolment tokens.
 const COMMANDS_MAX: usize = 48_000;
+/// Agents that one server takes from one address.
+const FROM_ONE_ADDRESS_MAX: usize = 8_000;
 /// No run takes longer: what hangs is ended, and everything that was started with it.
 const RUN_MAX: Duration = Duration::from_secs(30 * 60);
 
@@ -115,15 +119,29 @@ async fn measure(args: &Args, home: &Path) -> Result<()> {
         measure_commands(args, &home.join(format!("commands-{clients}")), etcd.is_some(), *clients).await?;
     }
     if !args.without_watchers {
-        let mut theirs = None;
-        if etcd.is_some() {
-            let mut etcd = Etcd::start(&home.join("watchers"))?;
+        measure_agents(args, home, etcd.is_some()).await?;
+    }
+    Ok(())
+}
+
+/// Both take turns, with new servers in each round: an agent attaches for the first time only once.
+async fn measure_agents(args: &Args, home: &Path, beside: bool) -> Result<()> {
+    let (mut theirs, mut ours) = (Vec::new(), Vec::new());
+    for round in 1..=args.rounds {
+        let mut muster = Muster::founded(args.servers, &ServerSettings::default(), args.watchers).await?;
+        if beside {
+            let mut etcd = Etcd::start(&home.join(format!("watchers-{round}")))?;
             etcd.ready().await?;
-            theirs = Some(agents(&etcd, args.watchers, args.rounds).await.context("etcd")?);
+            theirs.push(agents(&etcd, args.watchers).await.context("etcd")?);
         }
-        let muster = Muster::founded(args.servers, &ServerSettings::default(), args.watchers).await?;
-        let ours: Agents = agents(&muster, args.watchers, args.rounds).await.context("Muster")?;
-        Table.agents(args.watchers, theirs, ours);
+        ours.push(agents(&muster, args.watchers).await.context("Muster")?);
+        if round == args.rounds {
+            Table.agents(args.watchers, Agents::median(&theirs), Agents::median(&ours));
+            if args.servers >= 3 {
+                let count = args.watchers.min(FROM_ONE_ADDRESS_MAX);
+                Table.fail_over(count, muster.fail_over(count).await.context("a fail-over")?);
+            }
+        }
         muster.stop()?;
     }
     Ok(())

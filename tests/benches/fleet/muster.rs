@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use muster_agent::client::connect_server;
@@ -17,7 +17,8 @@ use rustls::ClientConfig;
 use tonic::transport::Channel;
 
 use crate::agents::{Agent, Identity, enrol};
-use crate::system::{COMMAND_BYTES, System, Writer, change_text};
+use crate::rows::{attach, prepare};
+use crate::system::{COMMAND_BYTES, System, Writer, change_text, quiet};
 
 /// Life of the tokens that commands make.
 const TTL: Duration = Duration::from_secs(3600);
@@ -55,6 +56,27 @@ impl Muster {
     /// The server that was there first.
     pub(crate) fn founder(&self) -> &Server {
         &self.fleet.servers[0]
+    }
+
+    /// Attaches so many agents to the leader and kills it. Gives the time until all of them have
+    /// an instruction from another server.
+    pub(crate) async fn fail_over(&mut self, count: usize) -> Result<Duration> {
+        let leader = self.fleet.leader()?;
+        let address = self.fleet.servers[leader].address();
+        let all = std::mem::replace(&mut self.addresses, vec![address]);
+        let (agents, _) = attach(&self.processes(), prepare(self, count)?).await?;
+        quiet(&self.processes()).await?;
+        self.addresses = all.iter().copied().filter(|other| *other != address).collect();
+        let prepared = prepare(self, count)?;
+        let began = Instant::now();
+        self.fleet.servers[leader].kill()?;
+        drop(agents);
+        let _attached = attach(&self.processes(), prepared).await?;
+        let took = began.elapsed();
+        self.addresses = all;
+        self.fleet.servers[leader].start()?;
+        self.fleet.servers[leader].wait_ready()?;
+        Ok(took)
     }
 
     /// Ends it in order, which also shows that it has survived the load.

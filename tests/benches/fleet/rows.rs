@@ -1,5 +1,6 @@
 //! The measurements, the same for each system.
 
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -20,6 +21,8 @@ const CONNECTIONS_MAX: usize = 99;
 const DELIVERING: usize = 999;
 /// Watchers that are connecting at the same time.
 const ATTACHING: usize = 128;
+/// Changes for each watcher in one round; the middle one counts.
+const DELIVERIES: usize = 3;
 /// How long a round of changes may take.
 const ROUND_MAX: Duration = Duration::from_secs(180);
 
@@ -38,10 +41,13 @@ pub(crate) struct Commands {
 pub(crate) struct Agents {
     /// First attachment of all.
     pub(crate) attach: Attach,
-    /// Attachment of all once more, as after the loss of a server: the middle of the rounds.
-    pub(crate) again: Option<Attach>,
-    /// Bytes of the servers' memory for each.
+    /// Attachment of all once more, as after the loss of a server.
+    pub(crate) again: Attach,
+    /// Bytes by which the servers' memory grew for each. The first watchers get memory that the
+    /// allocator had free, so this changes from run to run.
     pub(crate) memory: f64,
+    /// The same for the second half of the watchers alone: what one more costs.
+    pub(crate) marginal_memory: f64,
     pub(crate) delivery: Commands,
 }
 
@@ -51,6 +57,23 @@ pub(crate) struct Attach {
     pub(crate) per_second: f64,
     /// CPU of the servers for each.
     pub(crate) cpu: Duration,
+    /// Bytes of the servers' memory when half of them had attached.
+    memory_at_half: u64,
+}
+
+impl Agents {
+    /// For each row, the round in the middle.
+    pub(crate) fn median(rounds: &[Self]) -> Option<Self> {
+        let attach = |row: fn(&Self) -> Attach| median(rounds.iter().map(row).collect(), |round| round.per_second);
+        let memory = |row: fn(&Self) -> f64| median(rounds.iter().map(row).collect(), |bytes| *bytes);
+        Some(Self {
+            attach: attach(|round| round.attach)?,
+            again: attach(|round| round.again)?,
+            memory: memory(|round| round.memory)?,
+            marginal_memory: memory(|round| round.marginal_memory)?,
+            delivery: Commands::median(rounds.iter().map(|round| round.delivery).collect())?,
+        })
+    }
 }
 
 impl Commands {
@@ -122,39 +145,43 @@ async fn writers<S: System>(system: &S, clients: usize) -> Result<Vec<S::Writer>
     Ok(writers)
 }
 
-/// Attaches watchers, tells each of them something, and lets them come back.
-pub(crate) async fn agents<S: System>(system: &S, count: usize, rounds: usize) -> Result<Agents> {
+/// One round on new servers: attaches watchers, tells each of them something, and lets them come
+/// back.
+pub(crate) async fn agents<S: System>(system: &S, count: usize) -> Result<Agents> {
     let servers = system.processes();
     quiet(&servers).await?;
     let before = memory(&servers)?;
-    let (mut watchers, first) = attach(system, count).await?;
+    let (mut watchers, first) = attach(&servers, prepare(system, count)?).await?;
     quiet(&servers).await?;
-    let memory = memory(&servers)?.saturating_sub(before) as f64 / count as f64;
+    let after = memory(&servers)?;
+    let memory = after.saturating_sub(before) as f64 / count as f64;
+    let marginal_memory = after.saturating_sub(first.memory_at_half) as f64 / count.div_ceil(2) as f64;
     let writers = writers(system, DELIVERING).await?;
     let mut deliveries = Vec::new();
-    for round in 0..rounds {
+    for round in 0..DELIVERIES {
         deliveries.push(deliver(system, &writers, &mut watchers, round).await?);
         restore(&writers, count).await?;
     }
-    let mut again = Vec::new();
-    for _ in 1..rounds {
-        watchers.clear();
-        quiet(&servers).await?;
-        let (anew, attached) = attach(system, count).await?;
-        watchers = anew;
-        again.push(attached);
-    }
+    drop(watchers);
+    quiet(&servers).await?;
+    let (_, again) = attach(&servers, prepare(system, count)?).await?;
     let delivery = Commands::median(deliveries).context("no round")?;
-    Ok(Agents { attach: first, again: median(again, |round| round.per_second), memory, delivery })
+    Ok(Agents { attach: first, again, memory, marginal_memory, delivery })
 }
 
-async fn attach<S: System>(system: &S, count: usize) -> Result<(Vec<S::Watcher>, Attach)> {
-    let mut prepared = Vec::new();
-    for number in 0..count {
-        prepared.push(system.attach(number)?);
-    }
+/// Watchers that attach once they are awaited.
+pub(crate) fn prepare<S: System>(system: &S, count: usize) -> Result<Vec<Attaching<S::Watcher>>> {
+    (0..count).map(|number| Ok(Box::pin(system.attach(number)?) as Attaching<_>)).collect()
+}
+
+/// A watcher that has not begun to attach.
+pub(crate) type Attaching<W> = Pin<Box<dyn Future<Output = Result<W>> + Send>>;
+
+/// Attaches watchers to the servers with these process ids.
+pub(crate) async fn attach<W: Watcher>(servers: &[u32], prepared: Vec<Attaching<W>>) -> Result<(Vec<W>, Attach)> {
+    let count = prepared.len();
     let turns = Arc::new(Semaphore::new(ATTACHING));
-    let used = cpu(&system.processes())?;
+    let used = cpu(servers)?;
     let began = Instant::now();
     let mut tasks = JoinSet::new();
     for (number, watcher) in prepared.into_iter().enumerate() {
@@ -164,14 +191,18 @@ async fn attach<S: System>(system: &S, count: usize) -> Result<(Vec<S::Watcher>,
             anyhow::Ok((number, watcher.await.with_context(|| format!("watcher {number}"))?))
         });
     }
-    let mut watchers = Vec::new();
+    let (mut watchers, mut memory_at_half) = (Vec::new(), 0);
     while let Some(done) = tasks.join_next().await {
+        if watchers.len() == count / 2 {
+            memory_at_half = memory(servers)?;
+        }
         watchers.push(done??);
     }
     let took = began.elapsed();
-    let used = cpu(&system.processes())?.saturating_sub(used);
+    let used = cpu(servers)?.saturating_sub(used);
     watchers.sort_by_key(|(number, _)| *number);
-    let attach = Attach { per_second: count as f64 / took.as_secs_f64(), cpu: used.div_f64(count as f64) };
+    let attach =
+        Attach { per_second: count as f64 / took.as_secs_f64(), cpu: used.div_f64(count as f64), memory_at_half };
     Ok((watchers.into_iter().map(|(_, watcher)| watcher).collect(), attach))
 }
 

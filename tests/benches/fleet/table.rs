@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use crate::rows::{Agents, Attach, Commands};
 
+const CPU: &str = "  CPU of the servers for each, µs";
+
 /// Rows, printed as they come: a run takes minutes.
 pub(crate) struct Table;
 
@@ -13,36 +15,38 @@ impl Table {
     }
 
     pub(crate) fn commands(&self, clients: usize, theirs: Option<Commands>, ours: Option<Commands>) {
-        let goal = if clients == 1 { "≥ 1.0" } else { "≥ 2.0" };
-        let rate = |commands: Commands| commands.per_second;
-        self.row(&format!("durable commands/s, clients: {clients}"), theirs.map(rate), ours.map(rate), 0, goal);
-        self.waits(theirs, ours, "");
+        self.waits(&format!("durable commands/s, clients: {clients}"), theirs, ours, "≤ 0.5");
     }
 
-    pub(crate) fn agents(&self, count: usize, theirs: Option<Agents>, ours: Agents) {
-        let rate = |attach: Attach| attach.per_second;
-        let used = |attach: Attach| micros(attach.cpu);
-        let (first, ours_first) = (theirs.map(|all| all.attach), Some(ours.attach));
-        self.row(&format!("watchers attached/s, {count}"), first.map(rate), ours_first.map(rate), 0, "≥ 2.0");
-        self.row("  CPU of the servers for each, µs", first.map(used), ours_first.map(used), 0, "");
-        let again = theirs.and_then(|all| all.again);
-        self.row("the same once more, as after a fail-over", again.map(rate), ours.again.map(rate), 0, "");
-        self.row("  CPU of the servers for each, µs", again.map(used), ours.again.map(used), 0, "");
-        let memory = |all: Agents| all.memory / 1024.0;
-        self.row("memory of the servers for each, KiB", theirs.map(memory), Some(memory(ours)), 1, "≤ 40 KB");
-        let (delivered, ours_delivered) = (theirs.map(|all| all.delivery), Some(ours.delivery));
-        let rate = |commands: Commands| commands.per_second;
-        self.row("changes delivered/s, one per watcher", delivered.map(rate), ours_delivered.map(rate), 0, "≥ 3.0");
-        self.waits(delivered, ours_delivered, "< 1.0");
+    pub(crate) fn agents(&self, count: usize, theirs: Option<Agents>, ours: Option<Agents>) {
+        let attach = |what: &str, of: fn(Agents) -> Attach| {
+            let (rate, used) = (|all| of(all).per_second, |all| micros(of(all).cpu));
+            self.row(what, theirs.map(rate), ours.map(rate), 0, "");
+            self.row(CPU, theirs.map(used), ours.map(used), 0, "≤ 0.5");
+        };
+        attach(&format!("watchers attached/s, {count}"), |all| all.attach);
+        attach("the same once more, as after a fail-over", |all| all.again);
+        let (memory, marginal) = (|all: Agents| all.memory / 1024.0, |all: Agents| all.marginal_memory / 1024.0);
+        self.row("memory of the servers for each, KiB", theirs.map(memory), ours.map(memory), 1, "≤ 38 KiB");
+        self.row("  for each of the second half", theirs.map(marginal), ours.map(marginal), 1, "");
+        let delivery = |all: Agents| all.delivery;
+        self.waits("changes delivered/s, one per watcher", theirs.map(delivery), ours.map(delivery), "≤ 0.6");
     }
 
-    fn waits(&self, theirs: Option<Commands>, ours: Option<Commands>, goal: &str) {
+    pub(crate) fn fail_over(&self, count: usize, took: Duration) {
+        self.row(&format!("{count} agents of a killed leader are back, s"), None, Some(took.as_secs_f64()), 1, "≤ 5 s");
+    }
+
+    /// `goal` is that of the ratio of CPU.
+    fn waits(&self, what: &str, theirs: Option<Commands>, ours: Option<Commands>, goal: &str) {
+        let rate = |commands: Commands| commands.per_second;
+        self.row(what, theirs.map(rate), ours.map(rate), 0, "");
         let ms = |wait: fn(&Commands) -> Duration| move |all: Commands| wait(&all).as_secs_f64() * 1000.0;
         let (p50, p99) = (ms(|all| all.p50), ms(|all| all.p99));
         self.row("  p50, ms", theirs.map(p50), ours.map(p50), 2, "");
-        self.row("  p99, ms", theirs.map(p99), ours.map(p99), 2, goal);
+        self.row("  p99, ms", theirs.map(p99), ours.map(p99), 2, "");
         let used = |all: Commands| micros(all.cpu);
-        self.row("  CPU of the servers for each, µs", theirs.map(used), ours.map(used), 0, "");
+        self.row(CPU, theirs.map(used), ours.map(used), 0, goal);
     }
 
     fn row(&self, what: &str, theirs: Option<f64>, ours: Option<f64>, digits: usize, goal: &str) {
