@@ -2,7 +2,8 @@
 # package.sh [FOLDER]: everything that users install, in FOLDER (default: target/packages): deb, rpm, a container image, an archive of static programs,
 # what is inside (CycloneDX), and SHA256SUMS. The version is that of Cargo.toml with time and commit, unless the commit has the tag vVERSION.
 # BIN=DIR takes the static programs `muster` and `muster-agent` from there and builds nothing.
-# Packages: rpm jq cpio git, and dpkg-deb. A first build takes a quarter of an hour of two cores.
+# Otherwise optimise.sh builds `muster`; it says what that needs, and what PROFILE does.
+# Packages: rpm jq cpio git, and dpkg-deb. A build takes an hour of two cores, or half of that with PROFILE.
 set -euo pipefail
 top=$(cd "$(dirname "$0")/.." && pwd); cd "$top"
 out=${1:-target/packages}; mkdir -p "$out"; out=$(cd "$out" && pwd)
@@ -10,6 +11,7 @@ for tool in dpkg-deb rpmbuild jq cpio git; do
   command -v $tool >/dev/null || { echo "error: $tool is missing. Next: apt install dpkg rpm jq cpio git" >&2; exit 1; }
 done
 . deploy/packages/contents.sh
+. deploy/packages/static.sh
 
 revision=$(git rev-parse HEAD)
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct); export SOURCE_DATE_EPOCH TZ=UTC LC_ALL=C
@@ -18,17 +20,14 @@ changed=$(git diff --quiet HEAD || echo .changed)
 # Sorts before the release, and after every commit before it.
 [ "$(git tag --points-at HEAD "v$version")$changed" = "v$version" ] || version+="~git$(date -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).${revision:0:10}$changed"
 maintainer=$(git log -1 --format='%cn <%ce>')
-machine=$(uname -m); target=$machine-unknown-linux-gnu
+machine=$(uname -m)
 case $machine in x86_64) architecture=amd64 ;; aarch64) architecture=arm64 ;; *) echo "error: no packages for $machine" >&2; exit 1 ;; esac
 
 if [ -z "${BIN:-}" ]; then
   BIN=${CARGO_TARGET_DIR:-target}/packaged; mkdir -p "$BIN"
-  # Neither this folder nor the home of whoever builds ends up in the programs.
-  export RUSTFLAGS="-C target-feature=+crt-static --remap-path-prefix=$top=muster --remap-path-prefix=${CARGO_HOME:-$HOME/.cargo}=cargo"
-  MUSTER_REVISION=${revision:0:10} cargo build --locked --release --bin muster --target "$target"
-  cargo build --locked --profile agent --bin muster-agent --target "$target"
-  cp "${CARGO_TARGET_DIR:-target}/$target/release/muster" "${CARGO_TARGET_DIR:-target}/$target/agent/muster-agent" "$BIN/"
-  unset RUSTFLAGS
+  deploy/optimise.sh "$BIN"
+  build_static muster-agent agent "$BIN"
+  [ ! -e "$BIN/muster.profdata" ] || cp "$BIN/muster.profdata" "$out/muster-$version-$machine.profdata"
 fi
 for program in muster muster-agent; do
   if ldd "$BIN/$program" 2>/dev/null | grep -q '=>'; then echo "error: $BIN/$program is not static" >&2; exit 1; fi
