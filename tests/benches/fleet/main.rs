@@ -83,6 +83,9 @@ struct Args {
     /// Leave the watchers out
     #[arg(long)]
     without_watchers: bool,
+    /// Kill no server
+    #[arg(long)]
+    without_fail_over: bool,
     /// Measure so many pages of `muster dashboard --web` instead, of a fleet with as many machines
     /// as there would be watchers
     #[arg(long)]
@@ -128,16 +131,16 @@ async fn measure(args: &Args, home: &Path) -> Result<()> {
 async fn measure_agents(args: &Args, home: &Path, beside: bool) -> Result<()> {
     let (mut theirs, mut ours) = (Vec::new(), Vec::new());
     for round in 1..=args.rounds {
-        let mut muster = Muster::founded(args.servers, &ServerSettings::default(), args.watchers).await?;
         if beside {
             let mut etcd = Etcd::start(&home.join(format!("watchers-{round}")))?;
             etcd.ready().await?;
             theirs.push(agents(&etcd, args.watchers).await.context("etcd")?);
         }
+        let mut muster = Muster::founded(args.servers, &ServerSettings::default(), args.watchers).await?;
         ours.push(agents(&muster, args.watchers).await.context("Muster")?);
         if round == args.rounds {
             Table.agents(args.watchers, Agents::median(&theirs), Agents::median(&ours));
-            if args.servers >= 3 {
+            if args.servers >= 3 && !args.without_fail_over {
                 let count = args.watchers.min(FROM_ONE_ADDRESS_MAX);
                 Table.fail_over(count, muster.fail_over(count).await.context("a fail-over")?);
             }

@@ -17,9 +17,11 @@ use rustls::ClientConfig;
 use tonic::transport::Channel;
 
 use crate::agents::{Agent, Identity, enrol};
-use crate::rows::{attach, prepare};
-use crate::system::{COMMAND_BYTES, System, Writer, change_text, quiet};
+use crate::rows::{ATTACHING, attach, prepare};
+use crate::system::{COMMAND_BYTES, System, Writer, change_text};
 
+/// Agents that are connecting at the same time after a fail-over.
+const RETURNING: usize = 1024;
 /// Life of the tokens that commands make.
 const TTL: Duration = Duration::from_secs(3600);
 
@@ -64,19 +66,17 @@ impl Muster {
         let leader = self.fleet.leader()?;
         let address = self.fleet.servers[leader].address();
         let all = std::mem::replace(&mut self.addresses, vec![address]);
-        let (agents, _) = attach(&self.processes(), prepare(self, count)?).await?;
-        quiet(&self.processes()).await?;
+        let (agents, _) = attach(&self.processes(), prepare(self, count)?, ATTACHING).await?;
         self.addresses = all.iter().copied().filter(|other| *other != address).collect();
         let prepared = prepare(self, count)?;
         let began = Instant::now();
         self.fleet.servers[leader].kill()?;
         drop(agents);
-        let _attached = attach(&self.processes(), prepared).await?;
-        let took = began.elapsed();
+        let (_agents, back) = attach(&self.processes(), prepared, RETURNING).await?;
         self.addresses = all;
         self.fleet.servers[leader].start()?;
         self.fleet.servers[leader].wait_ready()?;
-        Ok(took)
+        Ok(back.ended - began)
     }
 
     /// Ends it in order, which also shows that it has survived the load.

@@ -20,7 +20,7 @@ const CONNECTIONS_MAX: usize = 99;
 /// Writers that deliver changes.
 const DELIVERING: usize = 999;
 /// Watchers that are connecting at the same time.
-const ATTACHING: usize = 128;
+pub(crate) const ATTACHING: usize = 128;
 /// Changes for each watcher in one round; the middle one counts.
 const DELIVERIES: usize = 3;
 /// How long a round of changes may take.
@@ -55,8 +55,10 @@ pub(crate) struct Agents {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Attach {
     pub(crate) per_second: f64,
-    /// CPU of the servers for each.
+    /// CPU of the servers for each, with what they do after their last answer.
     pub(crate) cpu: Duration,
+    /// When the last one was attached.
+    pub(crate) ended: Instant,
     /// Bytes of the servers' memory when half of them had attached.
     memory_at_half: u64,
 }
@@ -151,8 +153,7 @@ pub(crate) async fn agents<S: System>(system: &S, count: usize) -> Result<Agents
     let servers = system.processes();
     quiet(&servers).await?;
     let before = memory(&servers)?;
-    let (mut watchers, first) = attach(&servers, prepare(system, count)?).await?;
-    quiet(&servers).await?;
+    let (mut watchers, first) = attach(&servers, prepare(system, count)?, ATTACHING).await?;
     let after = memory(&servers)?;
     let memory = after.saturating_sub(before) as f64 / count as f64;
     let marginal_memory = after.saturating_sub(first.memory_at_half) as f64 / count.div_ceil(2) as f64;
@@ -164,7 +165,7 @@ pub(crate) async fn agents<S: System>(system: &S, count: usize) -> Result<Agents
     }
     drop(watchers);
     quiet(&servers).await?;
-    let (_, again) = attach(&servers, prepare(system, count)?).await?;
+    let (_, again) = attach(&servers, prepare(system, count)?, ATTACHING).await?;
     let delivery = Commands::median(deliveries).context("no round")?;
     Ok(Agents { attach: first, again, memory, marginal_memory, delivery })
 }
@@ -177,10 +178,15 @@ pub(crate) fn prepare<S: System>(system: &S, count: usize) -> Result<Vec<Attachi
 /// A watcher that has not begun to attach.
 pub(crate) type Attaching<W> = Pin<Box<dyn Future<Output = Result<W>> + Send>>;
 
-/// Attaches watchers to the servers with these process ids.
-pub(crate) async fn attach<W: Watcher>(servers: &[u32], prepared: Vec<Attaching<W>>) -> Result<(Vec<W>, Attach)> {
+/// Attaches watchers, so many at once, to the servers with these process ids. Waits until those
+/// are quiet.
+pub(crate) async fn attach<W: Watcher>(
+    servers: &[u32],
+    prepared: Vec<Attaching<W>>,
+    at_once: usize,
+) -> Result<(Vec<W>, Attach)> {
     let count = prepared.len();
-    let turns = Arc::new(Semaphore::new(ATTACHING));
+    let turns = Arc::new(Semaphore::new(at_once));
     let used = cpu(servers)?;
     let began = Instant::now();
     let mut tasks = JoinSet::new();
@@ -198,11 +204,17 @@ pub(crate) async fn attach<W: Watcher>(servers: &[u32], prepared: Vec<Attaching<
         }
         watchers.push(done??);
     }
-    let took = began.elapsed();
+    let ended = Instant::now();
+    let took = ended - began;
+    quiet(servers).await?;
     let used = cpu(servers)?.saturating_sub(used);
     watchers.sort_by_key(|(number, _)| *number);
-    let attach =
-        Attach { per_second: count as f64 / took.as_secs_f64(), cpu: used.div_f64(count as f64), memory_at_half };
+    let attach = Attach {
+        per_second: count as f64 / took.as_secs_f64(),
+        cpu: used.div_f64(count as f64),
+        ended,
+        memory_at_half,
+    };
     Ok((watchers.into_iter().map(|(_, watcher)| watcher).collect(), attach))
 }
 
