@@ -35,9 +35,10 @@ make_profile() {
   rm -rf "$work"; mkdir -p "$work/counts"
   build_static muster release "$work" "-Cprofile-generate=$work/counts"
   "$work/muster" rehearse --nodes 1000 --fault none </dev/null
-  # The benchmark wants both programs to be there, and starts no agent.
+  # The benchmark wants both programs to be there, and starts no agent. A server that is killed writes no counts.
   : >"$work/muster-agent"
-  MUSTER_PROGRAMS=$work cargo bench --locked --profile dev -p muster-tests --bench fleet -- --without-etcd --rounds 1 --seconds 10 --watchers $AGENTS
+  MUSTER_PROGRAMS=$work cargo bench --locked --profile dev -p muster-tests --bench fleet -- \
+    --without-etcd --without-fail-over --rounds 1 --seconds 10 --watchers $AGENTS
   llvm-profdata merge -o "$profile" "$work/counts"
   rm -rf "$work"
 }

@@ -14,7 +14,6 @@ done
 . deploy/packages/static.sh
 
 revision=$(git rev-parse HEAD)
-SOURCE_DATE_EPOCH=$(git log -1 --format=%ct); export SOURCE_DATE_EPOCH TZ=UTC LC_ALL=C
 version=$(sed -n '/^\[workspace.package\]/,/^$/s/^version = "\(.*\)"/\1/p' Cargo.toml)
 changed=$(git diff --quiet HEAD || echo .changed)
 # Sorts before the release, and after every commit before it.
@@ -27,8 +26,9 @@ if [ -z "${BIN:-}" ]; then
   BIN=${CARGO_TARGET_DIR:-target}/packaged; mkdir -p "$BIN"
   deploy/optimise.sh "$BIN"
   build_static muster-agent agent "$BIN"
-  [ ! -e "$BIN/muster.profdata" ] || cp "$BIN/muster.profdata" "$out/muster-$version-$machine.profdata"
 fi
+rm -f "$out/muster-$version-$machine.profdata"
+[ ! -e "$BIN/muster.profdata" ] || cp "$BIN/muster.profdata" "$out/muster-$version-$machine.profdata"
 for program in muster muster-agent; do
   if ldd "$BIN/$program" 2>/dev/null | grep -q '=>'; then echo "error: $BIN/$program is not static" >&2; exit 1; fi
 done

@@ -1,6 +1,8 @@
 # static.sh: how a program is built for packages; read by deploy/package.sh and deploy/optimise.sh at the top of the repository.
 
 target=$(uname -m)-unknown-linux-gnu
+# Times in programs and packages are the commit's.
+SOURCE_DATE_EPOCH=$(git log -1 --format=%ct); export SOURCE_DATE_EPOCH TZ=UTC LC_ALL=C
 
 # build_static PROGRAM CARGO_PROFILE FOLDER [FLAG…]: builds FOLDER/PROGRAM, with more flags for rustc.
 build_static() {
