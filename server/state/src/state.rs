@@ -18,7 +18,7 @@ use crate::{
         Operator, PhaseEntry, RemovedNode, Rollback, ServerRecord, ServerStanding, ServerToken, Standing,
     },
     version::Version,
-    weight::{Weight, bytes_of},
+    weight::Weight,
 };
 
 /// When a command was proposed. Set in one place, by the proposing leader, from what a majority of
@@ -183,7 +183,7 @@ impl State {
     fn carry_out(&mut self, request: Option<&Request>, command: Command, context: Context) -> Result<Reply, Refusal> {
         self.check_version(&command)?;
         self.check_room(&command, context)?;
-        let (bytes, action) = (bytes_of(&command), Action::of(self, request, &command));
+        let (bytes, action) = (self.counted_bytes(&command, context), Action::of(self, request, &command));
         let made = crate::made::of(request, &command);
         let reply = command.apply(self, context)?;
         if !self.changes.is_empty() {

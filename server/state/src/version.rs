@@ -34,7 +34,7 @@ pub const FIRST: Version = Version(5);
 /// The oldest that this program applies, from which a fleet is upgraded.
 pub const OLDEST: Version = Version(5);
 /// The newest that it applies, with which a fleet is founded.
-const NEWEST: Version = Version(9);
+const NEWEST: Version = Version(10);
 
 /// From this version on the state keeps how an agent's stream ended, and a node whose kubelet does
 /// not run is not Ready.
@@ -60,6 +60,8 @@ pub const MAINTENANCE: Version = Version(8);
 pub const LASTING_KEYS: Version = Version(8);
 /// From this version on servers compress old events and the audit log on their disks.
 pub const COMPRESSED_HISTORY: Version = Version(9);
+/// From this version on a state that is far from its size limits is measured less often.
+pub const RARE_WEIGHING: Version = Version(10);
 
 /// Does a command use what belongs to a version?
 type Uses = fn(&Command) -> bool;

@@ -10,7 +10,7 @@ use std::io;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Command, Refusal, State, limits, state::Context};
+use crate::{Command, Refusal, State, limits, state::Context, version::RARE_WEIGHING};
 
 /// What is known of the size of the state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,7 +20,7 @@ pub(crate) struct Weight {
     bytes: u64,
     /// Time at which it was weighed, milliseconds since 1970.
     at_ms: u64,
-    /// Bytes of the commands that have changed something since.
+    /// Bytes of the commands that have changed something since, by [`State::counted_bytes`].
     since: u64,
 }
 
@@ -81,6 +81,14 @@ impl State {
         }
         let Weight { bytes, .. } = self.weight;
         if bytes > limit { Err(Refusal::NoRoom { bytes, limit }) } else { Ok(()) }
+    }
+
+    /// How much a command counts towards the next measurement. One that adds no record counts a
+    /// quarter, as long as the state is below all limits.
+    pub(crate) fn counted_bytes(&self, command: &Command, Context { room, .. }: Context) -> u64 {
+        let has_room = self.version >= RARE_WEIGHING && self.weight.bytes <= Effect::Unasked.limit(room);
+        let adds = matches!(command.effect(), Effect::Unasked | Effect::Adds);
+        if has_room && !adds { bytes_of(command) / 4 } else { bytes_of(command) }
     }
 
     /// Notes that a command of so many bytes has changed something.

@@ -1,9 +1,12 @@
 //! A state that grows too large: tried where a snapshot may have little.
 
+use std::collections::BTreeSet;
+
 use muster_state::{
     Bytes, CommandEnvelope, Refusal, Reply, Stamp, State, TypedCommand,
-    command::{DeleteCluster, RemoveNode, Sweep},
+    command::{DeleteCluster, LockNode, RemoveNode, Sweep, UnlockNode},
     limits,
+    version::{COMPRESSED_HISTORY, RARE_WEIGHING, Version},
 };
 
 use crate::world::{self, World, enrol};
@@ -73,6 +76,26 @@ fn a_state_that_is_too_large_takes_nothing_more_in_and_everything_out() {
     fleet.now_ms += limits::WEIGHED_AGAIN_MS;
     fleet.apply(cluster(0)).unwrap();
     fleet.apply(Sweep {}).unwrap();
+}
+
+/// How often the state is measured while one of so many strangers is locked and unlocked.
+fn weighings(version: Version, strangers: u8) -> usize {
+    let mut fleet = Replicas::new();
+    (fleet.one.version, fleet.other.version) = (version, version);
+    (0..strangers).for_each(|machine| drop(fleet.apply(enrol(machine, None))));
+    let mut times = BTreeSet::new();
+    for _ in 0..24 {
+        fleet.apply(LockNode { node: "00node".into(), reason: "x".repeat(400) }).unwrap();
+        fleet.apply(UnlockNode { node: "00node".into() }).unwrap();
+        times.insert(serde_json::to_value(&fleet.one).unwrap()["weight"]["at_ms"].as_u64().unwrap());
+    }
+    times.len()
+}
+
+#[test]
+fn changes_have_the_state_measured_less_often_only_while_no_limit_is_near() {
+    assert!(weighings(RARE_WEIGHING, 1) < weighings(COMPRESSED_HISTORY, 1));
+    assert_eq!(weighings(RARE_WEIGHING, u8::MAX), weighings(COMPRESSED_HISTORY, u8::MAX));
 }
 
 #[test]

@@ -52,7 +52,7 @@ async fn many_commands_on_all_servers_share_entries() {
 }
 
 #[tokio::test]
-async fn commands_that_can_wait_and_come_little_by_little_make_forty_entries_a_second() {
+async fn commands_that_can_wait_and_come_little_by_little_make_at_most_forty_entries_a_second() {
     let group = Group::of(&[1, 2, 3], MANY).await;
     let leader = group.leader().await;
     let (before, began) = (leader.status().last_log_index.unwrap(), Instant::now());
