@@ -105,7 +105,7 @@ fn a_fleet_that_was_off_for_years_goes_on() {
 fn a_snapshot_of_another_version_or_with_unknown_fields_is_not_read() {
     let text = String::from_utf8(World::new().state.to_snapshot().unwrap()).unwrap();
     for bad in [
-        text.replacen("\"version\":", "\"version\":9", 1),
+        text.replacen(&format!("\"version\":{}", muster_state::version::newest()), "\"version\":200", 1),
         text.replacen("\"now_ms\"", "\"now_ms\":0,\"extra\"", 1),
         text[..text.len() / 2].to_owned(),
         String::new(),

@@ -95,8 +95,9 @@ fn contents_that_do_not_fit_together_are_refused() {
     check(Head { fleet: "other".into(), ..mk_head() }, std::slice::from_ref(&key), &state, "not of the fleet");
     check(mk_head(), &[], &state, "key of epoch 1 is missing");
     check(mk_head(), std::slice::from_ref(&key), b"{", "can't be read");
-    let newer = String::from_utf8(state.clone()).unwrap().replacen("\"version\":", "\"version\":9", 1);
-    check(mk_head(), &[key], newer.as_bytes(), "version 9");
+    let present = format!("\"version\":{}", muster_state::version::newest());
+    let newer = String::from_utf8(state.clone()).unwrap().replacen(&present, "\"version\":200", 1);
+    check(mk_head(), &[key], newer.as_bytes(), "version 200");
     for cut in [&[][..], &[0, 0, 0], &[0, 0, 0, 9, 1], &[0xff; 200]] {
         assert!(Contents::parse(mk_head(), cut).unwrap_err().to_string().contains("cut off"));
     }
