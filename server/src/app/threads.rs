@@ -1,10 +1,15 @@
 //! The server's threads, and its reason for stopping. The log and peer connections run on the main
 //! runtime, all other work on the threads here.
 
+use std::time::Duration;
+
 use tokio::{
     runtime::{Builder, EnterGuard, Runtime},
     sync::watch,
 };
+
+/// How long a stopping server waits for a task that blocks its thread, such as a name lookup.
+const END_WITHIN: Duration = Duration::from_secs(1);
 
 /// The threads for clients and background tasks. A thousand TLS handshakes, or planning for ten
 /// thousand machines, can keep them busy for seconds without delaying a heartbeat.
@@ -29,7 +34,13 @@ impl WorkThreads {
 
 impl Drop for WorkThreads {
     fn drop(&mut self) {
-        // A plain drop would block on the threads, which is not allowed inside a task.
+        // Their tasks use sockets of the main runtime, and write to the log: they must end before
+        // it does, and before the last error is printed. tokio lets only another thread wait.
+        std::thread::scope(|scope| {
+            let end = || self.0.take().map(|runtime| runtime.shutdown_timeout(END_WITHIN));
+            let _ending = std::thread::Builder::new().spawn_scoped(scope, end);
+        });
+        // The system gave no thread.
         if let Some(runtime) = self.0.take() {
             runtime.shutdown_background();
         }
@@ -65,5 +76,30 @@ impl StopReason {
             // Unreachable: `self` holds a sender, so the channel cannot close.
             None => std::future::pending().await,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{Arc, mpsc};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_task_that_is_running_has_ended_when_the_threads_are_dropped() {
+        let (work, held) = (WorkThreads::start().unwrap(), Arc::new(()));
+        let ((began, has_begun), (_silent, never)) = (mpsc::channel(), mpsc::channel::<()>());
+        let (entered, in_task) = (work.enter(), held.clone());
+        tokio::spawn(async move {
+            began.send(()).unwrap();
+            // Blocks its thread, as a task does that is being polled.
+            let _timed_out = never.recv_timeout(Duration::from_millis(20));
+            drop(in_task);
+        });
+        drop(entered);
+        has_begun.recv().unwrap();
+        let dropping = std::time::Instant::now();
+        drop(work);
+        assert!(Arc::strong_count(&held) == 1 || dropping.elapsed() >= END_WITHIN);
     }
 }
