@@ -94,7 +94,7 @@ async fn work(ledger: Ledger, worker: usize, until: Instant) -> Result<Vec<Durat
 }
 
 fn mk_id(machine: usize) -> NodeId {
-    NodeId(format!("00000000-0000-4000-8000-{machine:012}"))
+    NodeId::from(format!("00000000-0000-4000-8000-{machine:012}"))
 }
 
 fn mk_enrol(machine: usize) -> Result<Enrol> {

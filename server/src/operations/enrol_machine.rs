@@ -75,7 +75,7 @@ pub async fn admit(server: &Server, claims: Claims, proof: ProofAsk) -> Result<E
     notice_rollback(server, proved.key, certificate).await?;
     leave_out_newer(server.ledger.read(|state| state.version), &mut facts, &mut Preflight::default());
     let command = Enrol {
-        candidate: NodeId(uuid::Uuid::new_v4().to_string()),
+        candidate: NodeId::from(uuid::Uuid::new_v4().to_string()),
         token: proved.token.clone(),
         key: proved.key,
         csr: Bytes(csr_der),

@@ -109,6 +109,7 @@ impl Action {
             | Command::IssueCertificate(_)
             | Command::RenewIdentity(_)
             | Command::RecordHello(_)
+            | Command::RecordSameHello(_)
             | Command::RecordDetached(_)
             | Command::JudgePreflight(_)
             | Command::Instruct(_)

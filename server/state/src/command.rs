@@ -57,6 +57,7 @@ mod record_kept;
 mod record_labels;
 mod record_link;
 mod record_rollback;
+mod record_same_hello;
 mod record_server;
 mod record_snapshot;
 mod record_snapshot_copies;
@@ -247,6 +248,7 @@ commands! {
     lock_node::LockNode: Spares -> (),
     unlock_node::UnlockNode: Changes -> (),
     record_hello::RecordHello: Changes -> (),
+    record_same_hello::RecordSameHello: Changes -> (),
     record_detached::RecordDetached: Spares -> (),
     judge_preflight::JudgePreflight: Changes -> (),
     instruct::Instruct: Changes -> u32,

@@ -5,7 +5,11 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 
-use crate::{Change, State};
+use crate::{
+    Change, State,
+    record::{Identity, Node},
+    version::SHORT_HELLOS,
+};
 
 /// The state is hashed in this many parts, one per log window. After that many windows all of it
 /// has been compared.
@@ -18,6 +22,7 @@ impl State {
         add(hash, &counters);
         for change in changes {
             match change {
+                Change::Node(id) if self.version >= SHORT_HELLOS => add(hash, &self.nodes.get(id).map(decided)),
                 Change::Node(id) => add(hash, &self.nodes.get(id)),
                 Change::Cluster(id) => add(hash, &self.clusters.get(id)),
                 Change::Server(id) => add(hash, &self.servers.get(id)),
@@ -44,6 +49,31 @@ impl State {
         add_part(hash, part, &self.events);
         add_part(hash, part, &self.replies);
     }
+}
+
+/// What the state has decided about a node. The rest of its record is three quarters of its bytes,
+/// and is only copied from commands: [`State::hash_part`] compares it.
+///
+/// Every field is named, so that a new one is not forgotten. It may count only from its version on.
+#[rustfmt::skip]
+fn decided(node: &Node) -> impl Serialize {
+    let Node {
+        id, created_ms, facts: _, facts_revision, identity, standing, enrolment_token, phase, message, timeline, locked,
+        preflight, preflight_revision, preflight_judged, preflight_passed, boot_id, instances, agent_version, rehearsed,
+        last_seen_ms, attempt, steps, jobs, job_kinds, labelling, upkeep, maintenance, failure, failures,
+        bootstrap_token, observation, missed_tasks, attached, departure, probed_ms, other_than, api, requests, revision,
+    } = node;
+    let Identity { generation, key, csr: _, sealing_key: _, certificate: _, next, previous, lasting_key } = identity;
+    let next = next.as_ref().map(|next| (&next.key, &next.lasting_key));
+    let findings = preflight.as_ref().map(|report| &report.findings);
+    (
+        (id, created_ms, facts_revision, standing, enrolment_token, phase, message, timeline, locked, revision),
+        (generation, key, identity.certified_until_ms(), next, previous, lasting_key),
+        (findings, preflight_revision, preflight_judged, preflight_passed),
+        (boot_id, instances, agent_version, rehearsed, last_seen_ms, attached, departure, probed_ms, other_than),
+        (attempt, steps, jobs, job_kinds, failure, failures, bootstrap_token, missed_tasks),
+        (labelling, upkeep, maintenance, observation, api, requests),
+    )
 }
 
 fn add_part<T: Serialize>(hash: &mut Sha256, part: u64, all: impl IntoIterator<Item = T>) {

@@ -239,6 +239,11 @@ impl Index {
         self.claimed_marks.get(mark).into_iter().flatten()
     }
 
+    /// Whether any waiting machine claims a mark.
+    pub(crate) fn has_claims(&self) -> bool {
+        !self.claimed_marks.is_empty()
+    }
+
     /// Networks from which no more machines can wait.
     pub(crate) fn full_networks(&self) -> impl Iterator<Item = &str> {
         let is_full = |count: usize| count >= limits::PENDING_PER_ADDRESS_MAX || self.queued >= limits::PENDING_MAX;

@@ -233,6 +233,13 @@ impl State {
         self.nodes.get(self.index.by_key(key)?)
     }
 
+    /// Whether a node's current key has a certificate that begins with this leaf and intermediate
+    /// (DER).
+    pub fn has_issued(&self, key: &Digest, chain: [&[u8]; 2]) -> bool {
+        let issued = self.node_of_key(key).and_then(|node| node.identity.certificate.as_ref());
+        issued.is_some_and(|issued| issued.chain.iter().map(|der| der.0.as_slice()).take(2).eq(chain))
+    }
+
     /// Applies a command directly, for tests. Its change notifications are dropped.
     pub fn apply_command<V: TypedCommand>(&mut self, now_ms: u64, command: V) -> Result<V::Reply, Refusal> {
         self.now_ms = self.now_ms.max(now_ms);

@@ -87,7 +87,9 @@ impl State {
 
     /// Machines that wait and may be this hardware, by id.
     pub(crate) fn waiting_like(&self, facts: &Facts) -> impl Iterator<Item = &Node> {
-        let ids: BTreeSet<&NodeId> = Mark::of(facts).flat_map(|mark| self.index.claiming(&mark)).collect();
+        // Mostly nobody waits, and this is asked at each hello.
+        let marks = self.index.has_claims().then(|| Mark::of(facts)).into_iter().flatten();
+        let ids: BTreeSet<&NodeId> = marks.flat_map(|mark| self.index.claiming(&mark)).collect();
         ids.into_iter().filter_map(|id| self.nodes.get(id)).filter(|node| !are_two_machines(&node.facts, facts))
     }
 

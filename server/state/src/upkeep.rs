@@ -235,6 +235,6 @@ pub(crate) fn is_of_machine(job: &Job) -> bool {
     matches!(job.task(), Some(Task::KeepMachine(_)))
 }
 
-fn lacks_authority(report: &Preflight) -> bool {
+pub(crate) fn lacks_authority(report: &Preflight) -> bool {
     report.finding(AUTHORITY_LOST).is_some()
 }

@@ -34,7 +34,7 @@ pub const FIRST: Version = Version(5);
 /// The oldest that this program applies, from which a fleet is upgraded.
 pub const OLDEST: Version = Version(5);
 /// The newest that it applies, with which a fleet is founded.
-const NEWEST: Version = Version(10);
+const NEWEST: Version = Version(11);
 
 /// From this version on the state keeps how an agent's stream ended, and a node whose kubelet does
 /// not run is not Ready.
@@ -62,6 +62,9 @@ pub const LASTING_KEYS: Version = Version(8);
 pub const COMPRESSED_HISTORY: Version = Version(9);
 /// From this version on a state that is far from its size limits is measured less often.
 pub const RARE_WEIGHING: Version = Version(10);
+/// From this version on a hello that says nothing new is a short command, and the hash of a changed
+/// node leaves out its facts and certificates.
+pub const SHORT_HELLOS: Version = Version(11);
 
 /// Does a command use what belongs to a version?
 type Uses = fn(&Command) -> bool;
@@ -78,6 +81,7 @@ const CAME_WITH: &[(Version, Uses)] = &[
     (UPKEEP, is_of_upkeep),
     (MAINTENANCE, crate::maintenance::is_used_by),
     (LASTING_KEYS, is_of_lasting_keys),
+    (SHORT_HELLOS, |command| matches!(command, Command::RecordSameHello(_))),
 ];
 
 fn is_of_lasting_keys(command: &Command) -> bool {

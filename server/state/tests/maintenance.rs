@@ -44,7 +44,7 @@ pub(crate) fn ask(action: NodeAction, node: &NodeId) -> MaintainNodes {
 }
 
 fn id(machine: u8) -> NodeId {
-    NodeId(format!("{machine:02}node"))
+    NodeId::from(format!("{machine:02}node"))
 }
 
 /// Three control planes and two workers whose agents do each job at once.

@@ -2,10 +2,10 @@
 //! what people are told.
 
 use muster_state::{
-    Phase, Reason,
-    command::{Enrol, RecordDetached, RecordHello, RemoveNode, UnlockNode},
+    Bytes, NodeId, Phase, Reason,
+    command::{Enrol, IssueCertificate, RecordDetached, RecordHello, RecordSameHello, RemoveNode, UnlockNode},
     facts::{Facts, Finding},
-    record::{Attachment, StreamEnd},
+    record::{Attachment, Certificate, JobKinds, StreamEnd},
 };
 
 use crate::{
@@ -122,4 +122,73 @@ fn a_machine_that_was_another_node_meanwhile_does_not_go_on_as_the_one_that_it_w
     world.done(RemoveNode { node: node.clone(), reason: String::new(), force: false });
     let again = Enrol { candidate: "anew".into(), ..comes("of-another-fleet") };
     assert_eq!(world.done(again).node.as_str(), "anew");
+}
+
+fn first_hello(node: &NodeId, instance: u64, stream: u64) -> RecordHello {
+    let stream = Some(Attachment { server: 1, start: 1, stream });
+    RecordHello { key: Some(digest(2)), instance, streams: 1, stream, ..hello(node, facts(2)) }
+}
+
+#[test]
+fn a_short_hello_has_the_effect_of_the_whole_one_also_when_it_locks_the_node() {
+    let mut world = World::new();
+    let node = world.worker(2);
+    world.done(first_hello(&node, 1, 5));
+    for (instance, stream) in [(1, 6), (1, 4), (2, 7), (1, 8), (2, 9)] {
+        world.now_ms += 1000;
+        let (whole, mut state) = (first_hello(&node, instance, stream), world.state.clone());
+        let short = RecordSameHello::of(&whole, &state).expect("it says nothing new");
+        let mut expected = state.clone();
+        assert_eq!(state.apply_command(world.now_ms, short), expected.apply_command(world.now_ms, whole));
+        assert_eq!(state, expected, "run {instance} on stream {stream}");
+        world.state = state;
+    }
+    assert!(world.node(&node).locked.is_some());
+}
+
+#[test]
+fn a_hello_that_says_anything_new_has_no_short_form_and_one_that_was_overtaken_is_refused() {
+    let mut world = World::new();
+    let node = world.worker(2);
+    world.done(first_hello(&node, 1, 1));
+    let news: [fn(&mut RecordHello); 9] = [
+        |hello| hello.boot_id.push('2'),
+        |hello| hello.agent_version.push('2'),
+        |hello| hello.facts = facts(3),
+        |hello| hello.preflight.kubelet_version.push('2'),
+        |hello| hello.preflight.clock_offset_ms += 120_000,
+        |hello| hello.rehearsed ^= true,
+        |hello| hello.job_kinds = JobKinds::default(),
+        |hello| hello.key = Some(digest(3)),
+        |hello| hello.relayed = true,
+    ];
+    for (number, change) in news.into_iter().enumerate() {
+        let mut hello = first_hello(&node, 1, 2);
+        change(&mut hello);
+        assert_eq!(RecordSameHello::of(&hello, &world.state), None, "{number}");
+    }
+    let short = RecordSameHello::of(&first_hello(&node, 1, 2), &world.state).expect("it says nothing new");
+    world.done(RecordHello { boot_id: "of before".into(), ..hello(&node, facts(2)) });
+    assert_eq!(world.apply(short.clone()).unwrap_err().word(), "SeenDiffers");
+    world.done(first_hello(&node, 2, 3));
+    assert_eq!(world.apply(short).unwrap_err().word(), "SeenDiffers");
+    world.done(first_hello(&node, 3, 4));
+    world.state.version = muster_state::version::RARE_WEIGHING;
+    assert_eq!(RecordSameHello::of(&first_hello(&node, 3, 5), &world.state), None);
+}
+
+#[test]
+fn only_the_very_certificate_of_a_node_that_is_there_counts_as_issued() {
+    let mut world = World::new();
+    let node = world.worker(2);
+    world.state.nodes.get_mut(&node).unwrap().identity.certificate = None;
+    let chain = [b"leaf", b"node", b"root"].map(|der| Bytes(der.to_vec())).into();
+    let certificate = Certificate { chain, not_after_ms: world.now_ms + DAY_MS };
+    world.done(IssueCertificate { node: node.clone(), key: digest(2), certificate });
+    assert!(world.state.has_issued(&digest(2), [b"leaf", b"node"]));
+    assert!(!world.state.has_issued(&digest(3), [b"leaf", b"node"]));
+    assert!(!world.state.has_issued(&digest(2), [b"leaf", b"root"]));
+    assert!(!world.state.has_issued(&digest(2), [b"lea", b"node"]));
+    world.done(RemoveNode { node, reason: String::new(), force: true });
+    assert!(!world.state.has_issued(&digest(2), [b"leaf", b"node"]));
 }

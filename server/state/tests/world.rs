@@ -300,7 +300,7 @@ pub(crate) fn facts(machine: u8) -> Facts {
 
 pub(crate) fn enrol(machine: u8, token: Option<(TokenId, Digest)>) -> Enrol {
     Enrol {
-        candidate: NodeId(format!("{machine:02x}node")),
+        candidate: NodeId::from(format!("{machine:02x}node")),
         token,
         key: digest(machine),
         csr: Bytes(vec![machine]),

@@ -54,11 +54,11 @@ fn digest(kind: &str, number: u32, part: u32) -> Digest {
 }
 
 fn machine_id(token: u32, machine: u32) -> NodeId {
-    NodeId(format!("machine-{token}-{machine}"))
+    NodeId::from(format!("machine-{token}-{machine}"))
 }
 
 fn candidate_id(permit: u32, node: u32) -> NodeId {
-    NodeId(format!("candidate-{permit}-{node}"))
+    NodeId::from(format!("candidate-{permit}-{node}"))
 }
 
 /// The last number of an id.
@@ -133,7 +133,7 @@ pub fn answer(reply: &Result<Reply, Refusal>) -> Option<Answer> {
         Err(Refusal::Exists { .. }) => Answer::Exists,
         Err(Refusal::TokenUnknown) => Answer::Missing,
         Err(Refusal::TokenSpent(_)) => Answer::Spent,
-        Err(Refusal::PermitHeld { holder, .. }) => Answer::Held(last_number(&NodeId(holder.clone()))?),
+        Err(Refusal::PermitHeld { holder, .. }) => Answer::Held(last_number(&NodeId::from(holder.clone()))?),
         Err(Refusal::SeenDiffers { .. }) => Answer::NotHolder,
         Err(Refusal::Changed { now, .. }) => Answer::Changed(*now),
         Err(_) => return None,

@@ -89,7 +89,7 @@ pub(super) async fn free_permit(server: &Server, request: Request<FreePermitRequ
     let kind = kind.parse().map_err(|_| invalid("kind", "is init, etcd-join or control-plane"))?;
     let (command, before) = server.ledger.read(|state| {
         let cluster = resolve::cluster(state, "cluster", &cluster).map_err(of_operation)?;
-        let holder = if dry_run { state.permit(cluster, kind).holder } else { Some(NodeId(holder)) };
+        let holder = if dry_run { state.permit(cluster, kind).holder } else { Some(NodeId::from(holder)) };
         let holder = holder.ok_or_else(|| invalid("kind", "nobody holds that permit"))?;
         let command = FreePermit { cluster: cluster.id.clone(), kind, holder, reason };
         if dry_run {

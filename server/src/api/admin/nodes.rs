@@ -79,7 +79,7 @@ pub(super) async fn remove_waiting(
     request: Request<RemoveWaitingRequest>,
 ) -> RpcResult<RemoveWaitingResponse> {
     let (request, body) = changing(server, request)?;
-    let command = RemoveWaiting { nodes: body.nodes.into_iter().map(NodeId).collect() };
+    let command = RemoveWaiting { nodes: body.nodes.into_iter().map(NodeId::from).collect() };
     let removed = server.ledger.propose_for(request, command).await.map_err(of_propose)?;
     Ok(Response::new(RemoveWaitingResponse { removed }))
 }

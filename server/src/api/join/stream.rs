@@ -8,7 +8,7 @@ use muster_proto::join::v1::{
 };
 use muster_state::{
     Bytes, Refusal,
-    command::{JobOutcome, RecordDetached, RecordHello},
+    command::{JobOutcome, RecordDetached, RecordHello, RecordSameHello},
     facts::{Facts, Preflight},
     limits::{CLAIM_MAX, PROBE_MS, clip_to},
     record::{Attachment, JobKind, StreamEnd},
@@ -58,13 +58,25 @@ impl NodeStream {
         let command =
             RecordHello { key: Some(self.node.key), instance: self.instance, streams, ..self.command_of(hello)? };
         let recorded = match self.server.keys() {
-            Ok(_) => self.server.ledger.propose(command).await.map_err(SignError::from),
+            Ok(_) => self.record(command).await.map_err(SignError::from),
             Err(_) => signing::attach(&self.server, AttachmentAsk { hello: command, signature }).await,
         };
         recorded.map_err(super::of_identity)?;
         // A copied key is noticed by its use, and locks the node.
         let locked = self.server.ledger.read(|state| state.nodes.get(&self.node.id)?.locked.clone());
         locked.map_or(Ok(()), |reason| Err(status::of_propose(Refusal::Locked(reason).into())))
+    }
+
+    /// Proposes the first hello, in its short form if it says nothing new.
+    async fn record(&self, hello: RecordHello) -> Result<(), ProposeError> {
+        let ledger = &self.server.ledger;
+        let Some(same) = ledger.read(|state| RecordSameHello::of(&hello, state)) else {
+            return ledger.propose(hello).await;
+        };
+        match ledger.propose(same).await {
+            Err(ProposeError::Refused(Refusal::SeenDiffers { .. })) => ledger.propose(hello).await,
+            recorded => recorded,
+        }
     }
 
     fn command_of(&self, hello: Hello) -> Result<RecordHello, Status> {
@@ -316,7 +328,7 @@ async fn stay_attached(stream: &NodeStream) -> Result<(), Status> {
         let node = state.nodes.get(&stream.node.id);
         node.is_some_and(|node| node.attached.is_none() && node.locked.is_none())
     });
-    let Some(known) = last_hello(stream).filter(|_| is_forgotten) else { return Ok(()) };
+    let Some(known) = is_forgotten.then(|| last_hello(stream)).flatten() else { return Ok(()) };
     if stream.server.keys().is_err() {
         return Err(Status::unavailable(
             "the fleet has forgotten this stream, and a relay can't remind it: attach again",

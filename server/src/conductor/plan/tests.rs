@@ -124,7 +124,7 @@ impl World {
         self.state.apply_command(self.now_ms, create).expect("a token");
         let facts = Facts { uuid: format!("u-{name}"), ..Facts::default() };
         let enrol = Enrol {
-            candidate: NodeId(format!("id-{name}")),
+            candidate: NodeId::from(format!("id-{name}")),
             token: Some((token, Digest([byte; 32]))),
             key: Digest([byte; 32]),
             csr: Bytes(vec![1]),
@@ -159,7 +159,7 @@ impl World {
     }
 
     fn node(&self, name: &str) -> &Node {
-        &self.state.nodes[&NodeId(format!("id-{name}"))]
+        &self.state.nodes[&NodeId::from(format!("id-{name}"))]
     }
 
     fn plan(&self) -> Vec<Planned> {

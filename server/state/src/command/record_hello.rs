@@ -1,13 +1,13 @@
 use serde::{Deserialize, Serialize};
 
 pub(super) mod confirm;
-mod rivals;
+pub(super) mod rivals;
 
 use crate::{
     Digest, NodeId, Reason, Refusal, State,
     facts::{Facts, Preflight},
     limits,
-    record::{Attachment, JobKinds},
+    record::{Attachment, JobKinds, Node},
     state::Context,
 };
 
@@ -80,17 +80,7 @@ impl RecordHello {
         node.agent_version = limits::clip_to(&self.agent_version, limits::CLAIM_MAX);
         node.rehearsed = self.rehearsed;
         node.job_kinds = self.job_kinds;
-        // An older agent may have taken the place of the one that was given the job.
-        let why = "the agent that runs now does not know this kind of job";
-        node.withdraw_jobs(|job| !self.job_kinds.contains(job.kind), why, context.now_ms);
-        node.last_seen_ms = context.now_ms;
-        node.missed_tasks = 0;
-        node.probed_ms = None;
-        // A late report from an earlier stream must not override the agent's current attachment.
-        let is_newest = |stream: &Attachment| node.attached.is_none_or(|at| !stream.is_older_than(&at));
-        if let Some(stream) = self.stream.filter(is_newest) {
-            (node.attached, node.departure) = (Some(stream), None);
-        }
+        note_seen(node, self.stream, context);
         if node.preflight.as_ref().map(comparable) != Some(comparable(&preflight)) {
             node.preflight_revision += 1;
             // During an attempt the join itself changes the machine, so the verdict stays. It is
@@ -104,15 +94,36 @@ impl RecordHello {
         if has_new_id {
             state.warn_of_machine_id(&self.node);
         }
-        state.note_answer(&self.node);
-        state.notice_waiting_copy(&self.node);
-        state.touch(&self.node);
+        note_present(state, &self.node);
         Ok(())
     }
 }
 
+/// Records that the node's agent has spoken, by that stream.
+pub(super) fn note_seen(node: &mut Node, stream: Option<Attachment>, Context { now_ms, .. }: Context) {
+    // An older agent may have taken the place of the one that was given the job.
+    let (known, why) = (node.job_kinds, "the agent that runs now does not know this kind of job");
+    node.withdraw_jobs(|job| !known.contains(job.kind), why, now_ms);
+    node.last_seen_ms = now_ms;
+    node.missed_tasks = 0;
+    node.probed_ms = None;
+    // A late report from an earlier stream must not override the agent's current attachment.
+    let is_newest = |stream: &Attachment| node.attached.is_none_or(|at| !stream.is_older_than(&at));
+    if let Some(stream) = stream.filter(is_newest) {
+        (node.attached, node.departure) = (Some(stream), None);
+    }
+}
+
+/// What follows when a node's machine is there: for those that wait and look like it, and for its
+/// own phase.
+pub(super) fn note_present(state: &mut State, id: &NodeId) {
+    state.note_answer(id);
+    state.notice_waiting_copy(id);
+    state.touch(id);
+}
+
 /// The report without what differs every time.
-fn comparable(report: &Preflight) -> Preflight {
+pub(super) fn comparable(report: &Preflight) -> Preflight {
     // Offsets below a minute harm nobody; larger ones are findings.
     let clock_offset_ms = report.clock_offset_ms / 60_000;
     let findings =

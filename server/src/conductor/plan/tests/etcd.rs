@@ -18,7 +18,7 @@ impl World {
     fn after_a_failed_join() -> Self {
         let mut world = Self::new("v1.36.2", 3, 0);
         for (name, address) in [("cp1", "192.0.2.2"), ("cp2", "192.0.2.3")] {
-            let node = world.state.nodes.get_mut(&NodeId(format!("id-{name}"))).expect("a node");
+            let node = world.state.nodes.get_mut(&NodeId::from(format!("id-{name}"))).expect("a node");
             node.facts.addresses = vec![address.into()];
         }
         for _ in 0..30 {

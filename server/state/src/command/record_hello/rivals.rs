@@ -46,9 +46,25 @@ pub(super) fn notice(
         lock_as_copied(state, id, &reason);
         return Ok(());
     }
-    let Some(node) = state.nodes.get_mut(id) else { return Ok(()) };
+    notice_instance(state, id, Some(&facts.hostname), (instance, streams));
+    Ok(())
+}
+
+/// Records which run of the agent has attached, and locks the node if two keep displacing each
+/// other. `hostname` is what the run claims; `None` if it is the node's.
+pub(in crate::command) fn notice_instance(
+    state: &mut State,
+    id: &NodeId,
+    hostname: Option<&str>,
+    (instance, streams): (u64, u64),
+) {
+    let Some(node) = state.nodes.get_mut(id) else { return };
     let returns = node.instances.note(instance, streams);
-    let hosts = format!("on hosts {:?} and {:?}", claim::word(&node.facts.hostname), claim::word(&facts.hostname));
+    if returns == 0 {
+        return;
+    }
+    let known = node.facts.hostname.as_str();
+    let hosts = format!("on hosts {:?} and {:?}", claim::word(known), claim::word(hostname.unwrap_or(known)));
     if returns >= RETURNS_MAX {
         // Reset, so that the first agent after an unlock does not count as returning.
         node.instances = Instances::default();
@@ -56,8 +72,7 @@ pub(super) fn notice(
             "two agents use its key at the same time, {hosts}: end one of them, or run `muster-agent reset` where the disk is a copy"
         );
         lock_as_copied(state, id, &reason);
-    } else if returns > 0 {
+    } else {
         state.node_event(true, Reason::AgentsCollide, format!("two agents seem to use its key, {hosts}"), id);
     }
-    Ok(())
 }
