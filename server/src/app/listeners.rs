@@ -8,7 +8,8 @@ use muster_proto::{
     admin::v1::admin_service_server::AdminServiceServer,
     enrolment::v1::enrolment_service_server::EnrolmentServiceServer, join::v1::join_service_server::JoinServiceServer,
 };
-use muster_trust::{IdentityCell, Role, https_config, server_config_with};
+use muster_state::Digest;
+use muster_trust::{IdentityCell, Pin, Role, https_config, server_config_with};
 use rustls::server::ResolvesServerCert;
 use tokio::net::TcpListener;
 use tokio_stream::{Stream, StreamExt as _};
@@ -190,7 +191,12 @@ impl Listen<'_> {
             Listener::Operators => Some(Role::Operator),
             Listener::Peers => Some(Role::Server),
         };
-        let verifier = role.map(|role| self.server.anchors.caller_verifier(role));
+        let ledger = self.server.ledger.clone();
+        // The anchors come from the same state, and only voters can add a certificate to it.
+        let is_recorded = move |key: &Pin, chain: [&[u8]; 2]| {
+            listener == Listener::Nodes && ledger.read(|state| state.has_issued(&Digest(*key.as_bytes()), chain))
+        };
+        let verifier = role.map(|role| self.server.anchors.caller_verifier(role, is_recorded));
         let mut tls = server_config_with(self.identity.clone(), verifier)?;
         tls.time_provider = Arc::new(FleetClock(self.server.ledger.clone()));
         let incoming = accept(socket, Arc::new(tls), limits, self.shutdown.clone());

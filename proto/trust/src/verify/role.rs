@@ -7,6 +7,7 @@ use rustls_pki_types::{CertificateDer, TrustAnchor, UnixTime};
 
 use crate::config::provider;
 use crate::peer::Peer;
+use crate::pin::Pin;
 use crate::spiffe::Role;
 use crate::verify::chain::{self, Target, Usage};
 use crate::verify::error::VerifyError;
@@ -18,6 +19,7 @@ use crate::x509;
 pub struct RoleVerifier {
     role: Role,
     fleet: String,
+    intermediates: Vec<CertificateDer<'static>>,
     anchors: Vec<TrustAnchor<'static>>,
     provider: Arc<CryptoProvider>,
 }
@@ -32,8 +34,8 @@ impl RoleVerifier {
         if intermediates.is_empty() {
             return Err(VerifyError::NoAnchor);
         }
-        let anchors = intermediates.into_iter().map(anchor).collect::<Result<_, _>>()?;
-        Ok(Self { role, fleet: fleet.to_owned(), anchors, provider: provider() })
+        let anchors = intermediates.iter().map(anchor).collect::<Result<_, _>>()?;
+        Ok(Self { role, fleet: fleet.to_owned(), intermediates, anchors, provider: provider() })
     }
 
     /// Verifies a client's certificate. It must be signed by an anchored intermediate itself; what
@@ -54,6 +56,31 @@ impl RoleVerifier {
             }
         }
         Err(refusal)
+    }
+
+    /// As [`RoleVerifier::check`], for a server that has a record of what the fleet has issued.
+    /// `is_recorded` is asked whether that record has, for a key, exactly this leaf from exactly
+    /// this intermediate. If so, the leaf's signature is not computed again. Its dates and identity
+    /// are checked, and the handshake still proves the key.
+    ///
+    /// The record must be as trustworthy as the source of the intermediates.
+    ///
+    /// # Errors
+    /// As for [`RoleVerifier::check`].
+    pub fn check_with_record(
+        &self,
+        leaf: &CertificateDer<'_>,
+        now: UnixTime,
+        is_recorded: impl Fn(&Pin, [&[u8]; 2]) -> bool,
+    ) -> Result<Peer, VerifyError> {
+        let key = webpki::EndEntityCert::try_from(leaf).map(|leaf| Pin::of_spki(&leaf.subject_public_key_info()));
+        if key.is_ok_and(|key| self.intermediates.iter().any(|issuer| is_recorded(&key, [leaf, issuer]))) {
+            let peer = Peer::of_certificate(leaf)?;
+            if (peer.not_before_ms..=peer.not_after_ms).contains(&now.as_secs().saturating_mul(1000)) {
+                return self.check_identity(peer);
+            }
+        }
+        self.check(leaf, now)
     }
 
     fn check_under(
@@ -85,11 +112,11 @@ impl RoleVerifier {
     }
 }
 
-fn anchor(certificate: CertificateDer<'static>) -> Result<TrustAnchor<'static>, VerifyError> {
-    if !x509::parse(&certificate)?.is_ca() {
+fn anchor(certificate: &CertificateDer<'_>) -> Result<TrustAnchor<'static>, VerifyError> {
+    if !x509::parse(certificate)?.is_ca() {
         return Err(VerifyError::AnchorNotCa);
     }
-    let anchor = webpki::anchor_from_trusted_cert(&certificate)
+    let anchor = webpki::anchor_from_trusted_cert(certificate)
         .map_err(|error| VerifyError::Chain { anchor: "intermediate", cause: error.to_string() })?
         .to_owned();
     Ok(anchor)

@@ -44,8 +44,12 @@ impl CurrentAnchors {
     }
 
     /// The client verifier for the listener of `role`. It uses the anchors that are current at each
-    /// handshake.
-    pub fn caller_verifier(&self, role: Role) -> CallerVerifier {
+    /// handshake. For `is_recorded` see [`RoleVerifier::check_with_record`].
+    pub fn caller_verifier(
+        &self,
+        role: Role,
+        is_recorded: impl Fn(&Pin, [&[u8]; 2]) -> bool + Send + Sync + 'static,
+    ) -> CallerVerifier {
         let current = self.clone();
         // Making a verifier parses the intermediates, so it is kept until they change.
         let kept = Mutex::new(None::<(Arc<FleetAnchors>, Arc<RoleVerifier>)>);
@@ -57,7 +61,7 @@ impl CurrentAnchors {
             };
             *kept = Some((anchors, verifier.clone()));
             drop(kept);
-            verifier.check(leaf, now)
+            verifier.check_with_record(leaf, now, &is_recorded)
         })
     }
 

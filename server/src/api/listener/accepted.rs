@@ -20,8 +20,10 @@ use super::{Connection, idle::Patience};
 use crate::web::places::ConnectionSlot;
 
 /// The most that one TLS record holds (RFC 8446, 5.1). So much of an answer to an operator is
-/// collected before it is written. Machines are too many to have a buffer each.
+/// collected before it is written. Machines are too many to have such a buffer each.
 const RECORD_BYTES: usize = 16 * 1024;
+/// Room for the frames with which HTTP/2 begins: settings, a window, an acknowledgement.
+const PREFACE_BYTES: usize = 128;
 
 /// A connection whose handshake is done, or that needs none.
 pub struct Accepted<S = TlsStream<TcpStream>> {
@@ -31,6 +33,10 @@ pub struct Accepted<S = TlsStream<TcpStream>> {
     patience: Option<Patience>,
     /// Completes when the connection must be closed. Set only for operators.
     over: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
+    /// Set for a node until the first flush. That one has only this server's settings, and they
+    /// leave with the acknowledgement of the agent's: a client sends its own without waiting
+    /// (RFC 9113, 3.4).
+    holds_preface: bool,
     _gone: DropGuard,
     _place: Option<ConnectionSlot>,
     _of_node: Option<ConnectionSlot<(), String>>,
@@ -38,11 +44,16 @@ pub struct Accepted<S = TlsStream<TcpStream>> {
 
 impl<S: AsyncWrite + Unpin> Accepted<S> {
     pub(super) fn new(stream: S, connection: Connection) -> Self {
-        let is_operators = connection.peer.as_ref().is_some_and(|peer| peer.spiffe.role() == Role::Operator);
-        let over = is_operators.then(|| Box::pin(connection.over.clone().cancelled_owned()));
+        let role = connection.peer.as_ref().map(|peer| peer.spiffe.role());
+        let over = (role == Some(Role::Operator)).then(|| Box::pin(connection.over.clone().cancelled_owned()));
         let _gone = connection.over.clone().drop_guard();
-        let stream = BufWriter::with_capacity(if is_operators { RECORD_BYTES } else { 0 }, Box::new(stream));
-        Self { stream, connection, patience: None, over, _gone, _place: None, _of_node: None }
+        let bytes = match role {
+            Some(Role::Operator) => RECORD_BYTES,
+            Some(Role::Node) => PREFACE_BYTES,
+            Some(Role::Server) | None => 0,
+        };
+        let (stream, holds_preface) = (BufWriter::with_capacity(bytes, Box::new(stream)), role == Some(Role::Node));
+        Self { stream, connection, patience: None, over, holds_preface, _gone, _place: None, _of_node: None }
     }
 
     /// Holds the slots as long as the connection lasts, and ends it when it is idle for too long.
@@ -105,6 +116,9 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Accepted<S> {
         self.over.is_none() && self.stream.get_ref().is_write_vectored()
     }
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if std::mem::take(&mut self.holds_preface) {
+            return Poll::Ready(Ok(()));
+        }
         self.live(cx)?.poll_flush(cx)
     }
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {

@@ -126,3 +126,25 @@ fn a_listener_without_a_usable_anchor_is_not_made() {
     assert_eq!(make(vec![fleet.leaf(Role::Node, "n").der]), VerifyError::AnchorNotCa);
     assert_eq!(make(vec![CertificateDer::from(vec![1])]), VerifyError::Unreadable(crate::NotACertificate));
 }
+
+#[test]
+fn a_record_stands_for_the_signature_and_for_nothing_else() {
+    let (fleet, other) = (mk_fleet(), mk_fleet());
+    let (listener, ours) = (listener(&fleet, Role::Node), fleet.node.der());
+    let check = |shown: &CertificateDer<'_>, recorded: [&[u8]; 2], now| {
+        let key = crate::Pin::of_certificate(shown).unwrap();
+        listener.check_with_record(shown, now, |asked, chain| *asked == key && chain == recorded)
+    };
+    // Its signature is wrong here, so only the record can let it in.
+    let foreign = other.leaf(Role::Node, "n").der;
+    assert!(check(&foreign, [&foreign, ours], now()).is_ok());
+    assert!(check(&foreign, [&foreign, other.node.der()], now()).is_err(), "that intermediate is no anchor");
+    let leaf = fleet.leaf(Role::Node, "n").der;
+    assert!(check(&foreign, [&leaf, ours], now()).is_err(), "another leaf is recorded");
+    assert!(check(&leaf, [&foreign, ours], now()).is_ok(), "a leaf that is not recorded has its signature");
+    for second in [NOW_S - 3601, NOW_S - 3600, NOW_S + 86_400, NOW_S + 86_401] {
+        assert_eq!(check(&leaf, [&leaf, ours], at(second)), listener.check(&leaf, at(second)));
+    }
+    let operator = mk_leaf(&mk_leaf_params(Role::Operator, "o"), &fleet.node).der;
+    assert!(matches!(check(&operator, [&operator, ours], now()), Err(VerifyError::WrongRole { .. })));
+}
