@@ -266,8 +266,7 @@ fn reports() -> Vec<(&'static str, CommandEnvelope)> {
 
 /// Every reply.
 pub(super) fn replies() -> Vec<(&'static str, Reply)> {
-    let enrolled =
-        |certificate| Enrolled { node: "n1".into(), admitted: true, certificate, message: "admitted".into() };
+    let enrolled = |it| Enrolled { node: "n1".into(), admitted: true, certificate: it, message: "admitted".into() };
     let requested = |certificate| ServerRequested { server: 2, admitted: true, certificate };
     let mut all = vec![
         ("FoundFleet", Reply::FoundFleet(())),
