@@ -14,7 +14,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::machine::Machine;
 
-/// Entries of a window. A server whose state differs is noticed after at most so many.
+/// Entries of a window. Servers compare their states after each.
 pub(super) const WINDOW_ENTRIES: u64 = 256;
 
 /// Hashes that are kept, so that a server can still be compared with a slow majority.

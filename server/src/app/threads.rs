@@ -34,8 +34,8 @@ impl WorkThreads {
 
 impl Drop for WorkThreads {
     fn drop(&mut self) {
-        // Their tasks use sockets of the main runtime, and write to the log: they must end before
-        // it does, and before the last error is printed. tokio lets only another thread wait.
+        // Their tasks use sockets of the main runtime, and print warnings. So they must end before
+        // it does. tokio forbids waiting inside a task, so another thread waits.
         std::thread::scope(|scope| {
             let end = || self.0.take().map(|runtime| runtime.shutdown_timeout(END_WITHIN));
             let _ending = std::thread::Builder::new().spawn_scoped(scope, end);

@@ -51,8 +51,8 @@ impl State {
     }
 }
 
-/// What the state has decided about a node. The rest of its record is three quarters of its bytes,
-/// and is only copied from commands: [`State::hash_part`] compares it.
+/// What the state has decided about a node. The rest of its record is large, and is only copied
+/// from commands: [`State::hash_part`] compares it.
 ///
 /// Every field is named, so that a new one is not forgotten. It may count only from its version on.
 #[rustfmt::skip]
