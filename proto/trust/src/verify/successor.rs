@@ -15,10 +15,12 @@ pub const SUCCESSOR: &str = "muster fleet root successor";
 pub fn successor(pin: Pin, shown: &[CertificateDer<'_>]) -> Option<CertificateDer<'static>> {
     let parsed: Vec<_> = shown.iter().filter_map(|der| Some((der, x509::parse(der).ok()?))).collect();
     let pin_of = |certificate: &x509_parser::prelude::X509Certificate<'_>| Pin::of_spki(certificate.public_key().raw);
-    let (_, old) = parsed.iter().find(|(_, root)| pin_of(root) == pin && is_self_signed(root))?;
     let is_named = |certificate: &x509_parser::prelude::X509Certificate<'_>| {
         certificate.subject().iter_common_name().any(|name| name.as_str() == Ok(SUCCESSOR))
     };
+    // Most chains have no successor, and then no signature is computed.
+    parsed.iter().find(|(_, certificate)| is_named(certificate))?;
+    let (_, old) = parsed.iter().find(|(_, root)| pin_of(root) == pin && is_self_signed(root))?;
     let (_, word) = parsed.iter().find(|(_, certificate)| {
         is_named(certificate) && certificate.verify_signature(Some(old.public_key())).is_ok()
     })?;

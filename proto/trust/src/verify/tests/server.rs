@@ -123,9 +123,23 @@ fn a_root_that_was_made_anew_under_its_key_is_the_root_that_was_known() {
 fn a_pin_of_the_intermediate_is_refused_with_the_fix() {
     let fleet = mk_fleet();
     let wanted = pin_of(&fleet.server);
-    let verifier = ServerVerifier::new(Anchor::Pin(wanted));
-    let error = verifier.check(&fleet.leaf(Role::Server, "1").der, &fleet.rest(), now()).unwrap_err();
-    assert_eq!(error, VerifyError::PinOfNonRoot { wanted });
+    for anchor in [Anchor::Pin(wanted), Anchor::Root(fleet.server.der().clone())] {
+        let checked = ServerVerifier::new(anchor).check(&fleet.leaf(Role::Server, "1").der, &fleet.rest(), now());
+        assert_eq!(checked.unwrap_err(), VerifyError::PinOfNonRoot { wanted });
+    }
+}
+
+#[test]
+fn a_root_that_differs_from_the_known_one_must_be_signed_by_its_own_key() {
+    let fleet = mk_fleet();
+    let mut params = mk_params("fleet root", 100_000);
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(1));
+    let prolonged = params.signed_by(fleet.root.key(), &mk_root("fleet root")).unwrap();
+    let rest = [fleet.server.der().clone(), prolonged.der().clone()];
+    for verifier in verifiers(&fleet) {
+        let error = verifier.check(&fleet.leaf(Role::Server, "1").der, &rest, now()).unwrap_err();
+        assert_eq!(error, VerifyError::PinOfNonRoot { wanted: pin_of(&fleet.root) });
+    }
 }
 
 #[test]
