@@ -169,8 +169,10 @@ impl IdentityKey {
         self.pair.serialized_der()
     }
 
-    /// The TLS client identity of this key with the certificates in `chain`.
-    pub fn with_chain(&self, chain: Vec<CertificateDer<'static>>) -> TlsIdentity {
+    /// The TLS client identity of this key with the leaf of `chain`. Servers have the rest, and
+    /// would keep a copy of it for each connection.
+    pub fn with_chain(&self, mut chain: Vec<CertificateDer<'static>>) -> TlsIdentity {
+        chain.truncate(1);
         let key = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(self.pkcs8().to_vec()));
         TlsIdentity { chain, key }
     }

@@ -1,5 +1,6 @@
 //! The one stream to a server: dialled, read, written, and given up.
 
+mod server_order;
 mod voter_check;
 
 use std::collections::VecDeque;
@@ -40,14 +41,12 @@ use crate::settings::Settings;
 use crate::state_lock::StateLock;
 use crate::url::ServerUrl;
 use crate::wire;
+use server_order::{ServerOrder, node_urls};
 use voter_check::VoterCheck;
 
 /// The capacity of the send queue. If it is full the stream is given up; reports are resent on the
 /// next one.
 const SAY_WAITING: usize = 256;
-
-/// Port of the node listener, taken where the enrolment reply named none.
-const NODE_PORT: u16 = 9444;
 
 /// A server that took the connection answers the stream within this, or is stuck.
 const ANSWER_LIMIT: Duration = Duration::from_secs(15);
@@ -192,6 +191,8 @@ pub(super) type Dialling = Pin<Box<dyn Future<Output = Result<Dialled, Error>> +
 
 /// Chooses which server to dial, and when.
 pub(super) struct Dialler {
+    order: ServerOrder,
+    /// Picks the enrolment listener, if one is asked.
     offset: usize,
     tries: u32,
     rejections: u32,
@@ -201,13 +202,15 @@ pub(super) struct Dialler {
 impl Default for Dialler {
     fn default() -> Self {
         // So that a fleet's machines spread over its servers.
-        Self { offset: usize::from(random_share()), tries: 0, rejections: 0, yields: false }
+        let order = ServerOrder::new(random_share(), random_share());
+        Self { order, offset: usize::from(random_share()), tries: 0, rejections: 0, yields: false }
     }
 }
 
 impl Dialler {
     /// Called when a server has sent a message.
     pub(super) const fn reached(&mut self) {
+        self.order.reached();
         self.tries = 0;
         self.rejections = 0;
     }
@@ -233,6 +236,7 @@ impl Dialler {
         }
         let call = Dial {
             wait: pause(self.tries, urls.len(), random_share()) + if self.yields { YIELD } else { Duration::ZERO },
+            server: self.order.next(in_vain, session.identity.node_urls.len(), urls.len()),
             offset: self.offset,
             asks,
             identity: session.identity.clone(),
@@ -244,20 +248,10 @@ impl Dialler {
     }
 }
 
-/// Node listeners: those that the fleet named, then the given servers at the usual port, in case
-/// the fleet has moved.
-fn node_urls(identity: &Identity, settings: &Settings) -> Vec<ServerUrl> {
-    let mut urls: Vec<ServerUrl> = identity.node_urls.iter().filter_map(|url| url.parse().ok()).collect();
-    for guess in settings.servers.iter().map(|server| server.with_port(NODE_PORT)) {
-        if !urls.contains(&guess) {
-            urls.push(guess);
-        }
-    }
-    urls
-}
-
 struct Dial {
     wait: Duration,
+    /// The index of the node listener.
+    server: usize,
     offset: usize,
     /// Whether to ask an enrolment listener first.
     asks: bool,
@@ -285,7 +279,7 @@ impl Dial {
             self.identity = found.clone();
         }
         let urls = node_urls(&self.identity, &self.agent.settings);
-        let Some(server) = urls.get(self.offset % urls.len().max(1)) else {
+        let Some(server) = urls.get(self.server % urls.len().max(1)) else {
             let link = Err(LinkError::Protocol("the fleet named no node listener".to_owned()));
             return Ok(Dialled { link, identity });
         };
