@@ -6,10 +6,11 @@
 //! The size is measured at points that depend only on the log, and is itself part of the state. So
 //! all replicas refuse the same commands.
 
-use std::io;
+mod json_length;
 
 use serde::{Deserialize, Serialize};
 
+use self::json_length::bytes_of;
 use crate::{Command, Refusal, State, limits, state::Context, version::RARE_WEIGHING};
 
 /// What is known of the size of the state.
@@ -102,26 +103,5 @@ impl State {
 
     fn weigh(&mut self, at_ms: u64) {
         self.weight = Weight { bytes: bytes_of(self), at_ms, since: 0 };
-    }
-}
-
-/// How long its JSON is: that is what logs and snapshots hold.
-pub(crate) fn bytes_of(what: &impl Serialize) -> u64 {
-    let mut count = Count(0);
-    // A record that can't be serialised would have stopped the log earlier.
-    let _written = serde_json::to_writer(&mut count, what);
-    count.0
-}
-
-struct Count(u64);
-
-impl io::Write for Count {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0 = self.0.saturating_add(bytes.len() as u64);
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
     }
 }

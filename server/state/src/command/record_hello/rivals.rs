@@ -17,7 +17,7 @@ const RETURNS_MAX: u32 = 2;
 pub(super) fn check_hardware(state: &State, id: &NodeId, facts: &Facts, instance: u64) -> Result<(), Refusal> {
     let node = state.node(id)?;
     let is_attached = node.attached.is_some() && node.instances.last != instance;
-    match other_hardware(state.version, &node.facts, facts).filter(|_| is_attached) {
+    match is_attached.then(|| other_hardware(state.version, &node.facts, facts)).flatten() {
         Some(differs) => Err(Refusal::KeyOfAnother { node: node.label(), differs }),
         None => Ok(()),
     }

@@ -1,0 +1,71 @@
+use std::{collections::BTreeMap, fs, path::Path};
+
+use proptest::prelude::*;
+
+use super::*;
+use crate::{CommandEnvelope, State};
+
+/// It is counted here, not by serde_json, and to the byte.
+fn check(what: &impl Serialize) {
+    let json = serde_json::to_string(what).unwrap();
+    assert_eq!(what.serialize(Counter).unwrap().bytes, json.len(), "{json}");
+}
+
+fn golden(folder: &str, prefix: &str) -> Vec<Vec<u8>> {
+    let files = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(folder)).unwrap();
+    let files = files.flatten().filter(|file| file.file_name().to_string_lossy().starts_with(prefix));
+    let found: Vec<_> = files.map(|file| fs::read(file.path()).unwrap()).collect();
+    assert!(!found.is_empty());
+    found
+}
+
+#[test]
+fn every_stored_command_and_snapshot_is_as_long_as_serde_json_writes_it() {
+    golden("command", "").iter().for_each(|json| check(&serde_json::from_slice::<CommandEnvelope>(json).unwrap()));
+    golden("", "snapshot-").iter().for_each(|json| check(&State::from_snapshot(json).unwrap()));
+}
+
+#[test]
+fn every_character_and_every_length_of_a_number_is_counted() {
+    ('\0'..'\u{2100}').for_each(|character| check(&character.to_string()));
+    (0..19).map(|power| 10_i64.pow(power)).for_each(|round| check(&[round, round - 1, -round, 1 - round]));
+    check(&(u64::MAX, i64::MIN, u32::MAX, i32::MIN, u16::MAX, i16::MIN, u8::MAX, i8::MIN));
+}
+
+#[test]
+fn a_shape_that_records_do_not_have_is_left_to_serde_json() {
+    assert_eq!(bytes_of(&(1.5, 'c', 7_u128)), r#"[1.5,"c",7]"#.len() as u64);
+}
+
+#[derive(Clone, Debug, Serialize)]
+enum Shape {
+    Unit,
+    Text(String),
+    Pair(bool, Option<i64>),
+    Fields {
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        items: Vec<Shape>,
+    },
+    ByText(BTreeMap<String, Shape>),
+    ByNumber(BTreeMap<u64, Shape>),
+}
+
+fn shapes() -> impl Strategy<Value = Shape> {
+    use proptest::collection::{btree_map, vec};
+    const TEXT: &str = "[\\x00-\\x7fé]{0,70}";
+    let pair = any::<(bool, Option<i64>)>().prop_map(|(one, other)| Shape::Pair(one, other));
+    prop_oneof![Just(Shape::Unit), TEXT.prop_map(Shape::Text), pair].prop_recursive(3, 20, 3, |inner| {
+        prop_oneof![
+            vec(inner.clone(), 0..3).prop_map(|items| Shape::Fields { items }),
+            btree_map(TEXT, inner.clone(), 0..3).prop_map(Shape::ByText),
+            btree_map(any::<u64>(), inner, 0..3).prop_map(Shape::ByNumber),
+        ]
+    })
+}
+
+proptest! {
+    #[test]
+    fn any_nested_value_is_as_long_as_serde_json_writes_it(shape in shapes()) {
+        check(&shape);
+    }
+}
