@@ -1,10 +1,12 @@
 //! Agents as the server sees them: each with a key, a certificate and a connection of its own.
 
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result, bail};
 use muster_agent::client::connect_server;
+use muster_proto::Connector;
 use muster_proto::enrolment::v1::Issued;
 use muster_proto::join::v1::agent_message::Message as Said;
 use muster_proto::join::v1::join_service_client::JoinServiceClient;
@@ -14,11 +16,15 @@ use muster_state::facts::Preflight;
 use muster_tests::Fleet;
 use muster_tests::raw::{Applicant, Certified, EnrolmentOutcome};
 use muster_trust::{Anchor, client_config};
+use rustls::ClientConfig;
 use rustls_pki_types::CertificateDer;
+use tokio::net::TcpSocket;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
+use tokio_rustls::TlsConnector;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
+use tonic::transport::Channel;
 
 use crate::system::{CHANGE_BYTES, Watcher, round_mark};
 
@@ -77,19 +83,26 @@ pub(crate) struct Agent {
 
 impl Agent {
     /// All that a machine needs to attach to the node listener at `address`; it attaches once
-    /// awaited.
+    /// awaited. It comes from this host's usual address, unless `from` is another.
     pub(crate) fn prepared(
         address: &str,
         identity: &Identity,
+        from: Option<Ipv4Addr>,
     ) -> Result<impl Future<Output = Result<Self>> + Send + 'static + use<>> {
-        let url = address.parse()?;
+        let (url, to) = (address.parse()?, address.parse()?);
         let Identity { machine, certified, issued } = identity;
         // What an agent trusts once it has enrolled.
         let root = Anchor::Root(CertificateDer::from(issued.fleet_root.clone()));
-        let config = Arc::new(client_config(root, Some(&issued.fleet), Some(certified.tls()))?);
+        // And what it shows: its leaf.
+        let mut shown = certified.tls();
+        shown.chain.truncate(1);
+        let config = Arc::new(client_config(root, Some(&issued.fleet), Some(shown))?);
         let hello = AgentMessage { message: Some(Said::Hello(hello(machine, certified.generation)?)) };
         Ok(async move {
-            let channel = connect_server(&url, config).await?;
+            let channel = match from {
+                None => connect_server(&url, config).await?,
+                Some(from) => Box::pin(connect_from(from, to, config)).await?,
+            };
             let (says, said) = mpsc::channel(1);
             says.send(hello).await?;
             let heard = JoinServiceClient::new(channel).attach(ReceiverStream::new(said)).await?.into_inner();
@@ -119,6 +132,14 @@ impl Watcher for Agent {
             }
         }
     }
+}
+
+async fn connect_from(from: Ipv4Addr, to: SocketAddr, config: Arc<ClientConfig>) -> Result<Channel> {
+    let socket = TcpSocket::new_v4()?;
+    socket.bind((from, 0).into())?;
+    socket.set_nodelay(true)?;
+    let stream = TlsConnector::from(config).connect(to.ip().into(), socket.connect(to).await?).await?;
+    Ok(Connector::once(stream, "not connected").connect(format!("http://{to}").parse()?).await?)
 }
 
 fn hello(machine: &Applicant, generation: u64) -> Result<Hello> {

@@ -44,8 +44,6 @@ use crate::table::Table;
 
 /// Commands in all rounds of one row: a fleet keeps 50,000 enrolment tokens.
 const COMMANDS_MAX: usize = 48_000;
-/// Agents that one server takes from one address.
-const FROM_ONE_ADDRESS_MAX: usize = 8_000;
 /// No run takes longer: what hangs is ended, and everything that was started with it.
 const RUN_MAX: Duration = Duration::from_secs(30 * 60);
 
@@ -55,7 +53,7 @@ struct Args {
     /// Servers of Muster
     #[arg(long, default_value_t = 3)]
     servers: usize,
-    /// Watchers, each with a connection of its own; one server takes 8,000 from one address
+    /// Watchers, each with a connection of its own
     #[arg(long, default_value_t = 9000)]
     watchers: usize,
     /// How often each row is measured; the middle one counts
@@ -141,8 +139,7 @@ async fn measure_agents(args: &Args, home: &Path, beside: bool) -> Result<()> {
         if round == args.rounds {
             Table.agents(args.watchers, Agents::median(&theirs), Agents::median(&ours));
             if args.servers >= 3 && !args.without_fail_over {
-                let count = args.watchers.min(FROM_ONE_ADDRESS_MAX);
-                Table.fail_over(count, muster.fail_over(count).await.context("a fail-over")?);
+                Table.fail_over(args.watchers, muster.fail_over(args.watchers).await.context("a fail-over")?);
             }
         }
         muster.stop()?;

@@ -17,11 +17,13 @@ use rustls::ClientConfig;
 use tonic::transport::Channel;
 
 use crate::agents::{Agent, Identity, enrol};
-use crate::rows::{ATTACHING, attach, prepare};
-use crate::system::{COMMAND_BYTES, System, Writer, change_text};
+use crate::rows::{ATTACHING, FailOver, attach, prepare};
+use crate::system::{COMMAND_BYTES, System, Writer, change_text, cpu};
 
 /// Agents that are connecting at the same time after a fail-over.
 const RETURNING: usize = 1024;
+/// Agents that one server takes from one address.
+const FROM_ONE_ADDRESS_MAX: usize = 8_000;
 /// Life of the tokens that commands make.
 const TTL: Duration = Duration::from_secs(3600);
 
@@ -60,23 +62,24 @@ impl Muster {
         &self.fleet.servers[0]
     }
 
-    /// Attaches so many agents to the leader and kills it. Gives the time until all of them have
-    /// an instruction from another server.
-    pub(crate) async fn fail_over(&mut self, count: usize) -> Result<Duration> {
+    /// Attaches so many agents to the leader and kills it. Each gets one try at another server.
+    pub(crate) async fn fail_over(&mut self, count: usize) -> Result<FailOver> {
         let leader = self.fleet.leader()?;
         let address = self.fleet.servers[leader].address();
         let all = std::mem::replace(&mut self.addresses, vec![address]);
         let (agents, _) = attach(&self.processes(), prepare(self, count)?, ATTACHING).await?;
         self.addresses = all.iter().copied().filter(|other| *other != address).collect();
         let prepared = prepare(self, count)?;
-        let began = Instant::now();
+        let own = [std::process::id()];
+        let (began, used) = (Instant::now(), cpu(&own)?);
         self.fleet.servers[leader].kill()?;
         drop(agents);
         let (_agents, back) = attach(&self.processes(), prepared, RETURNING).await?;
+        let (servers_cpu, agents_cpu) = (back.cpu.mul_f64(count as f64), cpu(&own)? - used);
         self.addresses = all;
         self.fleet.servers[leader].start()?;
         self.fleet.servers[leader].wait_ready()?;
-        Ok(back.ended - began)
+        Ok(FailOver { took: back.ended - began, servers_cpu, agents_cpu })
     }
 
     /// Ends it in order, which also shows that it has survived the load.
@@ -109,7 +112,9 @@ impl System for Muster {
 
     fn attach(&self, number: usize) -> Result<impl Future<Output = Result<Agent>> + Send + 'static> {
         let machine = self.machines.get(number).context("no such machine")?;
-        Agent::prepared(&self.url(number, Listener::Nodes), machine)
+        let full_addresses = u8::try_from(number / self.addresses.len() / FROM_ONE_ADDRESS_MAX)?;
+        let from = (full_addresses > 0).then(|| Ipv4Addr::new(127, 0, full_addresses, 1));
+        Agent::prepared(&self.url(number, Listener::Nodes), machine, from)
     }
 
     fn processes(&self) -> Vec<u32> {

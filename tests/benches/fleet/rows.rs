@@ -63,6 +63,17 @@ pub(crate) struct Attach {
     memory_at_half: u64,
 }
 
+/// How the agents of a killed leader came back.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FailOver {
+    /// From the kill until all had an instruction from another server.
+    pub(crate) took: Duration,
+    /// CPU of the servers that were left, for all agents.
+    pub(crate) servers_cpu: Duration,
+    /// CPU of all agents. In a fleet each has a machine of its own.
+    pub(crate) agents_cpu: Duration,
+}
+
 impl Agents {
     /// For each row, the round in the middle.
     pub(crate) fn median(rounds: &[Self]) -> Option<Self> {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::rows::{Agents, Attach, Commands};
+use crate::rows::{Agents, Attach, Commands, FailOver};
 
 const CPU: &str = "  CPU of the servers for each, µs";
 
@@ -33,8 +33,10 @@ impl Table {
         self.waits("changes delivered/s, one per watcher", theirs.map(delivery), ours.map(delivery), "≤ 0.6");
     }
 
-    pub(crate) fn fail_over(&self, count: usize, took: Duration) {
+    pub(crate) fn fail_over(&self, count: usize, FailOver { took, servers_cpu, agents_cpu }: FailOver) {
         self.row(&format!("{count} agents of a killed leader are back, s"), None, Some(took.as_secs_f64()), 1, "≤ 5 s");
+        self.row("  CPU of the servers for all, s", None, Some(servers_cpu.as_secs_f64()), 1, "");
+        self.row("  CPU of the agents, on the same cores, s", None, Some(agents_cpu.as_secs_f64()), 1, "");
     }
 
     /// `goal` is that of the ratio of CPU.
