@@ -6,9 +6,11 @@ use prost::Message;
 use tonic::codec::{BufferSettings, Codec};
 use tonic_prost::{ProstDecoder, ProstEncoder};
 
-/// Initial size of a call's buffer in each direction; it grows as needed. tonic's default of 8 KiB
-/// would be held twice for every idle agent stream.
-const BUFFER_BYTES: usize = 1024;
+/// Initial size of a call's buffer for sending; it doubles as needed. tonic's default of 8 KiB
+/// would be held in both directions for every idle agent stream.
+const SEND_BYTES: usize = 512;
+/// The same for receiving. It grows to the size of a message in one step.
+const RECEIVE_BYTES: usize = 64;
 /// Bytes of messages that are sent in one piece if they wait together; tonic's own default.
 const PIECE_BYTES: usize = 32 * 1024;
 
@@ -33,10 +35,10 @@ where
     type Decoder = ProstDecoder<U>;
 
     fn encoder(&mut self) -> ProstEncoder<T> {
-        ProstEncoder::new(BufferSettings::new(BUFFER_BYTES, PIECE_BYTES))
+        ProstEncoder::new(BufferSettings::new(SEND_BYTES, PIECE_BYTES))
     }
 
     fn decoder(&mut self) -> ProstDecoder<U> {
-        ProstDecoder::new(BufferSettings::new(BUFFER_BYTES, PIECE_BYTES))
+        ProstDecoder::new(BufferSettings::new(RECEIVE_BYTES, PIECE_BYTES))
     }
 }

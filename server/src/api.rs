@@ -5,6 +5,7 @@ pub mod admin;
 pub mod caller;
 pub mod enrolment;
 pub mod fleet_clock;
+pub mod http2;
 pub mod inside;
 pub mod join;
 pub mod listener;

@@ -95,7 +95,7 @@ pub async fn serve(
     let (reporter, health) = Health::starting();
     let Sockets { enrolment, nodes, operators, peers, http, discovery, dashboard } = sockets;
     let (stage, sessions, tasks) = (Stage::starting(), Sessions::default(), TaskTracker::new());
-    let (boot, work) = (BootPages::default(), WorkThreads::start().context("starting threads")?);
+    let (boot, work) = (BootPages::default(), WorkThreads::start(sessions.clone()).context("starting threads")?);
     // A thousand machines may fetch their agent here at once.
     let entered = work.enter();
     tasks.spawn(web::serve(http, health.clone(), metrics, boot.clone().router(), shutdown.clone()));

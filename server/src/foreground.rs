@@ -31,6 +31,11 @@ pub async fn run(args: ServeArgs) -> anyhow::Result<()> {
     }
     let traces = crate::logging::traces(&config.log)?;
     crate::logging::start(&config.log, traces.as_ref())?;
+    // Most of a connection's buffers are never written. In a huge page they take memory anyway:
+    // docs/decisions/0026-a-server-uses-no-huge-pages.md.
+    if let Err(err) = rustix::thread::disable_transparent_huge_pages(true) {
+        tracing::debug!(%err, "transparent huge pages stay on");
+    }
     let shutdown = CancellationToken::new();
     tokio::spawn(stop_on_signal(shutdown.clone())?);
     let sockets = Sockets::bind(&config).map_err(with_advice)?;

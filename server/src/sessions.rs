@@ -37,6 +37,7 @@ impl Session {
     /// Call it only after the fleet has accepted the agent as the node's.
     pub fn take_place(&self) {
         let mut streams = self.sessions.inner.streams.lock();
+        streams.attachments += 1;
         let newer = streams.by_node.get(&self.node).filter(|(number, _)| *number > self.number);
         if newer.is_some() {
             return self.replaced.cancel();
@@ -64,6 +65,7 @@ struct Inner {
 #[derive(Default)]
 struct Streams {
     last: u64,
+    attachments: u64,
     by_node: BTreeMap<NodeId, (u64, CancellationToken)>,
 }
 
@@ -83,6 +85,11 @@ impl Sessions {
         let mut streams = self.inner.streams.lock();
         streams.last += 1;
         Session { sessions: self.clone(), node: node.clone(), number: streams.last, replaced: CancellationToken::new() }
+    }
+
+    /// How many agents have attached since this server started. Refused ones do not count.
+    pub fn attachments(&self) -> u64 {
+        self.inner.streams.lock().attachments
     }
 
     /// The nodes attached now.

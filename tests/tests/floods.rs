@@ -197,3 +197,11 @@ async fn strangers_write_to_the_log_at_a_rate_and_machines_with_a_token_beside_t
     }
     Ok(())
 }
+
+#[test]
+fn a_server_uses_no_huge_pages() -> Result<()> {
+    let server = Server::founded()?;
+    let status = format!("/proc/{}/status", server.process_id().context("it does not run")?);
+    ensure!(number_in(&status, "THP_enabled:", "")? == 0);
+    Ok(())
+}

@@ -3,7 +3,7 @@
 pub(in crate::api) mod instruction;
 mod stream;
 
-use std::{pin::Pin, time::Duration};
+use std::{pin::Pin, sync::Arc, time::Duration};
 
 use muster_proto::join::v1::{
     AgentMessage, PutSnapshotResponse, RenewRequest, RenewResponse, ServerMessage, SnapshotPiece,
@@ -35,8 +35,8 @@ const HELLO_WITHIN: Duration = Duration::from_secs(30);
 
 /// The join service.
 pub struct Join {
-    /// What the server holds.
-    pub server: Server,
+    /// What the server holds. All streams share it.
+    pub server: Arc<Server>,
 }
 
 #[tonic::async_trait]
@@ -46,7 +46,7 @@ impl JoinService for Join {
     async fn attach(&self, request: Request<Streaming<AgentMessage>>) -> Result<Response<Self::AttachStream>, Status> {
         let node = caller::node(&request)?;
         let heard = request.extensions().get::<Connection>().map_or_else(LastHeard::now, |it| it.heard.clone());
-        let mut from_agent = request.into_inner();
+        let mut from_agent = Box::new(request.into_inner());
         let first = tokio::select! {
             () = self.server.stopping.cancelled() => return Err(Status::unavailable("the server is stopping")),
             first = timeout(HELLO_WITHIN, from_agent.message()) => {
@@ -63,7 +63,7 @@ impl JoinService for Join {
         let (began, begun) = oneshot::channel();
         // In its own task, because this call is cancelled when the caller leaves. An attachment
         // that was recorded must also be recorded as ended.
-        tokio::spawn(stream::run(line, hello, from_agent, began));
+        tokio::spawn(stream::run(Box::new(line), Box::new(hello), from_agent, began));
         begun.await.map_err(|_| Status::internal("the stream ended before it began"))??;
         Ok(Response::new(Box::pin(ReceiverStream::new(stream).map(|message| *message))))
     }

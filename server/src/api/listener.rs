@@ -80,7 +80,7 @@ const SENT_WITHIN: Duration = Duration::from_millis(20);
 /// Maximum connections per node. It needs two; dead ones left by a bad line end within half a
 /// minute.
 pub(crate) const PER_NODE_MAX: usize = 32;
-/// Accepted connections that tonic has not taken yet.
+/// Accepted connections that are not served yet.
 const ACCEPTED_QUEUE: usize = 64;
 
 /// How much a listener lets in.
@@ -148,7 +148,7 @@ impl Connection {
     }
 }
 
-/// Accepts on `listener` until shutdown and hands verified connections to tonic. Its services must
+/// Accepts on `listener` until shutdown, and gives the verified connections. Their services must
 /// be behind [`super::middleware::guard`] if there is a limit on idle connections.
 pub fn accept(
     listener: TcpListener,

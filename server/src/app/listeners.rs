@@ -4,6 +4,7 @@ pub mod memory;
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
+use hyper_util::rt::{TokioExecutor, TokioTimer};
 use muster_proto::{
     admin::v1::admin_service_server::AdminServiceServer,
     enrolment::v1::enrolment_service_server::EnrolmentServiceServer, join::v1::join_service_server::JoinServiceServer,
@@ -15,6 +16,7 @@ use tokio::net::TcpListener;
 use tokio_stream::{Stream, StreamExt as _};
 use tokio_util::sync::CancellationToken;
 use tonic::transport::server::Connected as _;
+use tower::Layer as _;
 
 use crate::{
     api::{
@@ -22,6 +24,7 @@ use crate::{
         admin::Admin,
         enrolment::Enrolment,
         fleet_clock::FleetClock,
+        http2,
         inside::{Inside, Operators},
         join::Join,
         listener::{Accepted, Limits, accept},
@@ -146,7 +149,7 @@ impl Listen<'_> {
         let enrolment = EnrolmentServiceServer::new(Enrolment::new(self.server.clone()))
             .max_decoding_message_size(FROM_STRANGERS_MAX)
             .max_encoding_message_size(TO_AGENTS_MAX);
-        let join = JoinServiceServer::new(Join { server: self.server.clone() })
+        let join = JoinServiceServer::new(Join { server: Arc::new(self.server.clone()) })
             .max_decoding_message_size(FROM_AGENTS_MAX)
             .max_encoding_message_size(TO_AGENTS_MAX);
         let enrolment = middleware::guard(enrolment, Listener::Enrolment);
@@ -199,6 +202,8 @@ impl Listen<'_> {
         let verifier = role.map(|role| self.server.anchors.caller_verifier(role, is_recorded));
         let mut tls = server_config_with(self.identity.clone(), verifier)?;
         tls.time_provider = Arc::new(FleetClock(self.server.ledger.clone()));
+        // A socket wakes the runtime that has made it, and that was the one of the log.
+        let socket = TcpListener::from_std(socket.into_std()?)?;
         let incoming = accept(socket, Arc::new(tls), limits, self.shutdown.clone());
         let (stop, is_machines) = (self.shutdown.clone(), listener != Listener::Operators);
         let calls = match listener {
@@ -207,21 +212,18 @@ impl Listen<'_> {
             Listener::Operators => OPERATORS_CALLS,
         };
         let window = is_machines.then_some(MACHINES_WINDOW_BYTES);
-        Ok(async move {
-            let served = tonic::transport::Server::builder()
-                .max_concurrent_streams(calls)
-                .initial_stream_window_size(window)
-                .initial_connection_window_size(window)
-                .http2_keepalive_interval(Some(KEEPALIVE_INTERVAL))
-                .http2_keepalive_timeout(Some(KEEPALIVE_TIMEOUT))
-                .http2_max_header_list_size(HEADERS_MAX)
-                .layer(GrpcMetrics::of_contracts())
-                .serve_with_incoming_shutdown(service, incoming, stop.cancelled_owned())
-                .await;
-            if let Err(err) = served {
-                tracing::error!(?listener, err = %err, "a listener ended");
-            }
-        })
+        let mut settings = hyper::server::conn::http2::Builder::new(TokioExecutor::new());
+        settings
+            .timer(TokioTimer::new())
+            .max_concurrent_streams(calls)
+            .initial_stream_window_size(window)
+            .initial_connection_window_size(window)
+            .keep_alive_interval(KEEPALIVE_INTERVAL)
+            .keep_alive_timeout(KEEPALIVE_TIMEOUT)
+            .max_header_list_size(HEADERS_MAX)
+            // gRPC has no use for it.
+            .auto_date_header(false);
+        Ok(http2::serve(incoming, settings, GrpcMetrics::of_contracts().layer(service), stop))
     }
 }
 

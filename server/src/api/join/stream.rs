@@ -1,6 +1,10 @@
 //! One node's stream: the latest instruction down, reports up.
 
-use std::time::Duration;
+use std::{
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
+    sync::Arc,
+    time::Duration,
+};
 
 use muster_proto::join::v1::{
     AgentMessage, Goodbye, Hello, LogLines, Probe, Report, ReportAck, ServerMessage, SignedInstruction as WireSigned,
@@ -39,9 +43,12 @@ const SILENT_AFTER: Duration = Duration::from_secs(5);
 /// capacity, and each of ten thousand streams has one.
 pub(super) type Down = Box<Result<ServerMessage, Status>>;
 
+/// The messages from the agent.
+type Up = Box<Streaming<AgentMessage>>;
+
 /// A node's stream, and what serves it.
 pub(super) struct NodeStream {
-    pub(super) server: Server,
+    pub(super) server: Arc<Server>,
     pub(super) node: NodeCaller,
     pub(super) session: Session,
     pub(super) out: mpsc::Sender<Down>,
@@ -53,10 +60,10 @@ pub(super) struct NodeStream {
 impl NodeStream {
     /// Confirms the agent's identity and records its hello in one command, so that a thousand
     /// agents that reconnect at once cost only one command each.
-    async fn attach(&self, hello: Hello) -> Result<(), Status> {
+    async fn attach(&self, hello: Box<Hello>) -> Result<(), Status> {
         let (streams, signature) = (hello.streams, Bytes(hello.signature.clone()));
         let command =
-            RecordHello { key: Some(self.node.key), instance: self.instance, streams, ..self.command_of(hello)? };
+            RecordHello { key: Some(self.node.key), instance: self.instance, streams, ..self.command_of(*hello)? };
         let recorded = match self.server.keys() {
             Ok(_) => self.record(command).await.map_err(SignError::from),
             Err(_) => signing::attach(&self.server, AttachmentAsk { hello: command, signature }).await,
@@ -134,9 +141,9 @@ type Began = oneshot::Sender<Result<(), Status>>;
 /// Records the attachment, serves the stream to its end, and records the detachment. `began` gets
 /// the result of attaching.
 ///
-/// Whatever proposes a command is boxed, here and in [`serve`]. Such a future has several KiB, and
-/// a stream that only waits must not hold them.
-pub(super) async fn run(stream: NodeStream, hello: Hello, from_agent: Streaming<AgentMessage>, began: Began) {
+/// Each agent costs the size of this future, which has room for its arguments twice. So they are
+/// boxed, and so is whatever holds a message or proposes a command.
+pub(super) async fn run(stream: Box<NodeStream>, hello: Box<Hello>, from_agent: Up, began: Began) {
     let attached = Box::pin(stream.attach(hello)).await;
     let is_attached = attached.is_ok();
     let is_heard = began.send(attached).is_ok();
@@ -160,7 +167,7 @@ pub(super) async fn run(stream: NodeStream, hello: Hello, from_agent: Streaming<
 
 /// Serves the stream until either side ends it, a newer stream of the node takes over, or its
 /// identity is gone.
-async fn serve(stream: &NodeStream, mut from_agent: Streaming<AgentMessage>) -> StreamEnd {
+async fn serve(stream: &NodeStream, mut from_agent: Up) -> StreamEnd {
     let NodeStream { server, node, session, out, .. } = stream;
     let mut watch = server.ledger.watch_node(&node.id);
     let (mut told, mut sent, mut probe) = (None, None, SentProbe::default());
@@ -191,22 +198,26 @@ async fn serve(stream: &NodeStream, mut from_agent: Streaming<AgentMessage>) -> 
                 return StreamEnd::Silent;
             }
             changed = watch.changed() => if changed.is_err() { return StreamEnd::Unseen },
-            message = from_agent.message() => match message {
-                Ok(Some(AgentMessage { message: Some(FromAgent::Goodbye(Goodbye { finished })) })) => {
+            message = next_message(&mut from_agent) => {
+                let Some(message) = message else { return stream.broken() };
+                // A newer agent may say what this server does not know.
+                let Some(message) = message else { continue };
+                if let FromAgent::Goodbye(Goodbye { finished }) = *message {
                     return if finished { StreamEnd::Finished } else { StreamEnd::Stopped };
                 }
-                Ok(Some(AgentMessage { message: Some(message) })) => {
-                    probe.deadline.take_if(|_| matches!(message, FromAgent::Probe(_)));
-                    if let Err(status) = Box::pin(take(stream, message)).await {
-                        let _ = out.send(Box::new(Err(status))).await;
-                        return StreamEnd::Unseen;
-                    }
+                probe.deadline.take_if(|_| matches!(*message, FromAgent::Probe(_)));
+                if let Err(status) = Box::pin(take(stream, *message)).await {
+                    let _ = out.send(Box::new(Err(status))).await;
+                    return StreamEnd::Unseen;
                 }
-                Ok(Some(AgentMessage { message: None })) => {}
-                Ok(None) | Err(_) => return stream.broken(),
-            },
+            }
         }
     }
+}
+
+/// The content of the next message, boxed; `None` once the stream has ended or broken.
+async fn next_message(from_agent: &mut Up) -> Option<Option<Box<FromAgent>>> {
+    Some(from_agent.message().await.ok()??.message.map(Box::new))
 }
 
 /// The probe that was passed on to the agent last.
@@ -238,15 +249,14 @@ impl SentProbe {
 }
 
 /// Sends the agent the servers' addresses and the fleet's root pin, at the start and after each
-/// change.
-async fn welcome(stream: &NodeStream, told: &mut Option<(Urls, String)>) -> Result<(), Status> {
+/// change. `told` is a hash of what was sent last.
+async fn welcome(stream: &NodeStream, told: &mut Option<u64>) -> Result<(), Status> {
     let server = &stream.server;
-    let now = (server.urls(), server.root_pin());
-    if told.as_ref() == Some(&now) {
+    let (Urls { nodes: node_urls, enrolment: enrolment_urls, .. }, root_pin) = (server.urls(), server.root_pin());
+    let now = BuildHasherDefault::<DefaultHasher>::default().hash_one((&node_urls, &enrolment_urls, &root_pin));
+    if told.replace(now) == Some(now) {
         return Ok(());
     }
-    let (Urls { nodes: node_urls, enrolment: enrolment_urls, operators: _ }, root_pin) = now.clone();
-    *told = Some(now);
     let server_unix_ms = server.ledger.clock_ms();
     stream.send(ToAgent::Welcome(Welcome { server_unix_ms, node_urls, enrolment_urls, root_pin })).await
 }
@@ -377,3 +387,6 @@ async fn record_report(server: &Server, node: &NodeCaller, report: Report) -> Re
         other => other.map_err(status::of_propose),
     }
 }
+
+#[cfg(test)]
+mod tests;

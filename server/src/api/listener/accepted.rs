@@ -1,4 +1,4 @@
-//! A connection as tonic gets it.
+//! A connection as HTTP gets it.
 
 use std::{
     io,

@@ -26,7 +26,7 @@ const KIB: usize = 1024;
 const SOCKET: usize = 8 * KIB;
 /// An idle connection with TLS, HTTP and one open call; see docs/performance.md.
 const AT_REST: usize = 40 * KIB;
-/// The same once all its buffers are in memory, as they are with huge pages, and with an agent's
+/// The same once all its buffers are in memory, as they may be in the end, and with an agent's
 /// stream; see docs/performance.md.
 const ATTACHED: usize = 60 * KIB;
 /// What rustls buffers of an incomplete handshake message, or of output that the peer does not

@@ -1,0 +1,49 @@
+//! Serves a gRPC service on the connections of a listener.
+//!
+//! The server of tonic holds more for each connection, and has layers that are not used here.
+//! Absent on purpose: `grpc-timeout`. A client cancels its call at its deadline.
+
+use std::{io, pin::Pin};
+
+use hyper::{body::Incoming, server::conn::http2::Builder, service::service_fn};
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use tokio_stream::{Stream, StreamExt as _};
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use tonic::{body::Body, transport::server::Connected as _};
+
+use super::{listener::Accepted, middleware::Grpc};
+
+/// Answers calls until `shutdown`, and returns when those under way have ended. Each request has
+/// its [`super::listener::Connection`] as an extension.
+pub async fn serve(
+    mut incoming: impl Stream<Item = io::Result<Accepted>> + Unpin,
+    settings: Builder<TokioExecutor>,
+    service: impl Grpc,
+    shutdown: CancellationToken,
+) {
+    let connections = TaskTracker::new();
+    while let Some(next) = shutdown.run_until_cancelled(incoming.next()).await.flatten() {
+        let Ok(accepted) = next else { continue };
+        let (service, caller, shutdown) = (service.clone(), accepted.connect_info(), shutdown.clone());
+        let answer = service_fn(move |mut request: http::Request<Incoming>| {
+            request.extensions_mut().insert(caller.clone());
+            service.clone().call(request.map(Body::new))
+        });
+        let mut connection = Box::new(settings.serve_connection(TokioIo::new(accepted), answer));
+        connections.spawn(async move {
+            let ended = match shutdown.run_until_cancelled(&mut connection).await {
+                Some(ended) => ended,
+                None => {
+                    Pin::new(&mut *connection).graceful_shutdown();
+                    connection.await
+                }
+            };
+            if let Err(err) = ended {
+                tracing::debug!(%err, "a connection has failed");
+            }
+        });
+    }
+    drop(incoming);
+    connections.close();
+    connections.wait().await;
+}

@@ -1,0 +1,11 @@
+use super::*;
+
+fn size_of_result<A, B, C, D, R>(_: fn(A, B, C, D) -> R) -> usize {
+    size_of::<R>()
+}
+
+#[test]
+fn a_stream_that_waits_holds_no_room_for_messages_or_commands() {
+    let bytes = size_of_result(run);
+    assert!(bytes <= 1536, "each attached agent costs {bytes} bytes here: box what has grown");
+}
