@@ -209,8 +209,8 @@ impl Default for Dialler {
 
 impl Dialler {
     /// Called when a server has sent a message.
-    pub(super) const fn reached(&mut self) {
-        self.order.reached();
+    pub(super) fn reached(&mut self) {
+        self.order.reached(random_share());
         self.tries = 0;
         self.rejections = 0;
     }

@@ -35,9 +35,10 @@ impl ServerOrder {
         Self { answered: first.into(), dialled: 0, share: share.into() }
     }
 
-    /// The server that was dialled last has answered.
-    pub(super) const fn reached(&mut self) {
-        self.answered = self.dialled;
+    /// The server that was dialled last has answered. `share` is a new random number: with the old
+    /// one, all agents that came here together would also leave together.
+    pub(super) fn reached(&mut self, share: u8) {
+        (self.answered, self.share) = (self.dialled, share.into());
     }
 
     /// The index in [`node_urls`] to dial after so many `failures`. That list has `all` entries, of
@@ -65,10 +66,22 @@ mod tests {
     }
 
     #[test]
+    fn agents_that_came_from_one_dead_server_spread_again_when_the_next_dies() {
+        let mut got = [0; 3];
+        for share in 0..=255 {
+            let mut order = ServerOrder::new(0, 0);
+            assert_eq!(order.next(1, 3, 3), 1);
+            order.reached(share);
+            got[order.next(1, 3, 3)] += 1;
+        }
+        assert_eq!(got, [128, 0, 128]);
+    }
+
+    #[test]
     fn a_server_that_was_lost_is_tried_after_all_others() {
         let mut order = ServerOrder::new(0, 1);
         assert_eq!([0, 1, 2, 3, 4, 5].map(|failures| order.next(failures, 3, 4)), [0, 2, 1, 3, 0, 2]);
-        order.reached();
+        order.reached(1);
         assert_eq!([0, 1, 2, 3, 4].map(|failures| order.next(failures, 3, 4)), [2, 1, 0, 3, 2]);
     }
 
