@@ -4,16 +4,35 @@
 use muster_cluster::claim;
 
 use crate::{
-    ClusterId, Phase, State,
+    ClusterId, NodeId, Phase, State,
     command::JUDGED,
     limits,
     record::{Cluster, Job, JobKind, JobState, LinkCondition, Node, Origin, PermitKind, Standing},
-    version::HEALTH,
+    version::{HEALTH, REASONS_ONCE, Version},
 };
 
 /// The findings by which an agent reports that a joined machine is no longer a member: it was
 /// reset, or its kubelet can't start.
 const NO_MEMBER: [&str; 2] = ["WasReset", "KubeletCertificate"];
+
+fn advice_for_locked(id: &NodeId) -> String {
+    format!("see `muster describe node`, then `muster node unlock {id}`")
+}
+
+fn advice_for_denied(id: &NodeId) -> String {
+    format!("if that was a mistake, `muster node remove {id}` lets it ask again")
+}
+
+/// The text of the event for a node that has entered its phase. The reason of a lock or a denial is
+/// left out, because it has an event of its own.
+pub(crate) fn event_text(node: &Node, version: Version) -> String {
+    let message = match node.phase {
+        Phase::Locked if version >= REASONS_ONCE => &advice_for_locked(&node.id),
+        Phase::Denied if version >= REASONS_ONCE => &advice_for_denied(&node.id),
+        _ => &node.message,
+    };
+    format!("{}: {message}", node.phase)
+}
 
 impl State {
     /// The phase of a node and a sentence on what it waits for.
@@ -24,17 +43,10 @@ impl State {
 
     fn judge(&self, node: &Node) -> (Phase, String) {
         if let Some(reason) = &node.locked {
-            return (
-                Phase::Locked,
-                format!("{reason}; see `muster describe node`, then `muster node unlock {}`", node.id),
-            );
+            return (Phase::Locked, format!("{reason}; {}", advice_for_locked(&node.id)));
         }
         let place = match &node.standing {
-            Standing::Denied(reason) => {
-                let text =
-                    format!("{reason}; if that was a mistake, `muster node remove {}` lets it ask again", node.id);
-                return (Phase::Denied, text);
-            }
+            Standing::Denied(reason) => return (Phase::Denied, format!("{reason}; {}", advice_for_denied(&node.id))),
             Standing::Pending { conflict: Some(conflict), .. } => return (Phase::PendingApproval, conflict.clone()),
             Standing::Pending { .. } => {
                 // The machine reads this. Anybody can claim marks, so only its key gets the reason.

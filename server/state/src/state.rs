@@ -10,7 +10,7 @@ use crate::{
     bytes::Digest,
     command::Request,
     index::Index,
-    limits,
+    limits, node_phase,
     planted::{Bug, is_planted},
     queue::QueueEvents,
     record::{
@@ -351,8 +351,8 @@ impl State {
                 node.timeline.remove(0);
             }
         }
-        let text = entered.then(|| format!("{phase}: {message}"));
         node.message = message;
+        let text = entered.then(|| node_phase::event_text(node, self.version));
         self.changes.push(Change::Node(id.clone()));
         if let Some(text) = text {
             if phase == Phase::PendingApproval {

@@ -34,7 +34,7 @@ pub const FIRST: Version = Version(5);
 /// The oldest that this program applies, from which a fleet is upgraded.
 pub const OLDEST: Version = Version(5);
 /// The newest that it applies, with which a fleet is founded.
-const NEWEST: Version = Version(11);
+const NEWEST: Version = Version(12);
 
 /// From this version on the state keeps how an agent's stream ended, and a node whose kubelet does
 /// not run is not Ready.
@@ -65,6 +65,8 @@ pub const RARE_WEIGHING: Version = Version(10);
 /// From this version on a hello that says nothing new is a short command, and the hash of a changed
 /// node leaves out its facts and certificates.
 pub const SHORT_HELLOS: Version = Version(11);
+/// From this version on only one event has the reason of a lock or a denial.
+pub const REASONS_ONCE: Version = Version(12);
 
 /// Does a command use what belongs to a version?
 type Uses = fn(&Command) -> bool;

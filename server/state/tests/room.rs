@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use muster_state::{
     Bytes, CommandEnvelope, Refusal, Reply, Stamp, State, TypedCommand,
-    command::{DeleteCluster, LockNode, RemoveNode, Sweep, UnlockNode},
+    command::{DeleteCluster, DenyNode, LockNode, RemoveNode, Sweep, UnlockNode},
     limits,
-    version::{COMPRESSED_HISTORY, RARE_WEIGHING, Version},
+    version::{COMPRESSED_HISTORY, RARE_WEIGHING, REASONS_ONCE, SHORT_HELLOS, Version},
 };
 
 use crate::world::{self, World, enrol};
@@ -110,4 +110,24 @@ fn claims_are_cut_to_their_bounds() {
     let mut request = enrol(2, None);
     request.csr = Bytes(vec![0; limits::CSR_MAX + 1]);
     assert_eq!(world.apply(request).unwrap_err().word(), "Invalid");
+}
+
+#[test]
+fn a_long_reason_is_in_one_event_and_the_next_says_what_to_do() {
+    let events = |version, locks| {
+        let mut world = World::new();
+        world.state.version = version;
+        let (node, reason) = (world.done(enrol(1, None)).node, "too long ".repeat(limits::TEXT_MAX));
+        if locks {
+            world.done(LockNode { node, reason })
+        } else {
+            world.done(DenyNode { node, reason })
+        }
+        let advice = if locks { "muster node unlock" } else { "muster node remove" };
+        ["too long", advice].map(|text| world.state.events.iter().filter(|it| it.message.contains(text)).count())
+    };
+    for locks in [true, false] {
+        assert_eq!(events(REASONS_ONCE, locks), [1, 1]);
+        assert_eq!(events(SHORT_HELLOS, locks), [2, 0]);
+    }
 }
