@@ -26,9 +26,9 @@ fn advice_for_denied(id: &NodeId) -> String {
 /// The text of the event for a node that has entered its phase. The reason of a lock or a denial is
 /// left out, because it has an event of its own.
 pub(crate) fn event_text(node: &Node, version: Version) -> String {
-    let message = match node.phase {
-        Phase::Locked if version >= REASONS_ONCE => &advice_for_locked(&node.id),
-        Phase::Denied if version >= REASONS_ONCE => &advice_for_denied(&node.id),
+    let message = match (node.phase, version >= REASONS_ONCE) {
+        (Phase::Locked, true) => &advice_for_locked(&node.id),
+        (Phase::Denied, true) => &advice_for_denied(&node.id),
         _ => &node.message,
     };
     format!("{}: {message}", node.phase)
