@@ -221,6 +221,11 @@ impl Machine {
         let Some(process) = &mut self.process else { return Ok(was_alone) };
         let ran = process.ended()?.is_none();
         process.kill()?;
+        // The agent of a pasted line is a child of the shell, and may end later than the shell.
+        if let Ok(lock) = fs::File::open(self.state_dir().join("agent.lock")) {
+            eventually("the end of the agent", crate::SOON, || lock.try_lock().map_err(|error| error.to_string()))?;
+            lock.unlock()?;
+        }
         Ok(ran)
     }
 
