@@ -4,11 +4,15 @@
 use std::collections::VecDeque;
 
 use super::machine::Machine;
+use super::replication_pace::BEHIND_MAX;
 use super::types::Entry;
 
-/// Maximum bytes of encoded entries in the cache; the parsed entries take as much again. Peers that
+/// Maximum bytes of encoded entries in the cache; parsed, they take twice as much again. Peers that
 /// lag further behind are served from disk. Freshly appended entries take a few hundred KiB.
 pub(super) const CACHE_BYTES_MAX: usize = 2 * 1024 * 1024;
+/// The cache shrinks to this many bytes as entries are applied. That holds the small entries which
+/// a follower misses in one pause.
+const APPLIED_BYTES_MAX: usize = 128 * 1024;
 
 /// A contiguous range of entries that ends with the last entry of the log.
 pub(super) struct LogCache<M: Machine> {
@@ -37,6 +41,14 @@ impl<M: Machine> LogCache<M> {
         }
     }
 
+    /// Entries up to `applied` are needed only for peers from now on. Forgets all but the last few:
+    /// a peer that lacks more is served from disk. A follower keeps them too, since it may lead next.
+    pub(super) fn shrink(&mut self, applied: u64) {
+        while self.bytes > APPLIED_BYTES_MAX && self.first().is_some_and(|first| first + BEHIND_MAX <= applied) {
+            self.forget_first();
+        }
+    }
+
     /// Forgets entries from `from` on.
     pub(super) fn truncate(&mut self, from: u64) {
         while self.entries.back().is_some_and(|(entry, _)| entry.log_id.index >= from) {
@@ -51,14 +63,14 @@ impl<M: Machine> LogCache<M> {
         }
     }
 
-    /// The entries in `from..to` that are here.
-    pub(super) fn range(&self, from: u64, to: u64) -> Vec<Entry<M>> {
-        let first = self.first().unwrap_or(0);
+    /// The entries in `from..to` that the log has; `None` if the cache begins after `from`.
+    pub(super) fn range(&self, from: u64, to: u64) -> Option<Vec<Entry<M>>> {
+        let first = self.first().filter(|first| *first <= from)?;
         // There are no holes, so an index says where an entry lies.
         let place =
             |index: u64| usize::try_from(index.saturating_sub(first)).unwrap_or(usize::MAX).min(self.entries.len());
         let (from, to) = (place(from), place(to));
-        self.entries.range(from..to.max(from)).map(|(entry, _)| entry.clone()).collect()
+        Some(self.entries.range(from..to.max(from)).map(|(entry, _)| entry.clone()).collect())
     }
 
     fn forget_first(&mut self) {
@@ -79,7 +91,21 @@ mod tests {
     }
 
     fn indices(cache: &LogCache<TestMachine>) -> Vec<u64> {
-        cache.range(0, u64::MAX).iter().map(|entry| entry.log_id.index).collect()
+        cache.range(cache.first().unwrap(), u64::MAX).unwrap().iter().map(|entry| entry.log_id.index).collect()
+    }
+
+    #[test]
+    fn applied_entries_stay_only_if_they_are_small_or_among_the_last() {
+        let first_kept = |bytes, applied| {
+            let mut cache = LogCache::default();
+            (1..=100).for_each(|index| cache.push(mk_entry(index), bytes));
+            cache.shrink(applied);
+            let first = indices(&cache)[0];
+            assert!(cache.range(first - 1, u64::MAX).is_none(), "a range must not lack its start");
+            first
+        };
+        assert_eq!([first_kept(20_000, 0), first_kept(20_000, 50), first_kept(20_000, 100)], [1, 35, 85]);
+        assert_eq!([first_kept(1024, 100), first_kept(2048, 100)], [1, 37]);
     }
 
     #[test]

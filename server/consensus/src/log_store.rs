@@ -140,9 +140,8 @@ impl<M: Machine> LogReader<M> {
 
     /// The entries in `from..to`, older ones from disk, newer ones from memory.
     async fn read(&self, from: u64, to: u64, bytes_max: usize) -> Result<Vec<Entry<M>>, muster_storage::Error> {
-        let cached_from = self.cache().first().unwrap_or(u64::MAX);
-        if from >= cached_from {
-            return Ok(self.cache().range(from, to));
+        if let Some(cached) = self.cache().range(from, to) {
+            return Ok(cached);
         }
         let records = self.store.read(from..to, bytes_max).await?;
         let parsed = records.iter().map(|(index, payload)| codec::parse_entry(*index, payload));
@@ -224,7 +223,10 @@ impl<M: Machine> RaftLogStorage<TypeConfig<M>> for LogStore<M> {
             self.reader.store.note_committed(codec::render_log_id(&id));
             self.log_progress.set_committed(id.index);
         }
-        self.committed = committed;
+        // openraft reads entries for the state machine right after it has saved their commit.
+        if let Some(applied) = std::mem::replace(&mut self.committed, committed) {
+            self.reader.cache().shrink(applied.index);
+        }
         Ok(())
     }
 

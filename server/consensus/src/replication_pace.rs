@@ -22,7 +22,7 @@ use super::types::ServerId;
 pub(super) const INTERVAL: Duration = Duration::from_millis(20);
 
 /// A follower that lacks this many entries is catching up, and never pauses.
-const BEHIND_MAX: u64 = MESSAGE_ENTRIES_MAX / 4;
+pub(super) const BEHIND_MAX: u64 = MESSAGE_ENTRIES_MAX / 4;
 
 /// The index that each follower waits for: that of its own commands, or of a read. Clones share it.
 #[derive(Clone, Debug, Default)]

@@ -202,3 +202,21 @@ async fn a_leader_that_starts_again_leads_no_more() {
     let stood = Vote { committed: false, ..led };
     with_log(&home, async |log| assert_eq!(log.read_vote().await.unwrap(), Some(stood))).await;
 }
+
+#[tokio::test]
+async fn entries_leave_the_cache_one_commit_after_their_own_and_are_then_read_from_disk() {
+    with_log(&tempfile::tempdir().unwrap(), async |log| {
+        let payload = |index| EntryPayload::Normal(mk_batch(index, &[&"x".repeat(20_000)]));
+        let entries: Vec<_> =
+            (0..50).map(|index| Entry::<TestMachine> { log_id: mk_id(1, index), payload: payload(index) }).collect();
+        log.save_vote(&mk_vote(1)).await.unwrap();
+        log.blocking_append(entries).await.unwrap();
+        log.save_committed(Some(mk_id(1, 40))).await.unwrap();
+        assert_eq!(log.reader.cache().first(), Some(0), "they are about to be applied");
+        log.save_committed(Some(mk_id(1, 41))).await.unwrap();
+        assert_eq!(log.reader.cache().first(), Some(25));
+        let read = log.try_get_log_entries(20..30).await.unwrap();
+        assert!(read.iter().map(|entry| entry.log_id.index).eq(20..30));
+    })
+    .await;
+}
