@@ -353,6 +353,8 @@ impl State {
         }
         node.message = message;
         let text = entered.then(|| node_phase::event_text(node, self.version));
+        // The record's own id: changes and events would keep the command's copy of it alive.
+        let id = &node.id.clone();
         self.changes.push(Change::Node(id.clone()));
         if let Some(text) = text {
             if phase == Phase::PendingApproval {
