@@ -83,7 +83,8 @@ pub(crate) async fn connect_and_identify(
     let address = url.authority();
     let stream = dial(&address, name, config).await?;
     let shown = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
-    Ok((channel(&address, stream).await?, shown))
+    // Or the server keeps a table of the headers that it has sent, for each of its agents.
+    Ok((channel(&address, stream, |endpoint| endpoint.http2_header_table_size(0)).await?, shown))
 }
 
 /// A channel to `address` (`host:port`), whose certificate is checked for `name` by `config`'s
@@ -96,10 +97,14 @@ pub async fn connect(
     name: ServerName<'static>,
     config: Arc<ClientConfig>,
 ) -> Result<Channel, ConnectError> {
-    channel(address, dial(address, name, config).await?).await
+    channel(address, dial(address, name, config).await?, |endpoint| endpoint).await
 }
 
-async fn channel(address: &str, stream: TlsStream<TcpStream>) -> Result<Channel, ConnectError> {
+async fn channel(
+    address: &str,
+    stream: TlsStream<TcpStream>,
+    adjust: fn(Endpoint) -> Endpoint,
+) -> Result<Channel, ConnectError> {
     let http = |source| ConnectError::Http { address: address.to_owned(), source };
     // "http": tonic must not try TLS a second time.
     let endpoint = Endpoint::from_shared(format!("http://{address}"))
@@ -107,7 +112,7 @@ async fn channel(address: &str, stream: TlsStream<TcpStream>) -> Result<Channel,
         .http2_keep_alive_interval(KEEP_ALIVE)
         .keep_alive_timeout(KEEP_ALIVE_LIMIT)
         .keep_alive_while_idle(true);
-    Connector::once(stream, "not connected").connect(endpoint).await.map_err(http)
+    Connector::once(stream, "not connected").connect(adjust(endpoint)).await.map_err(http)
 }
 
 async fn dial(

@@ -242,7 +242,7 @@ impl SentProbe {
     /// Returns when the time for an answer is over.
     async fn unanswered(&self) {
         match self.deadline {
-            Some(deadline) => sleep_until(deadline).await,
+            Some(deadline) => Box::pin(sleep_until(deadline)).await,
             None => std::future::pending().await,
         }
     }
@@ -262,7 +262,7 @@ async fn welcome(stream: &NodeStream, told: &mut Option<u64>) -> Result<(), Stat
 }
 
 /// Sends the current instruction if it differs from the one sent last.
-async fn instruct(stream: &NodeStream, sent: &mut Option<Instruction>) -> Result<(), Status> {
+async fn instruct(stream: &NodeStream, sent: &mut Option<Box<Instruction>>) -> Result<(), Status> {
     let NodeStream { server, node, .. } = stream;
     let found = server.ledger.read(|state| {
         let instances = &state.nodes.get(&node.id)?.instances;
@@ -277,7 +277,7 @@ async fn instruct(stream: &NodeStream, sent: &mut Option<Instruction>) -> Result
         // It may be attached to another server, and two agents must not do the same step.
         return Err(status::taken_over("agent"));
     }
-    if sent.as_ref() == Some(&current.instruction) {
+    if sent.as_deref() == Some(&current.instruction) {
         return Ok(());
     }
     let message = if server.speaks_to_machines() {
@@ -288,7 +288,7 @@ async fn instruct(stream: &NodeStream, sent: &mut Option<Instruction>) -> Result
     match message {
         Ok(message) => {
             stream.send(message).await?;
-            *sent = Some(current.instruction);
+            *sent = Some(Box::new(current.instruction));
             Ok(())
         }
         // The state has changed meanwhile. That change wakes this stream again.
