@@ -42,7 +42,7 @@ impl<M: Machine> LogCache<M> {
     }
 
     /// Entries up to `applied` are needed only for peers from now on. Forgets all but the last few:
-    /// a peer that lacks more is served from disk. A follower keeps them too, since it may lead next.
+    /// a peer that lacks more is served from disk. A follower keeps them too: it may lead next.
     pub(super) fn shrink(&mut self, applied: u64) {
         while self.bytes > APPLIED_BYTES_MAX && self.first().is_some_and(|first| first + BEHIND_MAX <= applied) {
             self.forget_first();
