@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
-use muster_agent::client::connect_server;
+use muster_agent::client::connect;
 use muster_proto::admin::v1::admin_service_client::AdminServiceClient;
 use muster_proto::admin::v1::{CreateTokenRequest, NodeRequest};
 use muster_tests::raw::{self, Listener};
@@ -104,8 +104,9 @@ impl System for Muster {
     type Watcher = Agent;
 
     async fn writer(&self, number: usize) -> Result<Operator> {
-        let url = self.url(number, Listener::Operators).parse()?;
-        let channel = connect_server(&url, self.operator.clone()).await?;
+        // Not as an agent connects: the command line compresses headers, and so does etcd's client.
+        let address = self.url(number, Listener::Operators);
+        let channel = Box::pin(connect(&address, "muster".try_into()?, self.operator.clone())).await?;
         let client = AdminServiceClient::new(channel);
         Ok(Operator { client, next: self.next.clone(), nodes: self.nodes.clone() })
     }
