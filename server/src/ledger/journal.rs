@@ -2,8 +2,7 @@
 //! server keeps its own in memory. They apply the same entries, so a revision of one is known to
 //! the others.
 //!
-//! Nothing is copied or rendered here, and nobody is woken: an entry's list of changes is only kept
-//! a while longer.
+//! Nothing is rendered here, and nobody is woken.
 
 use std::{collections::VecDeque, fmt, sync::Arc};
 

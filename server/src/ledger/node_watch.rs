@@ -40,8 +40,10 @@ impl NodeWatches {
         while let Some(update) = changes.next().await {
             match update {
                 Update::Changed { index, stamp, changes } => {
+                    let mut changes: Vec<_> = changes.iter().filter(|change| Self::concerns(change)).cloned().collect();
+                    changes.dedup();
                     self.tell(&changes);
-                    self.journal.add(Revision { index, mark: stamp.now_ms }, changes);
+                    self.journal.add(Revision { index, mark: stamp.now_ms }, changes.into());
                 }
                 // Changes were missed: anything may have happened.
                 Update::Resync => {
