@@ -11,10 +11,13 @@ use tokio_stream::{Stream, StreamExt as _};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use tonic::{body::Body, transport::server::Connected as _};
 
-use super::{listener::Accepted, middleware::Grpc};
+use super::{
+    listener::{Accepted, Connection},
+    middleware::Grpc,
+};
 
 /// Answers calls until `shutdown`, and returns when those under way have ended. Each request has
-/// its [`super::listener::Connection`] as an extension.
+/// its [`Connection`] as an extension.
 pub async fn serve(
     mut incoming: impl Stream<Item = io::Result<Accepted>> + Unpin,
     settings: Builder<TokioExecutor>,
@@ -24,9 +27,11 @@ pub async fn serve(
     let connections = TaskTracker::new();
     while let Some(next) = shutdown.run_until_cancelled(incoming.next()).await.flatten() {
         let Ok(accepted) = next else { continue };
-        let (service, caller, shutdown) = (service.clone(), accepted.connect_info(), shutdown.clone());
+        // Boxed, because the connection then fits a smaller block of the allocator.
+        let caller = Box::new(accepted.connect_info());
+        let (service, shutdown) = (service.clone(), shutdown.clone());
         let answer = service_fn(move |mut request: http::Request<Incoming>| {
-            request.extensions_mut().insert(caller.clone());
+            request.extensions_mut().insert(Connection::clone(&caller));
             service.clone().call(request.map(Body::new))
         });
         let mut connection = Box::new(settings.serve_connection(TokioIo::new(accepted), answer));

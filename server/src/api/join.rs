@@ -1,6 +1,7 @@
 //! The nodes' API: an instruction reaches its node, and reports come back.
 
 pub(in crate::api) mod instruction;
+mod outbox;
 mod stream;
 
 use std::{pin::Pin, sync::Arc, time::Duration};
@@ -10,11 +11,8 @@ use muster_proto::join::v1::{
     agent_message::Message as FromAgent, join_service_server::JoinService,
 };
 use muster_state::Refusal;
-use tokio::{
-    sync::{mpsc, oneshot},
-    time::timeout,
-};
-use tokio_stream::{Stream, StreamExt as _, wrappers::ReceiverStream};
+use tokio::{sync::oneshot, time::timeout};
+use tokio_stream::Stream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::{
@@ -27,9 +25,6 @@ use crate::{
     peers::backend::{CertificateAsk, Renewal, SignError},
 };
 
-/// The queue to one agent's connection. Instructions are built from the latest state when there is
-/// room, so a slow agent gets the latest one and the queue does not grow.
-const TO_AGENT: usize = 8;
 /// The time limit for an agent's hello. It is the first packet, but a slow link needs seconds.
 const HELLO_WITHIN: Duration = Duration::from_secs(30);
 
@@ -56,16 +51,16 @@ impl JoinService for Join {
         let Some(AgentMessage { message: Some(FromAgent::Hello(hello)) }) = first else {
             return Err(Status::invalid_argument("the first message must be Hello"));
         };
-        let (to_agent, stream) = mpsc::channel(TO_AGENT);
+        let (out, response) = outbox::Outbox::new();
         let session = self.server.sessions.open(&node.id);
         let (server, instance) = (self.server.clone(), hello.instance);
-        let line = stream::NodeStream { server, node, session, out: to_agent, instance, heard };
+        let line = stream::NodeStream { server, node, session, out, instance, heard };
         let (began, begun) = oneshot::channel();
         // In its own task, because this call is cancelled when the caller leaves. An attachment
         // that was recorded must also be recorded as ended.
         tokio::spawn(stream::run(Box::new(line), Box::new(hello), from_agent, began));
         begun.await.map_err(|_| Status::internal("the stream ended before it began"))??;
-        Ok(Response::new(Box::pin(ReceiverStream::new(stream).map(|message| *message))))
+        Ok(Response::new(Box::pin(response)))
     }
 
     async fn put_snapshot(&self, request: Request<SnapshotPiece>) -> Result<Response<PutSnapshotResponse>, Status> {

@@ -266,7 +266,7 @@ impl Acceptor {
 
     async fn shake_hands<T>(
         &self,
-        begun: StartHandshake<TcpStream>,
+        begun: Box<StartHandshake<TcpStream>>,
         remote: SocketAddr,
         turn: T,
     ) -> Option<TlsStream<TcpStream>> {
@@ -296,12 +296,13 @@ impl Acceptor {
 }
 
 /// Waits for the whole `ClientHello`. Waiting for the socket to be readable is not enough: tokio
-/// reports a newly accepted socket as readable.
-async fn hear(mut stream: TcpStream, remote: SocketAddr) -> Option<StartHandshake<TcpStream>> {
+/// reports a newly accepted socket as readable. The result is boxed: each future that passes it on
+/// would hold room for it.
+async fn hear(mut stream: TcpStream, remote: SocketAddr) -> Option<Box<StartHandshake<TcpStream>>> {
     let (read, write) = stream.split();
     let message = LazyConfigAcceptor::new(FirstMessage::default(), join(read.take(FIRST_MESSAGE_MAX), write));
     match timeout(STEP_WITHIN, message).await {
-        Ok(Ok(begun)) => Some(StartHandshake::from_parts(begun.accepted, stream)),
+        Ok(Ok(begun)) => Some(Box::new(StartHandshake::from_parts(begun.accepted, stream))),
         // A mere port probe is not an authentication failure.
         Ok(Err(err)) if err.kind() == io::ErrorKind::UnexpectedEof => None,
         Ok(Err(err)) => {

@@ -1,5 +1,7 @@
 //! Middleware: the checks before a call reaches its service, and the headers of its answer.
 
+mod prefix_first;
+
 use std::{
     convert::Infallible,
     sync::Arc,
@@ -16,6 +18,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::{Status, body::Body};
 use tower::Service;
 
+use self::prefix_first::PrefixFirst;
 use super::{
     access::{Listener, allows, role_for},
     listener::{Call, Connection},
@@ -99,6 +102,7 @@ impl<S: Grpc> Service<Request> for Guarded<S> {
 
     fn call(&mut self, request: Request) -> Self::Future {
         let Self { mut service, checks } = self.clone();
+        let request = if checks.listener == Listener::Nodes { request.map(PrefixFirst::wrap) } else { request };
         Box::pin(async move {
             let (call, attempt) = (begin_call(&request), Attempt::of(&request));
             let mut refused = check_access(checks.listener, &request);

@@ -19,12 +19,12 @@ use muster_state::{
     version::{HEALTH, leave_out_newer},
 };
 use tokio::{
-    sync::{mpsc, oneshot},
+    sync::oneshot,
     time::{Instant, sleep_until},
 };
 use tonic::{Status, Streaming};
 
-use super::instruction;
+use super::{instruction, outbox::Outbox};
 use crate::{
     api::{caller::NodeCaller, listener::LastHeard, status, wire},
     clock::now_ms,
@@ -39,10 +39,6 @@ use crate::{
 /// waits twice as long for the answer to a ping.
 const SILENT_AFTER: Duration = Duration::from_secs(5);
 
-/// A message to the agent. Boxed, because a channel allocates room for 32 items whatever its
-/// capacity, and each of ten thousand streams has one.
-pub(super) type Down = Box<Result<ServerMessage, Status>>;
-
 /// The messages from the agent.
 type Up = Box<Streaming<AgentMessage>>;
 
@@ -51,7 +47,7 @@ pub(super) struct NodeStream {
     pub(super) server: Arc<Server>,
     pub(super) node: NodeCaller,
     pub(super) session: Session,
-    pub(super) out: mpsc::Sender<Down>,
+    pub(super) out: Outbox,
     /// The id of this run of the agent.
     pub(super) instance: u64,
     pub(super) heard: LastHeard,
@@ -66,7 +62,7 @@ impl NodeStream {
             RecordHello { key: Some(self.node.key), instance: self.instance, streams, ..self.command_of(*hello)? };
         let recorded = match self.server.keys() {
             Ok(_) => self.record(command).await.map_err(SignError::from),
-            Err(_) => signing::attach(&self.server, AttachmentAsk { hello: command, signature }).await,
+            Err(_) => Box::pin(signing::attach(&self.server, AttachmentAsk { hello: command, signature })).await,
         };
         recorded.map_err(super::of_identity)?;
         // A copied key is noticed by its use, and locks the node.
@@ -131,7 +127,7 @@ impl NodeStream {
 
     async fn send(&self, message: ToAgent) -> Result<(), Status> {
         let message = ServerMessage { message: Some(message) };
-        self.out.send(Box::new(Ok(message))).await.map_err(|_| Status::cancelled("the agent is gone"))
+        self.out.send(Box::new(Ok(message))).await
     }
 }
 
@@ -186,7 +182,7 @@ async fn serve(stream: &NodeStream, mut from_agent: Up) -> StreamEnd {
             () = out.closed() => return stream.broken(),
             () = server.stopping.cancelled() => {
                 // The agent goes to the next server, or comes back to this one.
-                let _ = out.try_send(Box::new(Err(Status::unavailable("the server is stopping"))));
+                out.try_end(Status::unavailable("the server is stopping"));
                 return StreamEnd::Unseen;
             }
             () = session.replaced.cancelled() => {
@@ -194,7 +190,7 @@ async fn serve(stream: &NodeStream, mut from_agent: Up) -> StreamEnd {
                 return StreamEnd::Unseen;
             }
             () = probe.unanswered() => {
-                let _ = out.try_send(Box::new(Err(Status::unavailable("a probe got no answer: attach again"))));
+                out.try_end(Status::unavailable("a probe got no answer: attach again"));
                 return StreamEnd::Silent;
             }
             changed = watch.changed() => if changed.is_err() { return StreamEnd::Unseen },
@@ -283,7 +279,8 @@ async fn instruct(stream: &NodeStream, sent: &mut Option<Box<Instruction>>) -> R
     let message = if server.speaks_to_machines() {
         instruction::finish(server, (&node.id, node.key), &current).await.map(ToAgent::Instruction)
     } else {
-        signing::instruction(server, InstructionAsk { node: node.id.clone(), key: node.key }).await.map(signed)
+        let ask = InstructionAsk { node: node.id.clone(), key: node.key };
+        Box::pin(signing::instruction(server, ask)).await.map(signed)
     };
     match message {
         Ok(message) => {
