@@ -9,8 +9,9 @@ use std::{collections::VecDeque, fmt, sync::Arc};
 use muster_state::Change;
 use parking_lot::Mutex;
 
-/// Changes that are kept, about 3 MiB: enough for ten thousand agents that all attach anew.
-const CHANGES_MAX: usize = 50_000;
+/// Changes that are kept, about 4 MiB at most: enough for ten thousand agents that all detach and
+/// attach anew.
+const CHANGES_MAX: usize = 30_000;
 
 /// A place in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
