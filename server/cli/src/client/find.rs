@@ -149,7 +149,14 @@ fn one<T>(kind: &str, text: &str, mut found: Vec<T>, id_and_name: impl Fn(&T) ->
         }
     }
     match found.len() {
-        0 => Err(Failure::new(Exit::Conflict, format!("no {kind} {text:?}")).with_next(format!("muster get {kind}s"))),
+        0 => {
+            // Tokens have no names, so any prefix finds them.
+            let is_short =
+                kind != "token" && (1..8).contains(&text.len()) && text.bytes().all(|it| it.is_ascii_hexdigit());
+            let hint = if is_short { "; a prefix of an id needs 8 characters" } else { "" };
+            Err(Failure::new(Exit::Conflict, format!("no {kind} {text:?}{hint}"))
+                .with_next(format!("muster get {kind}s")))
+        }
         1 => Ok(found.remove(0)),
         _ => {
             let ids = found.iter().map(&id_and_name).map(|(id, name)| match name.as_str() {
@@ -178,7 +185,10 @@ mod tests {
     fn one_candidate_is_it_and_none_is_not_found() {
         assert_eq!(find("7f", &[("7f3c", "n1")]), Ok("7f3c"));
         let failure = find("7f", &[]).unwrap_err();
-        assert_eq!((failure.exit, failure.message.as_str()), (Exit::Conflict, "no node \"7f\""));
+        assert_eq!(
+            (failure.exit, failure.message.as_str()),
+            (Exit::Conflict, "no node \"7f\"; a prefix of an id needs 8 characters")
+        );
     }
 
     #[test]

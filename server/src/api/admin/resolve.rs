@@ -9,6 +9,9 @@ use crate::operations::OperationError;
 
 /// Candidates that an error names: enough to see what went wrong.
 const CANDIDATES_SHOWN: usize = 8;
+/// The shortest prefix of an id. Names like `a1` or `db01` are hexadecimal too: a shorter prefix
+/// would let the name of something that is not there select something else.
+const PREFIX_MIN: usize = 8;
 
 /// The cluster that is meant; `None` if there is none.
 pub(super) fn find_cluster<'a>(
@@ -17,7 +20,7 @@ pub(super) fn find_cluster<'a>(
     text: &str,
 ) -> Result<Option<&'a Cluster>, OperationError> {
     let exact = state.cluster_named(text).or_else(|| state.clusters.get(&ClusterId::from(text)));
-    if exact.is_some() || text.is_empty() {
+    if exact.is_some() || text.len() < PREFIX_MIN {
         return Ok(exact);
     }
     let from = state.clusters.range(ClusterId::from(text)..);
@@ -63,12 +66,17 @@ pub(super) fn find_nodes<'a>(state: &'a State, field: &str, text: &str) -> Resul
     }
     let is_named = |node: &&Node| node.placement().is_some_and(|place| place.name.as_str() == text);
     let named: Vec<&Node> = state.nodes.values().filter(is_named).collect();
-    if !named.is_empty() || text.is_empty() {
+    if !named.is_empty() || text.len() < PREFIX_MIN {
         return Ok(named);
     }
     let from = state.nodes.range(NodeId::from(text)..);
     let starting = from.map(|(_, node)| node).take_while(|node| node.id.as_str().starts_with(text));
-    Ok(at_most_one(field, text, starting.collect(), describe)?.into_iter().collect())
+    let mut found: Vec<&Node> = starting.collect();
+    if let [only] = found[..] {
+        // The caller may have meant that host name or serial number.
+        found.extend(state.nodes.values().filter(|other| other.id != only.id && claims(other, text)));
+    }
+    Ok(at_most_one(field, text, found, describe)?.into_iter().collect())
 }
 
 /// The one node that is meant.
@@ -120,7 +128,10 @@ impl Called {
     pub(super) fn means(&self, id: &NodeId, name: Option<&NodeName>) -> bool {
         match self {
             Self::Known(ids) => ids.contains(id),
-            Self::Unknown(text) => id.as_str().starts_with(text) || name.is_some_and(|name| name.as_str() == text),
+            Self::Unknown(text) => {
+                (text.len() >= PREFIX_MIN && id.as_str().starts_with(text))
+                    || name.is_some_and(|name| name.as_str() == text)
+            }
         }
     }
 

@@ -3,7 +3,7 @@ use muster_state::fixture::{CLUSTER, control_plane, mk_state, pending};
 use super::*;
 
 const A: &str = "6e0f3a51-0000-4000-8000-000000000001";
-const B: &str = "6e0f7777-0000-4000-8000-000000000002";
+const B: &str = "6e0f3a51-7777-4000-8000-000000000002";
 
 fn mk_two() -> State {
     let mut state = mk_state();
@@ -15,7 +15,7 @@ fn mk_two() -> State {
 #[test]
 fn a_cluster_is_found_by_name_id_and_beginning_of_its_id() {
     let state = mk_two();
-    for text in ["prod", CLUSTER, "1111", ""] {
+    for text in ["prod", CLUSTER, &CLUSTER[..8], ""] {
         assert_eq!(cluster(&state, "cluster", text).unwrap().id, CLUSTER.into(), "{text:?}");
     }
     let said = cluster(&state, "cluster", "other").unwrap_err();
@@ -27,28 +27,55 @@ fn a_cluster_is_found_by_name_id_and_beginning_of_its_id() {
 fn an_ambiguous_beginning_of_a_clusters_id_names_the_candidates() {
     let mut state = mk_two();
     let mut other = state.clusters[&CLUSTER.into()].clone();
-    other.id = "11112222-0000-4000-8000-000000000001".into();
+    other.id = "11111111-2222-4000-8000-000000000001".into();
     other.spec.name = "test".into();
     state.clusters.insert(other.id.clone(), other);
-    let said = find_cluster(&state, "cluster", "1111").unwrap_err().to_string();
+    let said = find_cluster(&state, "cluster", "11111111").unwrap_err().to_string();
     assert!(
-        said.starts_with("cluster: \"1111\" means 2") && said.contains("(prod)") && said.contains("(test)"),
+        said.starts_with("cluster: \"11111111\" means 2") && said.contains("(prod)") && said.contains("(test)"),
         "{said}"
     );
     assert!(cluster(&state, "cluster", "").unwrap_err().to_string().contains("several"));
-    assert_eq!(find_cluster(&state, "cluster", "11112").unwrap().unwrap().spec.name, "test");
+    assert_eq!(find_cluster(&state, "cluster", "11111111-2").unwrap().unwrap().spec.name, "test");
 }
 
 #[test]
 fn a_node_is_found_by_name_id_and_beginning_of_its_id() {
     let state = mk_two();
-    for text in ["cp-1", A, "6e0f3"] {
+    for text in ["cp-1", A, "6e0f3a51-0"] {
         assert_eq!(node(&state, "node", text).unwrap().id, A.into(), "{text:?}");
     }
-    let said = node(&state, "node", "6e0f").unwrap_err().to_string();
+    let said = node(&state, "node", "6e0f3a51").unwrap_err().to_string();
     assert!(said.starts_with("node: ") && said.contains(&format!("{A} (cp-1), {B}")), "{said}");
     assert!(matches!(node(&state, "node", "x"), Err(OperationError::NotFound(_))));
     assert!(node(&state, "node", "").unwrap_err().to_string().contains("is needed"));
+}
+
+#[test]
+fn a_short_name_never_selects_that_whose_id_begins_like_it() {
+    let mut state = mk_two();
+    pending(&mut state, "db01cafe-0000-4000-8000-000000000003");
+    for text in ["d", "db01", "db01caf"] {
+        assert!(matches!(node(&state, "node", text), Err(OperationError::NotFound(_))), "{text}");
+        let meant = |state: &State| -> Vec<NodeId> {
+            let called = Called::parse(state, "node", text).unwrap().unwrap();
+            state.nodes.values().filter(|node| called.means_node(node)).map(|node| node.id.clone()).collect()
+        };
+        assert!(meant(&state).is_empty(), "{text}");
+        state.nodes.get_mut(&B.into()).unwrap().facts.hostname = text.into();
+        assert_eq!(meant(&state), [NodeId::from(B)]);
+    }
+    assert!(find_cluster(&state, "cluster", &CLUSTER[..7]).unwrap().is_none());
+}
+
+#[test]
+fn a_prefix_that_another_machine_claims_as_its_host_name_is_ambiguous() {
+    let mut state = mk_two();
+    pending(&mut state, "db01cafe-0000-4000-8000-000000000003");
+    assert!(node(&state, "node", "db01cafe").is_ok());
+    state.nodes.get_mut(&B.into()).unwrap().facts.hostname = "db01cafe".into();
+    let said = node(&state, "node", "db01cafe").unwrap_err().to_string();
+    assert!(said.contains("means 2") && said.contains(B), "{said}");
 }
 
 #[test]
@@ -71,7 +98,7 @@ fn an_error_names_only_so_many_candidates() {
     for n in 0..20 {
         pending(&mut state, &format!("6e0f3a51-0000-4000-8000-{n:012}"));
     }
-    let said = node(&state, "node", "6e0f").unwrap_err().to_string();
+    let said = node(&state, "node", "6e0f3a51").unwrap_err().to_string();
     assert!(said.contains("means 20 of them") && said.contains('…'), "{said}");
-    assert_eq!(said.matches("6e0f3a51").count(), CANDIDATES_SHOWN);
+    assert_eq!(said.matches("6e0f3a51-").count(), CANDIDATES_SHOWN);
 }

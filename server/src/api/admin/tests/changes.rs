@@ -77,7 +77,7 @@ async fn a_request_id_is_done_once_and_another_body_under_it_is_refused() {
         served.admin.list_clusters(served.ask(body)).await.unwrap().into_inner().items
     };
     assert_eq!(list("").await.len(), 1);
-    assert_eq!(list(&first.id[..5]).await[0].id, first.id);
+    assert_eq!(list(&first.id[..8]).await[0].id, first.id);
     assert!(list("other").await.is_empty());
     served.stop().await;
 }
