@@ -62,7 +62,7 @@ fn events_are_filtered_by_cluster_node_and_time() {
         Filter::of(&state, asked).unwrap()
     };
     let events = |filter: &Filter| Page::of(&state, filter, 0).events;
-    for name in ["cp-1", A, "6e0f"] {
+    for name in ["cp-1", A, "6e0f3a51"] {
         let found = events(&filter("", name, 0));
         assert!(
             !found.is_empty() && found.iter().all(|event| event.node_id == A && event.node_name == "cp-1"),

@@ -4,7 +4,7 @@ use muster_state::record::{Standing, Suggestion};
 use super::*;
 
 const A: &str = "6e0f3a51-0000-4000-8000-000000000001";
-const B: &str = "6e0f7777-0000-4000-8000-000000000002";
+const B: &str = "6e0f3a51-7777-4000-8000-000000000002";
 const C: &str = "7e0f7777-0000-4000-8000-000000000003";
 
 fn taken(state: &State, node: &str, cluster: &str, phase: &str) -> Vec<String> {
@@ -32,7 +32,7 @@ fn nodes_are_filtered_by_what_they_are_called_where_they_belong_and_how_far_they
     let state = mk_three();
     assert_eq!(taken(&state, "", "", ""), [A, B, C]);
     assert_eq!(taken(&state, "cp-1", "", ""), [A]);
-    assert_eq!(taken(&state, "7e", "", ""), [C]);
+    assert_eq!(taken(&state, "7e0f7777", "", ""), [C]);
     assert_eq!(taken(&state, "", "prod", ""), [A, B]);
     assert_eq!(taken(&state, "", "", "PendingApproval"), [C]);
     assert_eq!(taken(&state, "cp-1", "prod", "Approved"), [A]);
@@ -79,7 +79,7 @@ fn a_filter_that_cannot_be_is_refused_with_its_field() {
         let asked = ListNodesRequest { node: node.into(), cluster: cluster.into(), phase, ..Default::default() };
         Filter::of(&state, asked, false).unwrap_err().to_string()
     };
-    assert!(refusal("6e0f", "", 0).starts_with("node: "));
+    assert!(refusal("6e0f3a51", "", 0).starts_with("node: "));
     assert!(refusal("", "other", 0).contains("no cluster"));
     assert!(refusal("", "", 99).starts_with("phase: "));
 }

@@ -126,7 +126,7 @@ async fn an_operator_decides_about_exactly_the_machine_that_was_seen() {
         let body = ListNodesRequest { node: node.into(), ..ListNodesRequest::default() };
         served.admin.list_nodes(served.ask(body)).await.unwrap().into_inner().items
     };
-    let seen = list("6e0f").await.remove(0);
+    let seen = list("6e0f3a51").await.remove(0);
     assert_eq!(seen.key_fingerprint, key_of(A).to_string());
 
     let stale = Node { facts_revision: seen.facts_revision + 1, ..seen.clone() };
