@@ -9,8 +9,8 @@ use crate::operations::OperationError;
 
 /// Candidates that an error names: enough to see what went wrong.
 const CANDIDATES_SHOWN: usize = 8;
-/// The shortest prefix of an id. Names like `a1` or `db01` are hexadecimal too: a shorter prefix
-/// would let the name of something that is not there select something else.
+/// The shortest prefix of an id. Names like `a1` or `db01` are hexadecimal too, and must not select
+/// another node or cluster by its id. The command line names this length in `client/find.rs`.
 const PREFIX_MIN: usize = 8;
 
 /// The cluster that is meant; `None` if there is none.
