@@ -110,8 +110,11 @@ pub struct Volume {
     pub read_only: bool,
     /// No program on it can be run.
     pub no_exec: bool,
-    /// Less than a tenth of its space, or a twentieth of its inodes, is free.
-    pub nearly_full: bool,
+    /// Percent of its space that is free, rounded down. Blocks reserved for root are not free.
+    /// `None` if the file system reports no size.
+    pub free_space_percent: Option<u64>,
+    /// The same for its inodes.
+    pub free_inodes_percent: Option<u64>,
 }
 
 /// The process of one of kubeadm's static Pods.

@@ -108,6 +108,11 @@ pub(crate) fn volume(path: &Path) -> Volume {
     Volume {
         read_only: found.f_flag.contains(StatVfsMountFlags::RDONLY),
         no_exec: found.f_flag.contains(StatVfsMountFlags::NOEXEC),
-        nearly_full: found.f_bavail < found.f_blocks / 10 || found.f_favail < found.f_files / 20,
+        free_space_percent: percent(found.f_bavail, found.f_blocks),
+        free_inodes_percent: percent(found.f_favail, found.f_files),
     }
+}
+
+fn percent(part: u64, all: u64) -> Option<u64> {
+    (u128::from(part) * 100).checked_div(all.into())?.try_into().ok()
 }

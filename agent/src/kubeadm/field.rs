@@ -36,7 +36,8 @@ struct Bench {
     sockets: Mutex<Vec<UnixListener>>,
     /// The machine's ports, each with a real one that stands in for it.
     ports: Mutex<Vec<(u16, std::net::TcpListener)>>,
-    read_only: Mutex<Vec<&'static str>>,
+    /// File systems, each with its mount point.
+    volumes: Mutex<Vec<(&'static str, Volume)>>,
     /// Programs that somebody else has started.
     running: Mutex<Vec<&'static str>>,
     proxy: Mutex<Option<Proxy>>,
@@ -49,8 +50,8 @@ impl Bench {
     fn new() -> Arc<Self> {
         let root = tempfile::tempdir().unwrap();
         let machine = Machine::new(root.path().to_owned(), "", String::new());
-        let (programs, calls, sockets, ports, read_only, running, proxy, sources) = Default::default();
-        let bench = Self { root, machine, programs, calls, sockets, ports, read_only, running, proxy, sources };
+        let (programs, calls, sockets, ports, volumes, running, proxy, sources) = Default::default();
+        let bench = Self { root, machine, programs, calls, sockets, ports, volumes, running, proxy, sources };
         for program in ["kubeadm", "kubelet", "kubectl", "containerd", "crio", "runc", "journalctl"] {
             bench.lay(&format!("/usr/bin/{program}"), 0o755, b"").unwrap();
         }
@@ -171,8 +172,8 @@ impl Host for Bench {
         self.machine.tail(path)
     }
     fn volume(&self, path: &str) -> Volume {
-        let read_only = self.read_only.lock().unwrap().iter().any(|top| path.starts_with(top));
-        Volume { read_only, ..Volume::default() }
+        let volumes = self.volumes.lock().unwrap();
+        volumes.iter().find(|(top, _)| path.starts_with(top)).map(|(_, volume)| *volume).unwrap_or_default()
     }
     async fn lacks_cri(&self, path: &str) -> bool {
         // Those that say nothing would only cost their time limit.

@@ -21,7 +21,7 @@ fn install_on(parts: &[&str], more: &[&str]) -> Result<String, String> {
     let is = |how: &str, path: &Path| {
         parts.iter().filter_map(|part| part.strip_prefix(how)).any(|top| path.starts_with(root.join(top)))
     };
-    let volume = |path: &Path| Volume { read_only: is("ro:", path), no_exec: is("noexec:", path), nearly_full: false };
+    let volume = |path: &Path| Volume { read_only: is("ro:", path), no_exec: is("noexec:", path), ..Volume::default() };
     let system = System { root: &root, program: &program, volume: &volume };
     let listing = || Command::new("find").arg(&root).output().unwrap().stdout;
     let before = listing();

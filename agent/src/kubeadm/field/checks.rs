@@ -152,8 +152,8 @@ async fn what_kubeadm_does_not_refuse_or_explain_is_found_with_what_to_do() {
         (|b, _| b.write("/etc/systemd/system/multi-user.target.wants/k3s.service", ""), "OtherKubernetes", "k3s", true),
         (|_, needs| needs.paths.push("/etc/audit.yaml".into()), "FileMissing", "/etc/audit.yaml", true),
         (|_, needs| needs.paths.push("/run/systemd/resolve/resolv.conf".into()), "FileMissing", "resolv-conf", true),
-        (|b, _| b.read_only.lock().unwrap().push("/etc"), "ReadOnly", "/etc/kubernetes", true),
-        (|b, _| b.read_only.lock().unwrap().push("/usr"), "VolumePluginDir", "flex-volume-plugin-dir", true),
+        (|b, _| mount_read_only(b, "/etc"), "ReadOnly", "/etc/kubernetes", true),
+        (|b, _| mount_read_only(b, "/usr"), "VolumePluginDir", "flex-volume-plugin-dir", true),
         (|_, needs| needs.api_address = "203.0.113.77".into(), "Address", "203.0.113.77", false),
         (|b, _| b.write("/sys/fs/cgroup/cgroup.controllers", ""), "CgroupDriver", "SystemdCgroup = true", false),
         (|b, _| b.write("/etc/kubernetes/pki/apiserver.crt", ""), "EarlierCertificates", "apiserver.crt", false),
@@ -193,4 +193,33 @@ async fn what_kubeadm_does_not_refuse_or_explain_is_found_with_what_to_do() {
     bench.write("/proc/swaps", SWAPS);
     let allowed = Requirements { refuses_swap: true, ignored: vec!["swap".to_owned()], ..worker() };
     assert!(bench.preflight(&allowed).await.passes() && bench.preflight(&worker()).await.passes());
+}
+
+fn mount_read_only(bench: &Bench, top: &'static str) {
+    bench.volumes.lock().unwrap().push((top, Volume { read_only: true, ..Volume::default() }));
+}
+
+/// On one disk for all, the kubelets of 1.33.4 and 1.34.3 report `DiskPressure` with 13 % free.
+#[tokio::test]
+async fn a_disk_is_too_full_where_the_kubelet_begins_to_evict() {
+    for (top, space, free_inodes_percent, said) in [
+        ("/", 15, Some(5), None),
+        ("/", 14, Some(5), Some("/var/lib/containerd has 14 % of its space")),
+        ("/", 50, Some(4), Some("/var/lib/kubelet has 4 % of its inodes")),
+        ("/", 50, None, None),
+        ("/var/lib/kubelet", 10, None, None),
+        ("/var/lib/kubelet", 9, None, Some("/var/lib/kubelet has 9 % of its space")),
+        // This machine has no CRI-O.
+        ("/var/lib/containers", 1, None, None),
+    ] {
+        let bench = Bench::new();
+        bench.write("/var/lib/containerd/meta.db", "");
+        let volume = Volume { free_space_percent: Some(space), free_inodes_percent, ..Volume::default() };
+        bench.volumes.lock().unwrap().push((top, volume));
+        let report = bench.preflight(&worker()).await;
+        match said {
+            Some(said) => assert!(!found(&report, "DiskSpace", &[said]).fatal),
+            None => assert!(report.findings.is_empty(), "{report:#?}"),
+        }
+    }
 }

@@ -40,8 +40,12 @@ const OTHER_RESOLVER: &str =
 /// What to do if a load balancer has the API server's port.
 const OTHER_PORT: &str = ". Beside a load balancer, move the API servers with kubeadm.init.localAPIEndpoint.bindPort";
 
-/// The folders whose disks the kubelet watches.
-const DISKS: [&str; 3] = ["/var/lib/kubelet", "/var/lib/containerd", "/var/lib/containers"];
+/// The folders whose disks the kubelet watches, each with the percent of its space that must be
+/// free. These are the defaults of `evictionHard` for `nodefs.available` and `imagefs.available`.
+const DISKS: [(&str, u64); 3] = [(KUBELET_DIR, 10), ("/var/lib/containerd", 15), ("/var/lib/containers", 15)];
+/// The same for the inodes of each.
+const FREE_INODES_PERCENT: u64 = 5;
+const KUBELET_DIR: &str = "/var/lib/kubelet";
 
 /// The most names that one finding lists.
 const NAMES_MAX: usize = 5;
@@ -245,14 +249,11 @@ impl Checks<'_> {
             let seen = format!("the cluster's settings name {path}, and this machine does not have it");
             self.find("FileMissing", true, &seen, fix);
         }
-        let written = ["/etc/kubernetes", "/var/lib/kubelet", &needs.etcd_dir];
+        let written = ["/etc/kubernetes", KUBELET_DIR, &needs.etcd_dir];
         if let Some(dir) = written.into_iter().find(|dir| !dir.is_empty() && self.host.volume(dir).read_only) {
             let seen = format!("{dir} is on a read-only file system, and kubeadm has to write there");
             self.find("ReadOnly", true, &seen, "mount a writable one there; `dmesg` says if a disk has failed");
-        } else if let Some(dir) = DISKS.into_iter().find(|dir| self.host.volume(dir).nearly_full) {
-            let seen = format!(
-                "the disk of {dir} has less than a tenth of its space or a twentieth of its inodes free: the kubelet will evict Pods"
-            );
+        } else if let Some(seen) = self.disk_pressure() {
             self.warn("DiskSpace", &seen, "free space there, or grow the partition");
         }
         let plugins = &needs.volume_plugin_dir;
@@ -269,6 +270,23 @@ impl Checks<'_> {
             let seen = format!("{path} is there already, and kubeadm fails if it is of another cluster");
             self.warn("EarlierCertificates", &seen, "remove it then");
         }
+    }
+
+    /// Describes the first disk that is too full for a kubelet with default settings.
+    fn disk_pressure(&self) -> Option<String> {
+        // The kubelet's folder may still be made. A runtime without its folder is not in use.
+        let mut in_use = DISKS.into_iter().filter(|(dir, _)| *dir == KUBELET_DIR || self.host.exists(dir));
+        in_use.find_map(|(dir, space)| {
+            let volume = self.host.volume(dir);
+            let lack = |what: &str, free: Option<u64>, least: u64| {
+                let free = free.filter(|free| *free < least)?;
+                Some(format!(
+                    "the disk of {dir} has {free} % of its {what} free: by default the kubelet evicts Pods below {least} %"
+                ))
+            };
+            lack("space", volume.free_space_percent, space)
+                .or_else(|| lack("inodes", volume.free_inodes_percent, FREE_INODES_PERCENT))
+        })
     }
 
     fn address(&mut self) {
