@@ -25,6 +25,9 @@ M
 
 say "one control plane"
 machine n1; IMAGES=pause machine n3
+# The lab must work on a computer whose disk is nearly full.
+node exec n1 sh -ec 'mkdir -p /var/lib/kubelet; mount -t tmpfs -o size=100m tmpfs /var/lib/kubelet; fallocate -l 92m /var/lib/kubelet/filler'
+holds "preflight warns of a full disk" "$(node exec n1 muster-agent preflight | grep -c '/var/lib/kubelet has 8 % of its space free')" 1
 serve
 apply "$HERE/cluster.yaml" n1 n3
 start_without_network_plugin

@@ -35,8 +35,6 @@ apply() { # FOLDER of deploy/kubernetes, with the lab's image and DNS
 
 say "a cluster"
 "$HERE/cluster.sh" 1
-# A disk that is nearly full is no matter here.
-node sh -c 'echo "evictionHard: {imagefs.available: 1%, nodefs.available: 1%}" >>/var/lib/kubelet/config.yaml; systemctl restart kubelet'
 kubectl taint node n1 node-role.kubernetes.io/control-plane- >/dev/null
 node ctr -n k8s.io images import - <"$IMAGE"
 TAG=$(tar -xOf "$IMAGE" ./index.json | jq -r '.manifests[0].annotations["org.opencontainers.image.ref.name"]')

@@ -33,5 +33,4 @@ spec:
       nodeRegistration: { imagePullPolicy: Never, ignorePreflightErrors: [SystemVerification] }
     cluster:
       etcd: { local: { extraArgs: [{ name: unsafe-no-fsync, value: "true" }] } }
-    # On a full disk the kubelet would delete the next images before they are used.
-    kubelet: { cgroupDriver: cgroupfs, failCgroupV1: false, failSwapOn: false, imageGCHighThresholdPercent: 100, evictionHard: { nodefs.available: "1%" } }
+    kubelet: { cgroupDriver: cgroupfs, failCgroupV1: false, failSwapOn: false }
