@@ -12,7 +12,7 @@ pub enum JobCommand {
         /// What to do; docs/jobs.md describes each kind
         #[arg(value_parser = orderable())]
         kind: String,
-        /// Id, unique prefix of it, or name
+        /// Id, its first 8 or more characters, or name
         node: String,
         /// For kinds that take one
         argument: Option<String>,

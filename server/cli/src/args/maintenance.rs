@@ -41,7 +41,7 @@ pub struct UpgradeArgs {
 /// The machines that are meant.
 #[derive(Debug, Args)]
 pub struct MaintainedNodes {
-    /// Ids, unique prefixes of them, or names
+    /// Ids, their first 8 or more characters, or names
     #[arg(value_name = "NODE", required_unless_present_any = ["selector", "pool"])]
     pub nodes: Vec<String>,
     /// Those whose machines claim these labels, e.g. rack=r7. It lists them and asks

@@ -16,7 +16,7 @@ pub enum NodeCommand {
     List(super::GetArgs),
     /// One node in full, as `muster describe node` shows it
     Describe {
-        /// Name, host name, serial number, id, or a unique prefix of the id
+        /// Name, host name, serial number, id, or the first 8 or more characters of the id
         node: String,
     },
     /// Let machines in, after comparing their key fingerprints with those on their consoles
@@ -52,7 +52,8 @@ pub enum NodeCommand {
 /// The machine to let in, and the pool and name it gets.
 #[derive(Debug, Args)]
 pub struct ApproveArgs {
-    /// Ids, or unique prefixes of them. Host names too, unless --yes is all that confirms them
+    /// Ids, or their first 8 or more characters. Host names too, unless --yes is all that
+    /// confirms them
     #[arg(value_name = "NODE", required_unless_present_any = ["all", "selector", "matching", "returned"])]
     pub nodes: Vec<String>,
     /// All new machines that wait: it lists their keys and names, and asks once. --role or --pool
@@ -128,7 +129,7 @@ pub struct ImportNodesArgs {
 /// Nodes, and why.
 #[derive(Debug, Args)]
 pub struct NodeArgs {
-    /// Ids, unique prefixes of them, or names
+    /// Ids, their first 8 or more characters, or names
     #[arg(value_name = "NODE", required_unless_present = "selector")]
     pub nodes: Vec<String>,
     /// Those whose machines claim these labels, e.g. rack=r7. It lists them and asks
@@ -145,7 +146,7 @@ pub struct NodeArgs {
 /// Nodes, or machines that wait.
 #[derive(Debug, Args)]
 pub struct RemoveNodeArgs {
-    /// Ids, unique prefixes of them, or names
+    /// Ids, their first 8 or more characters, or names
     #[arg(value_name = "NODE", required_unless_present_any = ["waiting", "selector"])]
     pub nodes: Vec<String>,
     /// Those whose machines claim these labels, e.g. rack=r7. It lists them and asks

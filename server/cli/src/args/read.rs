@@ -36,8 +36,8 @@ pub struct GetArgs {
     /// What to list
     #[arg(value_enum)]
     pub kind: Kind,
-    /// Only this one: id, unique prefix of it, or name; of nodes also the host name or serial
-    /// number that the machine claims
+    /// Only this one: id, its first 8 or more characters, or name; of nodes also the host name or
+    /// serial number that the machine claims
     pub id: Option<String>,
     /// Only those with these labels, e.g. rack=r1,zone!=b,disk; of nodes those that the machine
     /// claims
@@ -71,7 +71,7 @@ pub struct DescribeArgs {
     /// cluster, server), with its ID after a space or a slash
     #[arg(value_name = "NAME")]
     pub kind: String,
-    /// After a kind: id, unique prefix of it, or name
+    /// After a kind: id, its first 8 or more characters, or name
     pub id: Option<String>,
 }
 
@@ -95,7 +95,7 @@ pub struct EventsArgs {
     /// Only since then: a duration such as 1h, or a time in UTC, 2026-12-01 or 2026-12-01T08:00
     #[arg(long, value_parser = values::Since::parse, value_name = "WHEN")]
     pub since: Option<values::Since>,
-    /// Only of this node: id, unique prefix of it, or name
+    /// Only of this node: id, its first 8 or more characters, or name
     #[arg(long, value_name = "NODE")]
     pub node: Option<String>,
 }

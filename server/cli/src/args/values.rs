@@ -63,7 +63,7 @@ pub(super) fn server(text: &str) -> Result<u64, String> {
 /// What a command is about: `node/ID` or `cluster/NAME`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Subject {
-    /// A node, by id, unique prefix of it, or name.
+    /// A node, by id, its first 8 or more characters, or name.
     Node(String),
     /// A cluster, by name or id.
     Cluster(String),
