@@ -330,7 +330,7 @@ impl Running {
         let sealing_key = Bytes(server.keyring.own().sealing.public().as_bytes().to_vec());
         let start = register::start(config, own, *id, sealing_key, group.consensus.generation());
         self.spawn(register::run(group.ledger.clone(), start, stop_reason.clone()));
-        self.spawn(follow::run(server.clone(), own.clone(), *id, stop_reason.clone()));
+        self.spawn(follow::run(server.clone(), own.clone(), *id, group.reverify.clone(), stop_reason.clone()));
         self.spawn(upkeep::majority(server.clone()));
         self.spawn(upkeep::authorities(server.clone()));
         self.spawn(upkeep::reseal(server.clone()));

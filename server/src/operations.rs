@@ -118,13 +118,20 @@ impl Server {
         self.ledger.read(|state| self.places.boot_urls(state, self.id))
     }
 
-    /// Updates the trust anchors from the state.
+    /// Updates the trust anchors from the state, unless that is older than this server. A new
+    /// server reads the log from its start, and must not trust CAs that were replaced since.
     pub fn follow_authorities(&self) {
-        let Some(fleet) = self.ledger.read(|state| state.fleet.clone()) else { return };
-        match keyring::anchors(&fleet) {
-            Ok(anchors) => self.anchors.replace(anchors),
-            Err(err) => tracing::error!(err = %format!("{err:#}"), "the fleet's authorities can't be used"),
-        }
+        self.anchors.update(|| {
+            let (fleet, is_recorded) =
+                self.ledger.read(|state| (state.fleet.clone(), state.servers.contains_key(&self.id)));
+            // A founder has a data key before it has a record.
+            let fleet =
+                fleet.filter(|fleet| is_recorded || fleet.epochs.values().any(|keys| keys.contains_key(&self.id)))?;
+            let anchors = keyring::anchors(&fleet);
+            anchors
+                .inspect_err(|err| tracing::error!(err = %format!("{err:#}"), "the fleet's authorities can't be used"))
+                .ok()
+        });
     }
 
     /// Pin of the root that the state names; empty before it names one.

@@ -60,7 +60,7 @@ impl Liar {
     }
 }
 
-fn identity_of(server: &Server) -> Result<TlsIdentity> {
+pub(crate) fn identity_of(server: &Server) -> Result<TlsIdentity> {
     let mut surroundings = Surroundings { environment: &|_| None, input: &mut std::io::empty() };
     let seal_key = KeySource::File(server.seal_key()).load(&mut surroundings)?;
     let identity = Identity::read(&server.data_dir())?.context("no identity")?;

@@ -59,9 +59,21 @@ async fn soon<T>(what: &str, answer: impl Future<Output = T>) -> Result<T> {
 /// # Errors
 /// If the server can't be reached, or does not let the identity in at once.
 pub async fn connect(server: &Server, listener: Listener, identity: Option<TlsIdentity>) -> Result<Channel> {
+    connect_to_port(server, listener.port(), identity).await
+}
+
+/// A connection to a server's port for peers, with the key and certificate on the disk of `victim`.
+///
+/// # Errors
+/// As [`connect`], or if they can't be read.
+pub async fn connect_as_peer(server: &Server, victim: &Server) -> Result<Channel> {
+    connect_to_port(server, 9446, Some(crate::liar::identity_of(victim)?)).await
+}
+
+async fn connect_to_port(server: &Server, port: u16, identity: Option<TlsIdentity>) -> Result<Channel> {
     let pin = operator_pin(server)?;
     let config = client_config(Anchor::Pin(pin), None, identity)?;
-    let url = format!("{}:{}", server.address(), listener.port()).parse()?;
+    let url = format!("{}:{port}", server.address()).parse()?;
     Ok(soon("a connection", connect_server(&url, Arc::new(config))).await??)
 }
 

@@ -6,8 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_proto::internal::raft::v1::peer_service_server::{PeerService, PeerServiceServer};
-use muster_trust::{CallerVerifier, IdentityCell, IdentityError, server_config_with};
-use rustls::time_provider::TimeProvider;
+use muster_trust::{CallerVerifier, IdentityError, server_config_with};
 use tokio::net::TcpListener;
 use tokio_stream::StreamExt as _;
 use tokio_util::sync::CancellationToken;
@@ -18,7 +17,7 @@ use tower::ServiceExt as _;
 use super::access::Listener;
 use super::listener::{Connection, Limits, accept};
 use super::middleware::guard;
-use crate::peers::{ServerId, service::Caller};
+use crate::peers::{Credentials, ServerId, service::Caller};
 use crate::web::grpc::GrpcMetrics;
 
 /// A few servers with two connections each, some reconnecting before the old connection is known to
@@ -40,17 +39,17 @@ const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Serves `service`, made by [`crate::peers::service::service`], to the peers that `servers`
-/// accepts at the time of `clock`. `disconnected` is called when a peer's connection ends. The
-/// future ends when the listener has drained.
+/// accepts by the clock of `own`. A connection is closed when [`Credentials::until_refused`] says
+/// so. `disconnected` is called when a peer's connection ends. The future ends when the listener
+/// has drained.
 ///
 /// # Errors
 /// If the identity can't be used.
 pub fn serve<S, D>(
     service: PeerServiceServer<S>,
     socket: TcpListener,
-    identity: Arc<IdentityCell>,
+    own: Credentials,
     servers: CallerVerifier,
-    clock: Arc<dyn TimeProvider>,
     disconnected: D,
     shutdown: CancellationToken,
 ) -> Result<impl Future<Output = ()> + Send + use<S, D>, IdentityError>
@@ -58,14 +57,20 @@ where
     S: PeerService,
     D: Fn(ServerId) + Clone + Send + 'static,
 {
-    let mut tls = server_config_with(identity, Some(servers))?;
-    tls.time_provider = clock;
+    let mut tls = server_config_with(own.identity.clone(), Some(servers))?;
+    tls.time_provider = own.clock.clone();
     let incoming = accept(socket, Arc::new(tls), PEERS, shutdown.clone()).map(move |accepted| {
-        let connection = accepted.as_ref().ok().map(Connected::connect_info);
-        if let Some(watch) = connection.and_then(|connection| watch(connection, disconnected.clone())) {
-            tokio::spawn(watch);
-        }
-        accepted
+        accepted.inspect(|accepted| {
+            let (connection, refused) = (accepted.connect_info(), own.until_refused(accepted.certificates().to_vec()));
+            let remote = connection.remote;
+            connection.ends_with(|| async move {
+                refused.await;
+                tracing::info!(%remote, "closing a server's connection: its certificate is of authorities that were replaced");
+            });
+            if let Some(watch) = watch(connection, disconnected.clone()) {
+                tokio::spawn(watch);
+            }
+        })
     });
     let service = guard(service.map_request(name_caller), Listener::Peers);
     let served = Server::builder()

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use anyhow::anyhow;
 use muster_state::{Change, State, record::ServerStanding};
-use tokio::time::Instant;
+use tokio::{sync::watch, time::Instant};
 
 use super::{certificate::Own, threads::StopReason};
 use crate::{identity::KnownServer, operations::Server};
@@ -18,11 +18,18 @@ const TICK: Duration = Duration::from_secs(1);
 const ALONE_AFTER: Duration = Duration::from_secs(10);
 
 /// Runs until it is dropped, or the server was removed.
-pub(super) async fn run(server: Server, own: Own, id: u64, stop_reason: StopReason) {
+///
+/// Signals `reverify` at first, and whenever the fleet's CAs change. So the state must have caught
+/// up: a new server passes through earlier CAs, which would refuse the leader's connection.
+pub(super) async fn run(server: Server, own: Own, id: u64, reverify: watch::Sender<()>, stop_reason: StopReason) {
     let mut watch = server.ledger.watch(|change| matches!(change, Change::Server(_) | Change::Fleet));
-    let mut leaving = Leaving::default();
+    let (mut leaving, mut signalled) = (Leaving::default(), None);
     loop {
         take_keys(&server, &own);
+        let anchors = server.anchors.get();
+        if signalled.replace(anchors.clone()) != Some(anchors) {
+            reverify.send_replace(());
+        }
         remember(&server, &own, id);
         if leaving.is_over(&server, id) {
             stop_reason.end(anyhow!(

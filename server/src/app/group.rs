@@ -8,7 +8,11 @@ use muster_consensus::{Consensus, Peer};
 use muster_state::State;
 use muster_trust::CurrentVerifier;
 use rustls::time_provider::TimeProvider;
-use tokio::{net::TcpListener, runtime::Handle, sync::mpsc};
+use tokio::{
+    net::TcpListener,
+    runtime::Handle,
+    sync::{mpsc, watch},
+};
 use tokio_util::sync::CancellationToken;
 
 use super::{Running, upkeep};
@@ -33,6 +37,8 @@ pub(super) struct Group {
     pub(super) consensus: Consensus<State>,
     pub(super) ledger: Ledger,
     pub(super) client: Client,
+    /// Has the certificates of all open connections between servers verified again.
+    pub(super) reverify: watch::Sender<()>,
     access: RaftAccess,
     memory: Memory,
     /// Ends the listener for other servers.
@@ -49,7 +55,8 @@ pub(super) async fn open(config: &Config, id: u64) -> anyhow::Result<Group> {
     let options = muster_consensus::Options::new(&config.server.data_dir, id);
     let consensus = muster_consensus::open(options, Arc::new(client.clone())).await?;
     let ledger = Ledger::new(consensus.clone());
-    Ok(Group { consensus, ledger, client, access, memory, hangs_up: CancellationToken::new() })
+    let (reverify, hangs_up) = Default::default();
+    Ok(Group { consensus, ledger, client, reverify, access, memory, hangs_up })
 }
 
 impl Group {
@@ -71,11 +78,12 @@ impl Group {
             start,
             place: place.clone(),
             servers: CurrentVerifier::new(move || anchors.get().server_verifier()),
+            reverify: self.reverify.subscribe(),
             identity,
-            clock: clock.clone(),
+            clock,
             threads: Handle::current(),
         };
-        self.client.present(credentials);
+        self.client.present(credentials.clone());
         let (copies, seen) = mpsc::channel(1);
         let answers = PeerServer {
             fleet,
@@ -99,7 +107,7 @@ impl Group {
         let consensus = self.consensus.peer();
         let disconnected = move |from| consensus.disconnected(from);
         let (answers, hangs_up) = (service::service(answers), self.hangs_up.clone());
-        let serving = api::peers::serve(answers, socket, own.cell(), servers, clock, disconnected, hangs_up)?;
+        let serving = api::peers::serve(answers, socket, credentials, servers, disconnected, hangs_up)?;
         tokio::spawn(serving);
         running.spawn(upkeep::copies(self.ledger.clone(), seen));
         announcer.until_accepted().await.map_err(|why| sentence(why, id))?;

@@ -96,3 +96,25 @@ pub async fn standing(server: &Server) -> Result<RotationStatus, OperationError>
     let former_pin = former.pin().to_string();
     Ok(RotationStatus { since_ms, former_pin, servers_behind, nodes_behind })
 }
+
+#[cfg(test)]
+mod tests {
+    use muster_secrets::pki::{CurrentAnchors, FleetPki};
+
+    use super::*;
+    use crate::operations::{founded::Founded, urls::UrlSettings};
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_new_server_keeps_its_authorities_while_it_reads_the_log_from_before_its_time() {
+        let founded = Founded::start(UrlSettings::default()).await;
+        let founder = &founded.server;
+        let later =
+            FleetPki::generate(founder.fleet.as_str(), founder.ledger.clock_ms()).unwrap().pki.anchors().unwrap();
+        for (id, trusted) in [(2, later.pin()), (founder.id, founder.anchors.get().pin())] {
+            let server = Server { id, anchors: CurrentAnchors::new(later.clone()), ..founder.clone() };
+            server.follow_authorities();
+            assert_eq!(server.anchors.get().pin(), trusted, "server {id}");
+        }
+        founded.stop().await;
+    }
+}

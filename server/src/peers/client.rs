@@ -238,7 +238,7 @@ impl Client {
                 // never accepted.
                 Some(cause) => {
                     let why = chain(cause);
-                    connection.broke(&up, &why);
+                    connection.broke(up.since, &why);
                     Err(TransportError::Unreachable(why))
                 }
                 None => {

@@ -92,12 +92,7 @@ impl Connection {
     /// A sentence, if it could not be made.
     pub(super) async fn up(self: &Arc<Self>) -> Result<Established, Arc<str>> {
         if let Some(failures) = self.begin() {
-            let connection = Arc::clone(self);
-            self.target.credentials.threads.spawn(async move {
-                let shown = connection.target.credentials.identity.fingerprint();
-                let dialled = dial::dial(&connection.target).await;
-                connection.state.send_modify(|state| state.take_over(dialled, shown, failures));
-            });
+            self.target.credentials.threads.spawn(Arc::clone(self).dial(failures));
         }
         let mut state = self.state.subscribe();
         let settled = state.wait_for(|state| !matches!(state, State::Dialling)).await;
@@ -105,6 +100,27 @@ impl Connection {
             Ok(State::Established(up)) => Ok(up.clone()),
             Ok(State::Down { why, .. }) => Err(why.clone()),
             Ok(State::Dialling) | Err(_) => Err("the connection is being made".into()),
+        }
+    }
+
+    /// Dials, and gives the connection up when the server's certificate is no longer trusted.
+    async fn dial(self: Arc<Self>, failures: u32) {
+        let credentials = &self.target.credentials;
+        let shown = credentials.identity.fingerprint();
+        let dialled = dial::dial(&self.target).await;
+        let refused = dialled.as_ref().ok().map(|dialled| credentials.until_refused(dialled.certificates.clone()));
+        let since = Instant::now();
+        self.state.send_modify(|state| state.take_over(dialled, shown, failures, since));
+        let Some(refused) = refused else { return };
+        // This task must not keep a connection open that nobody uses.
+        let (mut state, connection) = (self.state.subscribe(), Arc::downgrade(&self));
+        drop(self);
+        tokio::select! {
+            () = refused => {}
+            _ = state.wait_for(|state| !matches!(state, State::Established(up) if up.since == since)) => return,
+        }
+        if let Some(connection) = connection.upgrade() {
+            connection.broke(since, "its certificate is of authorities that were replaced");
         }
     }
 
@@ -161,10 +177,10 @@ impl Connection {
         });
     }
 
-    /// Notes that this connection broke. One that had worked is made anew at once.
-    pub(super) fn broke(&self, used: &Established, why: &str) {
+    /// Notes that the connection made at `since` broke. One that had worked is made anew at once.
+    pub(super) fn broke(&self, since: Instant, why: &str) {
         self.state.send_if_modified(|state| match state {
-            State::Established(up) if up.since == used.since => {
+            State::Established(up) if up.since == since => {
                 let failures = if up.proven { 0 } else { up.failures + 1 };
                 *state = down(why.into(), failures);
                 true
@@ -176,10 +192,9 @@ impl Connection {
 
 impl State {
     /// Applies the result of dialling. If dialling failed, an established connection is kept.
-    fn take_over(&mut self, dialled: Result<Dialled, String>, shown: Fingerprint, failures: u32) {
-        let now = Instant::now();
+    fn take_over(&mut self, dialled: Result<Dialled, String>, shown: Fingerprint, failures: u32, now: Instant) {
         match dialled {
-            Ok(Dialled { channel, to_voter }) => {
+            Ok(Dialled { channel, to_voter, .. }) => {
                 let (streams, relief) = (Idle::default(), now + AGE_MAX);
                 let proven = false;
                 *self = Self::Established(Established {

@@ -9,9 +9,10 @@ use muster_consensus::types::{Peer, ServerId};
 use muster_proto::Connector;
 use muster_trust::{CurrentVerifier, IdentityCell, ServerVerifier, VerifyError, client_config_with};
 use rustls::time_provider::TimeProvider;
-use rustls_pki_types::ServerName;
+use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio::net::TcpStream;
 use tokio::runtime::Handle;
+use tokio::sync::watch;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tonic::transport::{Channel, Endpoint};
@@ -46,12 +47,34 @@ pub struct Credentials {
     pub place: Peer,
     /// Verifies other servers.
     pub servers: CurrentVerifier,
+    /// Signals that open connections must be verified again, because `servers` may have changed.
+    pub reverify: watch::Receiver<()>,
     /// This server's certificate and key. They may be replaced while connections are open.
     pub identity: Arc<IdentityCell>,
     /// The clock for checking the validity of other servers' certificates.
     pub clock: Arc<dyn TimeProvider>,
     /// The runtime that drives all peer connections, whichever task dials. It is Raft's runtime.
     pub threads: Handle,
+}
+
+impl Credentials {
+    /// Completes when `servers` refuses the chain that a peer has just presented, leaf first. That
+    /// happens at the end of a CA rotation. Expiry and steps of the clock close no connection.
+    pub fn until_refused(&self, chain: Vec<CertificateDer<'static>>) -> impl Future<Output = ()> + use<> {
+        // The clone has seen no signal yet, so one that came during the handshake counts too.
+        let (servers, mut reverify) = (self.servers.clone(), self.reverify.clone());
+        let then = self.clock.current_time().unwrap_or(UnixTime::since_unix_epoch(Duration::ZERO));
+        async move {
+            let Some((leaf, rest)) = chain.split_first() else { return };
+            while reverify.changed().await.is_ok() {
+                if servers.get().at_any_time().check(leaf, rest, then).is_err() {
+                    return;
+                }
+            }
+            // This server stops, and closes its connections itself.
+            std::future::pending().await
+        }
+    }
 }
 
 /// A server to be reached.
@@ -68,6 +91,8 @@ pub(super) struct Dialled {
     pub(super) channel: Channel,
     /// The server showed a voter's certificate.
     pub(super) to_voter: bool,
+    /// The certificates that it presented.
+    pub(super) certificates: Vec<CertificateDer<'static>>,
 }
 
 /// Makes one connection.
@@ -92,6 +117,7 @@ pub(super) async fn look(target: &Target, verifier: ServerVerifier) -> Result<mu
 async fn connect(target: &Target) -> Result<Dialled, String> {
     let stream = secured(target, target.credentials.servers.get()).await?;
     let to_voter = shown(&stream)?.votes;
+    let certificates = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
     // The authority of the requests. Nothing is decided by it, and an address need not be a valid
     // one.
     let endpoint = Endpoint::from_static("https://server.muster")
@@ -101,7 +127,7 @@ async fn connect(target: &Target) -> Result<Dialled, String> {
         .keep_alive_timeout(KEEP_ALIVE_WITHIN)
         .keep_alive_while_idle(true);
     let channel = Connector::once(stream, HUNG_UP).connect(endpoint).await.map_err(|error| chain(&error))?;
-    Ok(Dialled { channel, to_voter })
+    Ok(Dialled { channel, to_voter, certificates })
 }
 
 /// Which server of this fleet answers at an address.

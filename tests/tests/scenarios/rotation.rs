@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 
 use anyhow::{Context as _, Result, ensure};
+use muster_tests::raw::{self, Outcome};
 use muster_tests::secrets::state_of;
 use muster_tests::{ClusterFile, Fleet, Machine, SOON, Server, ServerSettings, WHILE, eventually};
 use serde_json::Value;
@@ -190,6 +191,10 @@ fn other_authorities_take_over_while_machines_stay_attached_and_what_the_old_one
     let (mut fleet, machine) = founded()?;
     let relay = fleet.add_learner(&ServerSettings::default())?;
     let old = fleet.endpoint()?;
+    // Whoever has the old keys can pass for a voter, and keeps that connection open.
+    let runtime = tokio::runtime::Runtime::new()?;
+    let thief = runtime.block_on(raw::connect_as_peer(&fleet.servers[0], &fleet.servers[2]))?;
+    let ask = || runtime.block_on(raw::call(thief.clone(), "/muster.internal.raft.v1.PeerService/Ask"));
     under_load(&fleet, || {
         fleet.done(&["authority", "rotate"])?;
         eventually("everybody follows", WHILE, || {
@@ -208,7 +213,14 @@ fn other_authorities_take_over_while_machines_stay_attached_and_what_the_old_one
         another.wait_log(SOON, &["waiting for approval"])?;
     }
     restart(&mut fleet.servers[1])?;
-    fleet.done(&["authority", "finish", "--yes"])?;
+    ensure!(matches!(ask()?, Outcome::Served(_)));
+    under_load(&fleet, || {
+        fleet.done(&["authority", "finish", "--yes"])?;
+        eventually("the end of the thief's connection", SOON, || match ask() {
+            Ok(Outcome::NotLetIn(_)) => Ok(()),
+            other => Err(format!("{other:?}")),
+        })
+    })?;
     let mut late = fleet.machine("late")?;
     late.run(&old, None, &[])?;
     late.wait_log(SOON, &["the pin does not match"])?;
@@ -221,5 +233,7 @@ fn other_authorities_take_over_while_machines_stay_attached_and_what_the_old_one
     ensure!(machine.log().matches("enrolled").count() == 1, "{}", machine.log());
     // The host's own operator has followed, too.
     fleet.servers[0].done(&["status"])?;
+    // A new server reads a log that begins with the old authorities.
+    fleet.add_learner(&ServerSettings::default())?;
     Ok(())
 }

@@ -25,22 +25,29 @@ pub struct FleetAnchors {
 
 /// The authorities of a running server's fleet as they are now; cheap to clone.
 #[derive(Clone, Debug)]
-pub struct CurrentAnchors(Arc<RwLock<Arc<FleetAnchors>>>);
+pub struct CurrentAnchors {
+    current: Arc<RwLock<Arc<FleetAnchors>>>,
+    updating: Arc<Mutex<()>>,
+}
 
 impl CurrentAnchors {
     /// Begins with these.
     pub fn new(anchors: FleetAnchors) -> Self {
-        Self(Arc::new(RwLock::new(Arc::new(anchors))))
+        Self { current: Arc::new(RwLock::new(Arc::new(anchors))), updating: Arc::default() }
     }
 
     /// The current anchors.
     pub fn get(&self) -> Arc<FleetAnchors> {
-        Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.current.read().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Replaces the anchors.
-    pub fn replace(&self, anchors: FleetAnchors) {
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(anchors);
+    /// Replaces the anchors with those that `read` returns, if any. Updates run one at a time, so
+    /// an older reading never overwrites a newer one. [`Self::get`] does not wait for `read`.
+    pub fn update(&self, read: impl FnOnce() -> Option<FleetAnchors>) {
+        let _updating = self.updating.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(anchors) = read() {
+            *self.current.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(anchors);
+        }
     }
 
     /// The client verifier for the listener of `role`. It uses the anchors that are current at each

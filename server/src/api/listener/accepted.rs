@@ -8,6 +8,7 @@ use std::{
 };
 
 use muster_trust::{Peer, Role};
+use rustls_pki_types::CertificateDer;
 use tokio::{
     io::{AsyncRead, AsyncWrite, BufWriter, ReadBuf},
     net::TcpStream,
@@ -31,7 +32,7 @@ pub struct Accepted<S = TlsStream<TcpStream>> {
     stream: BufWriter<Box<S>>,
     connection: Connection,
     patience: Option<Patience>,
-    /// Completes when the connection must be closed. Set only for operators.
+    /// Completes when the connection must be closed. Set only for operators and servers.
     over: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
     /// Set for a node until the first flush. That one has only this server's settings, and they
     /// leave with the acknowledgement of the agent's: a client sends its own without waiting
@@ -42,10 +43,17 @@ pub struct Accepted<S = TlsStream<TcpStream>> {
     _of_node: Option<ConnectionSlot<(), String>>,
 }
 
+impl Accepted {
+    /// The certificates that the caller presented, leaf first.
+    pub(in crate::api) fn certificates(&self) -> &[CertificateDer<'static>] {
+        self.stream.get_ref().get_ref().1.peer_certificates().unwrap_or_default()
+    }
+}
+
 impl<S: AsyncWrite + Unpin> Accepted<S> {
     pub(super) fn new(stream: S, connection: Connection) -> Self {
         let role = connection.peer.as_ref().map(|peer| peer.spiffe.role());
-        let over = (role == Some(Role::Operator)).then(|| Box::pin(connection.over.clone().cancelled_owned()));
+        let over = matches!(role, Some(Role::Operator | Role::Server)).then(|| Box::pin(connection.until_over()));
         let _gone = connection.over.clone().drop_guard();
         let bytes = match role {
             Some(Role::Operator) => RECORD_BYTES,
@@ -75,7 +83,7 @@ impl<S: AsyncWrite + Unpin> Accepted<S> {
     fn live(&mut self, cx: &mut Context<'_>) -> io::Result<Pin<&mut BufWriter<Box<S>>>> {
         let is_over = self.connection.over.is_cancelled();
         if self.over.as_mut().is_some_and(|over| is_over || over.as_mut().poll(cx).is_ready()) {
-            return Err(io::Error::new(io::ErrorKind::ConnectionAborted, "the operator was revoked"));
+            return Err(io::Error::new(io::ErrorKind::ConnectionAborted, "the caller is no longer trusted"));
         }
         if let Some(patience) = &mut self.patience {
             patience.check(cx)?;
@@ -113,7 +121,8 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Accepted<S> {
     /// False for operators. h2 then sends the headers, up to 1 KiB of a response and its end in one
     /// TLS record instead of two, which wakes the client only once.
     fn is_write_vectored(&self) -> bool {
-        self.over.is_none() && self.stream.get_ref().is_write_vectored()
+        let is_operator = self.connection.peer.as_ref().is_some_and(|peer| peer.spiffe.role() == Role::Operator);
+        !is_operator && self.stream.get_ref().is_write_vectored()
     }
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         if std::mem::take(&mut self.holds_preface) {

@@ -3,15 +3,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use group::*;
 use muster_consensus::Peer;
+use muster_secrets::pki::{CurrentAnchors, FleetPki, LeafTerms};
+use muster_trust::CurrentVerifier;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
 use super::*;
+use crate::clock::now_ms;
 use crate::peers::connection::Connection;
-use crate::peers::dial::Target;
+use crate::peers::dial::{Credentials, Target};
 
 /// A way to `server` that takes the first connection through at once, and others once `open` says
 /// so.
@@ -48,4 +52,36 @@ async fn an_old_connection_carries_on_until_the_next_one_stands() {
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     server.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_connection_to_a_server_is_given_up_when_its_root_is_no_longer_trusted() {
+    let mut fleet = Fleet::new();
+    let server = fleet.start(1).await;
+    let (anchors, (signal, reverify)) = (CurrentAnchors::new(fleet.pki.anchors().unwrap()), watch::channel(()));
+    let current = anchors.clone();
+    let servers = CurrentVerifier::new(move || current.get().server_verifier());
+    let credentials = Arc::new(Credentials { servers, reverify, ..fleet.credentials(2) });
+    let connection = Connection::new(Target { id: 1, peer: server.peer.clone(), credentials });
+    assert!(connection.up().await.unwrap().to_voter);
+    anchors.update(|| mk_pki(FLEET).anchors().ok());
+    signal.send_replace(());
+    until("the end of the connection", || (!connection.is_to_voter()).then_some(())).await;
+    assert!(connection.up().await.is_err());
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn a_chain_is_refused_for_its_root_and_not_for_its_dates_and_only_after_a_signal() {
+    let (fleet, (signal, reverify)) = (Fleet::new(), watch::channel(()));
+    let credentials = Credentials { reverify, ..fleet.credentials(1) };
+    let is_refused = |pki: &FleetPki, days_ahead: u64| {
+        let issued = pki.issue(&LeafTerms::voter("2", vec![]), now_ms() + days_ahead * 86_400_000).unwrap();
+        credentials.until_refused(issued.to_tls().chain).now_or_never().is_some()
+    };
+    let other = mk_pki(FLEET);
+    assert!(!is_refused(&other, 0));
+    signal.send_replace(());
+    assert!(is_refused(&other, 0) && is_refused(&other, 30));
+    assert!(!is_refused(&fleet.pki, 0) && !is_refused(&fleet.pki, 30));
 }

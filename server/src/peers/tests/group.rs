@@ -17,7 +17,7 @@ use muster_trust::{CurrentVerifier, IdentityCell};
 use rustls::time_provider::DefaultTimeProvider;
 use tempfile::TempDir;
 use tokio::net::TcpListener;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -210,6 +210,7 @@ impl Fleet {
             start,
             place,
             servers: CurrentVerifier::new(move || anchors.server_verifier()),
+            reverify: watch::channel(()).1,
             identity,
             clock: Arc::new(DefaultTimeProvider),
             threads: tokio::runtime::Handle::current(),
@@ -259,9 +260,8 @@ impl Fleet {
         let serving = crate::api::peers::serve(
             service(server),
             socket,
-            credentials.identity,
+            credentials,
             servers,
-            Arc::new(DefaultTimeProvider),
             move |from| peer_handle.disconnected(from),
             stop.clone(),
         )
