@@ -118,7 +118,7 @@ impl Server {
         self.ledger.read(|state| self.places.boot_urls(state, self.id))
     }
 
-    /// Updates the trust anchors from the state, unless that is older than this server. A new
+    /// Updates the trust anchors from the state, once the state knows this server. A new
     /// server reads the log from its start, and must not trust CAs that were replaced since.
     pub fn follow_authorities(&self) {
         self.anchors.update(|| {

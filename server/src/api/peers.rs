@@ -65,7 +65,7 @@ where
             let remote = connection.remote;
             connection.ends_with(|| async move {
                 refused.await;
-                tracing::info!(%remote, "closing a server's connection: its certificate is of authorities that were replaced");
+                tracing::info!(%remote, "closing a server's connection: the CA of its certificate is no longer trusted");
             });
             if let Some(watch) = watch(connection, disconnected.clone()) {
                 tokio::spawn(watch);

@@ -19,8 +19,8 @@ const ALONE_AFTER: Duration = Duration::from_secs(10);
 
 /// Runs until it is dropped, or the server was removed.
 ///
-/// Signals `reverify` at first, and whenever the fleet's CAs change. So the state must have caught
-/// up: a new server passes through earlier CAs, which would refuse the leader's connection.
+/// Signals `reverify` at first, and whenever the fleet's CAs change. Start it only after the state
+/// has caught up: the CAs of an older state could refuse the leader's connection.
 pub(super) async fn run(server: Server, own: Own, id: u64, reverify: watch::Sender<()>, stop_reason: StopReason) {
     let mut watch = server.ledger.watch(|change| matches!(change, Change::Server(_) | Change::Fleet));
     let (mut leaving, mut signalled) = (Leaving::default(), None);

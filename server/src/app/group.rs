@@ -37,7 +37,7 @@ pub(super) struct Group {
     pub(super) consensus: Consensus<State>,
     pub(super) ledger: Ledger,
     pub(super) client: Client,
-    /// Has the certificates of all open connections between servers verified again.
+    /// Tells each open peer connection to verify its peer's certificate again.
     pub(super) reverify: watch::Sender<()>,
     access: RaftAccess,
     memory: Memory,

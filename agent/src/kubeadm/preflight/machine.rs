@@ -43,7 +43,7 @@ const OTHER_PORT: &str = ". Beside a load balancer, move the API servers with ku
 /// The folders whose disks the kubelet watches, each with the percent of its space that must be
 /// free. These are the defaults of `evictionHard` for `nodefs.available` and `imagefs.available`.
 const DISKS: [(&str, u64); 3] = [(KUBELET_DIR, 10), ("/var/lib/containerd", 15), ("/var/lib/containers", 15)];
-/// The same for the inodes of each.
+/// The percent of inodes that must be free on each of these disks.
 const FREE_INODES_PERCENT: u64 = 5;
 const KUBELET_DIR: &str = "/var/lib/kubelet";
 
@@ -274,7 +274,7 @@ impl Checks<'_> {
 
     /// Describes the first disk that is too full for a kubelet with default settings.
     fn disk_pressure(&self) -> Option<String> {
-        // The kubelet's folder may still be made. A runtime without its folder is not in use.
+        // The kubelet's folder may not exist yet. A runtime without its folder is not in use.
         let mut in_use = DISKS.into_iter().filter(|(dir, _)| *dir == KUBELET_DIR || self.host.exists(dir));
         in_use.find_map(|(dir, space)| {
             let volume = self.host.volume(dir);
