@@ -92,13 +92,17 @@ enum Command {
         #[command(flatten)]
         place: Folders,
     },
-    /// Run `kubeadm reset -f` and forget keys, certificate and journal.
+    /// Remove this machine's etcd member, run `kubeadm reset`, and delete the agent's keys and journal.
     Reset {
         #[command(flatten)]
         place: Folders,
         /// Do not ask.
         #[arg(long)]
         yes: bool,
+        /// Reset even if the etcd member cannot be removed, which can lose the cluster's quorum. Moves
+        /// etcd's data to /var/lib/muster-etcd-backup, and records the user in audit.log there.
+        #[arg(long)]
+        force: bool,
     },
     /// Print a completion script.
     Completion {
@@ -229,7 +233,7 @@ async fn dispatch(command: Command) -> ExitCode {
         Command::Install(args) => install::run(&args),
         Command::Console { place } => console::run(&place).await,
         Command::Configured { place } => commands::configured(&place),
-        Command::Reset { place, yes } => commands::reset(&place, yes).await,
+        Command::Reset { place, yes, force } => commands::reset(&place, yes, force).await,
         Command::Completion { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "muster-agent", &mut script);

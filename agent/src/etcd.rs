@@ -1,5 +1,4 @@
-//! Asks the etcd of this machine for its members and for a snapshot, and each member for its
-//! version.
+//! The agent's etcd client: member lists, member removal, versions and snapshots.
 
 use std::io;
 use std::sync::Arc;
@@ -10,12 +9,13 @@ use muster_cluster::claim::word;
 use muster_cluster::upgrade::EtcdStatus;
 use muster_proto::etcd::cluster_client::ClusterClient;
 use muster_proto::etcd::maintenance_client::MaintenanceClient;
-use muster_proto::etcd::{MemberListRequest, MemberListResponse, SnapshotRequest, StatusRequest};
+use muster_proto::etcd::{MemberListRequest, MemberListResponse, MemberRemoveRequest, SnapshotRequest, StatusRequest};
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use tokio::io::AsyncWriteExt as _;
 use tokio::time::timeout;
+use tonic::transport::Channel;
 
 use crate::client;
 use crate::host::Host;
@@ -30,7 +30,7 @@ const KEY: &str = "/etc/kubernetes/pki/etcd/healthcheck-client.key";
 /// A local etcd answers in milliseconds, unless it is holding an election.
 const LIMIT: Duration = Duration::from_secs(5);
 
-/// Why the local etcd could not be queried.
+/// Why etcd could not be queried.
 #[derive(Debug, thiserror::Error)]
 pub enum EtcdError {
     /// Its certificates are missing: this machine is not a control plane with a local etcd.
@@ -47,6 +47,9 @@ pub enum EtcdError {
     /// It does not answer.
     #[error("the etcd of this machine does not answer: {0}")]
     Unreachable(String),
+    /// A request to another member failed or timed out.
+    #[error("{0}")]
+    Request(String),
 }
 
 /// The members as the etcd of `host` lists them.
@@ -55,6 +58,41 @@ pub enum EtcdError {
 /// [`EtcdError`].
 pub async fn list_members(host: &dyn Host, linearizable: bool) -> Result<EtcdMembers, EtcdError> {
     ask_for_members(Arc::new(tls(host)?), linearizable).await.map(members)
+}
+
+/// Lists the members through the etcd at `endpoint` (`HOST:PORT`), with a linearizable read.
+pub(crate) async fn list_members_at(host: &dyn Host, endpoint: &str) -> Result<EtcdMembers, EtcdError> {
+    let list = |mut client: ClusterClient<Channel>| async move {
+        client.member_list(MemberListRequest { linearizable: true }).await
+    };
+    request(endpoint, Arc::new(tls(host)?), list).await.map(members).map_err(EtcdError::Request)
+}
+
+/// Removes the member with this hexadecimal ID through the etcd at `endpoint`.
+pub(crate) async fn remove_member(host: &dyn Host, endpoint: &str, id: &str) -> Result<(), EtcdError> {
+    let id = u64::from_str_radix(id, 16).map_err(|_| EtcdError::Request(format!("invalid member ID {id:?}")))?;
+    let remove =
+        |mut client: ClusterClient<Channel>| async move { client.member_remove(MemberRemoveRequest { id }).await };
+    request(endpoint, Arc::new(tls(host)?), remove).await.map(drop).map_err(EtcdError::Request)
+}
+
+/// Connects to `endpoint` and makes one request, within [`LIMIT`].
+async fn request<T, F>(
+    endpoint: &str,
+    config: Arc<ClientConfig>,
+    call: impl FnOnce(ClusterClient<Channel>) -> F,
+) -> Result<T, String>
+where
+    F: Future<Output = Result<tonic::Response<T>, tonic::Status>>,
+{
+    let host = endpoint.rsplit_once(':').map_or(endpoint, |(host, _)| host).trim_matches(['[', ']']);
+    let name = ServerName::try_from(host.to_owned()).map_err(|error| error.to_string())?;
+    let exchange = async {
+        let channel = client::connect(endpoint, name, config).await.map_err(|error| error.to_string())?;
+        let response = call(ClusterClient::new(channel)).await.map_err(|status| status.message().to_owned())?;
+        Ok(response.into_inner())
+    };
+    timeout(LIMIT, Box::pin(exchange)).await.unwrap_or_else(|_| Err(format!("no answer within {} s", LIMIT.as_secs())))
 }
 
 /// The first `max` members, each as it answers itself: the list does not have their versions.
@@ -82,18 +120,10 @@ async fn status(config: Arc<ClientConfig>, member: muster_proto::etcd::Member) -
 }
 
 async fn ask_for_members(config: Arc<ClientConfig>, linearizable: bool) -> Result<MemberListResponse, EtcdError> {
-    let name = ServerName::from(std::net::IpAddr::from([127, 0, 0, 1]));
-    let ask = async {
-        let channel = client::connect(ADDRESS, name, config).await.map_err(|error| error.to_string())?;
-        let request = MemberListRequest { linearizable };
-        let answer =
-            ClusterClient::new(channel).member_list(request).await.map_err(|status| status.message().to_owned())?;
-        Ok(answer.into_inner())
+    let list = |mut client: ClusterClient<Channel>| async move {
+        client.member_list(MemberListRequest { linearizable }).await
     };
-    match timeout(LIMIT, ask).await {
-        Ok(answer) => answer.map_err(EtcdError::Unreachable),
-        Err(_) => Err(EtcdError::Unreachable(format!("no answer within {} s", LIMIT.as_secs()))),
-    }
+    request(ADDRESS, config, list).await.map_err(EtcdError::Unreachable)
 }
 
 /// The names of the other voters that can't answer for a quorum, each asked itself.
@@ -101,19 +131,13 @@ async fn ask_for_members(config: Arc<ClientConfig>, linearizable: bool) -> Resul
 /// # Errors
 /// [`EtcdError`].
 pub(crate) async fn silent_members(host: &dyn Host) -> Result<Vec<String>, EtcdError> {
-    let config = Arc::new(tls(host)?);
-    let ask = async |address: &str| {
-        let name = address.rsplit_once(':')?.0.trim_matches(['[', ']']).to_owned();
-        let channel = client::connect(address, ServerName::try_from(name).ok()?, config.clone()).await.ok()?;
-        ClusterClient::new(channel).member_list(MemberListRequest { linearizable: true }).await.ok()
-    };
-    let own = timeout(LIMIT, ask(ADDRESS)).await.ok().flatten();
-    let own = own.ok_or_else(|| EtcdError::Unreachable("it does not run, or has no quorum".to_owned()))?.into_inner();
+    let own = ask_for_members(Arc::new(tls(host)?), true).await;
+    let own = own.map_err(|_| EtcdError::Unreachable("it does not run, or has no quorum".to_owned()))?;
     let own_id = own.header.map(|header| header.member_id);
     let mut silent = Vec::new();
     for member in own.members.into_iter().filter(|member| !member.is_learner && Some(member.id) != own_id) {
         let address = member.client_ur_ls.first().and_then(|url| url.strip_prefix("https://")).unwrap_or_default();
-        if !matches!(timeout(LIMIT, ask(address)).await, Ok(Some(_))) {
+        if list_members_at(host, address).await.is_err() {
             silent.push(member.name);
         }
     }

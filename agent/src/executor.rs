@@ -28,7 +28,7 @@ pub struct Job {
     pub key: Key,
     /// The work of the step.
     pub kind: JobKind,
-    /// Whether it is run as it stands, after a reset, or only to its end.
+    /// Whether it is run from the start, resumed, or abandoned.
     pub mode: Mode,
     /// Frozen name of the node.
     pub node_name: String,

@@ -164,6 +164,11 @@ pub trait Host: Send + Sync + 'static {
         self.remove(path)
     }
 
+    /// Renames a file or directory atomically and durably, creating the target's parents.
+    fn rename(&self, _from: &str, _to: &str) -> io::Result<()> {
+        Err(io::ErrorKind::CrossesDevices.into())
+    }
+
     /// Where a symlink leads; `None` if `path` is none.
     fn link_target(&self, _path: &str) -> Option<String> {
         None
@@ -320,6 +325,16 @@ pub trait Host: Send + Sync + 'static {
 
     /// The members as the local etcd lists them. With `linearizable` it asks a quorum.
     async fn etcd_members(&self, linearizable: bool) -> Result<EtcdMembers, EtcdError>;
+
+    /// Lists the members through the etcd at `endpoint` (`HOST:PORT`), with a linearizable read.
+    async fn etcd_members_at(&self, endpoint: &str) -> Result<EtcdMembers, EtcdError> {
+        Err(EtcdError::Request(format!("no route to {endpoint}")))
+    }
+
+    /// Removes the member with this hexadecimal ID through the etcd at `endpoint`.
+    async fn remove_etcd_member(&self, endpoint: &str, _id: &str) -> Result<(), EtcdError> {
+        Err(EtcdError::Request(format!("no route to {endpoint}")))
+    }
 }
 
 /// A hash of `value`, to compare with another one of the same run of the agent.

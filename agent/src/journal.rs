@@ -79,6 +79,8 @@ pub struct Journal {
     pub entries: BTreeMap<Key, Entry>,
     /// The attempt whose calls have changed the machine and were not undone by a reset.
     pub changed_by: Option<u32>,
+    /// The step of the join that began here and has neither succeeded nor been reset.
+    pub unfinished: Option<JobKind>,
     /// This machine is a member of its cluster.
     pub joined: bool,
     /// Where this attempt's kubeadm configuration lies.
@@ -100,6 +102,7 @@ struct StoredJournal {
     node: String,
     attempt: u32,
     changed_by: Option<u32>,
+    unfinished: Option<JobKind>,
     joined: bool,
     config_path: Option<String>,
     litter: Vec<String>,
@@ -122,6 +125,7 @@ impl Journal {
             node: self.node.clone(),
             attempt: self.attempt,
             changed_by: self.changed_by,
+            unfinished: self.unfinished,
             joined: self.joined,
             config_path: self.config_path.clone(),
             litter: self.litter.clone(),
@@ -171,6 +175,7 @@ impl Journal {
             node: stored.node,
             attempt: stored.attempt,
             changed_by: stored.changed_by,
+            unfinished: stored.unfinished,
             joined: stored.joined,
             config_path: stored.config_path,
             litter: stored.litter,
@@ -250,6 +255,7 @@ mod tests {
             node: "node-1".to_owned(),
             attempt: 2,
             changed_by: Some(2),
+            unfinished: Some(JobKind::JoinPrepare),
             joined: false,
             config_path: Some("/etc/muster/join.yaml".to_owned()),
             litter: vec!["/etc/muster/join.yaml".to_owned()],

@@ -17,10 +17,12 @@ mod executor;
 #[cfg(test)]
 mod field;
 mod inspect;
+mod join;
 mod kept;
 mod kubelet_certificate;
 mod logs;
 mod manifests;
+mod membership;
 mod output;
 mod patches;
 mod preflight;

@@ -169,11 +169,6 @@ pub async fn own_api_ready(host: &dyn Host) -> bool {
     asked.is_some_and(|output| output.succeeded())
 }
 
-/// Whether init came as far as uploading its configuration.
-pub async fn kubeadm_config_exists(host: &dyn Host) -> Tristate {
-    answer(look(host, ADMIN, &["get", "configmap", "kubeadm-config", "-n", "kube-system", "-o", "name"]).await.as_ref())
-}
-
 /// Whether the own Node exists, asked as the kubelet.
 pub async fn node_exists(host: &dyn Host, name: &str) -> Tristate {
     answer(look(host, KUBELET, &["get", "node", name, "-o", "name"]).await.as_ref())

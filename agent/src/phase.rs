@@ -19,7 +19,7 @@ use crate::report::{Ended, Failure, Outcome, Progress, Seen};
 pub use event::{Action, Input, Mode};
 pub use probe::{Evidence, Membership, Tristate, Verdict, judge};
 
-/// How often an interrupted call is probed before a missing answer counts as no. At five seconds
+/// How often an interrupted call is probed before it is abandoned. At five seconds
 /// per probe that is four minutes, the time that kubeadm itself gives a control plane to start.
 pub const PROBES_MAX: u32 = 48;
 
@@ -227,17 +227,18 @@ impl Decider {
 
     fn begin(&mut self, key: Key, step: &Step, actions: &mut Vec<Action>) {
         let kind = step.kind;
-        let interrupted = self.journal.entries.contains_key(&key);
-        if interrupted && kind.is_join_call() {
+        if self.journal.unfinished == Some(kind) {
             self.busy = Some(Busy::Probing { key: key.clone(), kind, looks: 1 });
             actions.push(Action::Probe { key, kind, again: false });
             return;
         }
-        // What an earlier attempt left half done must be reset first. A machine that is a member is
-        // not reset: kubeadm refuses to join it, and a reset must be asked for explicitly.
-        let half_done = self.journal.changed_by.is_some_and(|attempt| attempt < key.attempt) && !self.journal.joined;
-        let mode = if kind.begins_join() && half_done { Mode::ResetFirst } else { Mode::Fresh };
+        // A half-done join must be reset first. A member is never reset: its join is refused.
+        let mode = if kind.begins_join() && self.is_half_done() { Mode::GiveUp } else { Mode::Fresh };
         self.open(key, kind, mode, actions);
+    }
+
+    fn is_half_done(&self) -> bool {
+        self.journal.changed_by.is_some() && !self.journal.joined
     }
 
     fn open(&mut self, key: Key, kind: JobKind, mode: Mode, actions: &mut Vec<Action>) {
@@ -257,8 +258,9 @@ impl Decider {
                 self.journal.litter.push(path);
             }
         }
-        if kind.is_join_call() {
+        if kind.is_join_call() && mode != Mode::GiveUp && !self.journal.joined {
             self.journal.changed_by = Some(key.attempt);
+            self.journal.unfinished = Some(kind);
         }
         self.busy = Some(Busy::Running { key: key.clone(), kind });
         self.run(key, kind, mode, actions);
@@ -300,7 +302,6 @@ impl Decider {
             }
             Verdict::Again => self.open(key, kind, Mode::Fresh, actions),
             Verdict::Remainder => self.open(key, kind, Mode::Remainder, actions),
-            Verdict::ResetThenAgain => self.open(key, kind, Mode::ResetFirst, actions),
             Verdict::GiveUp => self.open(key, kind, Mode::GiveUp, actions),
         }
     }
@@ -322,9 +323,16 @@ impl Decider {
         self.send(key, Outcome::Progress(progress), elapsed_ms, actions);
     }
 
-    fn ended(&mut self, key: Key, ended: Ended, elapsed_ms: u64, actions: &mut Vec<Action>) {
+    fn ended(&mut self, key: Key, mut ended: Ended, elapsed_ms: u64, actions: &mut Vec<Action>) {
         let kind = match self.busy.take() {
-            Some(Busy::Running { key: k, kind } | Busy::Opening { key: k, kind, .. }) if k == key => Some(kind),
+            Some(Busy::Running { key: k, kind }) if k == key => Some(kind),
+            Some(Busy::Opening { key: k, kind, .. }) if k == key => {
+                // Nothing ran, so the machine is as earlier calls left it.
+                if let Ended::Failed(failure) = &mut ended {
+                    failure.clean &= !(kind.is_join_call() && self.is_half_done());
+                }
+                Some(kind)
+            }
             other => {
                 self.busy = other;
                 None
@@ -373,9 +381,8 @@ impl Decider {
     }
 
     fn mark_success(&mut self, kind: JobKind) {
-        if kind.ends_join() {
-            self.journal.joined = true;
-        }
+        self.journal.unfinished.take_if(|unfinished| *unfinished == kind);
+        self.journal.joined |= kind.ends_join();
         if kind == JobKind::Reset {
             self.mark_clean();
         }
@@ -388,8 +395,7 @@ impl Decider {
     }
 
     fn mark_clean(&mut self) {
-        self.journal.joined = false;
-        self.journal.changed_by = None;
+        (self.journal.joined, self.journal.changed_by, self.journal.unfinished) = (false, None, None);
     }
 }
 

@@ -2,7 +2,7 @@
 //! machine.
 //!
 //! Each finished step adds a line to `<state>/rehearsal.log`, on disk before the step ends:
-//! `<attempt> <step>` for a step, and `<attempt> <step> reset` for a reset before it. So a test can
+//! `<attempt> <step>` for a step, and `<attempt> <step> reset` for a reset instead of it. So a test can
 //! check that nothing was done twice. `reset` alone means that the machine was cleaned, as an
 //! operator must clean a real one before it can become another node.
 //!
@@ -158,7 +158,6 @@ impl Rehearsal {
             manifests: prepared,
             traces: prepared,
             api_ready: answer,
-            kubeadm_config: answer,
             node: answer,
             membership: if done { Membership::Voter } else { Membership::Absent },
             members: done.then(|| members(&self.options.seed)),
@@ -180,12 +179,9 @@ impl Rehearsal {
             return crate::snapshot::take(None, &job, feed).await;
         }
         if job.mode == Mode::GiveUp {
-            return Ended::Failed(Failure::untouched(Cause::Interrupted, "rehearsed: interrupted and reset"));
-        }
-        if job.mode == Mode::ResetFirst
-            && let Err(failure) = log(&job.state_dir, &format!("{} reset", line_of(&job.key)))
-        {
-            return Ended::Failed(failure);
+            let interrupted = Failure::untouched(Cause::Interrupted, "rehearsed: interrupted and reset");
+            let logged = log(&job.state_dir, &format!("{} reset", line_of(&job.key)));
+            return Ended::Failed(logged.err().unwrap_or(interrupted));
         }
         let phases = phases(job.kind);
         let failure = self.options.failures.iter().find(|f| f.attempt == job.key.attempt && f.step == job.key.step);

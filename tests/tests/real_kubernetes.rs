@@ -37,6 +37,26 @@ fn kubernetes_1_33_forms_although_an_agent_and_the_server_are_killed() -> Result
     forms_a_cluster("1.33.4")
 }
 
+#[test]
+fn a_second_control_plane_joins_although_its_agent_is_killed_while_it_is_a_learner() -> Result<()> {
+    all_holds("1.33.4", "interrupted-join.sh lock").map(drop)
+}
+
+#[test]
+fn a_second_control_plane_joins_although_it_loses_power_after_its_promotion() -> Result<()> {
+    all_holds("1.33.4", "interrupted-join.sh quorum").map(drop)
+}
+
+#[test]
+fn a_second_control_plane_joins_although_the_server_is_down_during_its_last_step() -> Result<()> {
+    all_holds("1.34.3", "interrupted-join.sh server").map(drop)
+}
+
+#[test]
+fn a_voter_resumes_its_join_after_kubeadm_fails_and_leaves_etcd_before_a_reset() -> Result<()> {
+    all_holds("1.34.3", "interrupted-join.sh kubeadm").map(drop)
+}
+
 /// Copies of static Pods, certificates of an earlier cluster, and half of one after a power cut.
 /// Also manifests and kubectl, in a linked cluster.
 #[test]

@@ -222,7 +222,7 @@ fn show_payload(step: &str, payload: &Payload) -> String {
     text
 }
 
-pub(super) async fn reset(place: &Folders, yes: bool) -> ExitCode {
+pub(super) async fn reset(place: &Folders, yes: bool, force: bool) -> ExitCode {
     if !yes && !confirmed() {
         return end(2, "nothing was done; say yes, or give --yes");
     }
@@ -242,7 +242,7 @@ pub(super) async fn reset(place: &Folders, yes: bool) -> ExitCode {
         kubernetes_version: String::new(),
         payload: Payload::default(),
         requests: RequestsTask::default(),
-        argument: String::new(),
+        argument: if force { invoking_user() } else { String::new() },
         config_path: None,
         limit: None,
         state_dir: place.state_dir.clone(),
@@ -252,8 +252,19 @@ pub(super) async fn reset(place: &Folders, yes: bool) -> ExitCode {
     executor.sweep(&litter);
     match executor.execute(job, &Feed::new(key, news)).await {
         Ended::Failed(failure) if !failure.clean => end(1, &format!("{}; keys and journal were kept", failure.message)),
+        Ended::Succeeded(seen) if !seen.summary.is_empty() => {
+            say!("{}", seen.summary);
+            forget(place)
+        }
         _ => forget(place),
     }
+}
+
+/// Describes the user for the audit log. The login UID survives `sudo` and `su`.
+fn invoking_user() -> String {
+    let login = std::fs::read_to_string("/proc/self/loginuid").ok().and_then(|uid| uid.trim().parse::<i32>().ok());
+    let uid = rustix::process::getuid().as_raw();
+    login.map_or_else(|| format!("uid {uid}"), |login| format!("uid {uid} (login uid {login})"))
 }
 
 fn forget(place: &Folders) -> ExitCode {

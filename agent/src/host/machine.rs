@@ -164,6 +164,12 @@ impl Host for Machine {
         }
     }
 
+    fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        let (from, to) = (self.at(from), self.place(to)?);
+        fs::rename(&from, &to)?;
+        [to, from].iter().try_for_each(|path| files::sync_directory(files::folder_of(path)))
+    }
+
     fn link_target(&self, path: &str) -> Option<String> {
         fs::read_link(self.at(path)).ok().map(|target| target.display().to_string())
     }
@@ -312,6 +318,14 @@ impl Host for Machine {
 
     async fn etcd_members(&self, linearizable: bool) -> Result<EtcdMembers, EtcdError> {
         etcd::list_members(self, linearizable).await
+    }
+
+    async fn etcd_members_at(&self, endpoint: &str) -> Result<EtcdMembers, EtcdError> {
+        etcd::list_members_at(self, endpoint).await
+    }
+
+    async fn remove_etcd_member(&self, endpoint: &str, id: &str) -> Result<(), EtcdError> {
+        etcd::remove_member(self, endpoint, id).await
     }
 }
 

@@ -9,6 +9,9 @@ const PREPARE_SKIPS: &[&str] = &["etcd-join", "kubelet-wait-bootstrap", "control
 /// The phases that are already done when a control plane finishes its join.
 const FINISH_SKIPS: &[&str] = &["preflight", "control-plane-prepare", "check-etcd", "kubelet-start", "etcd-join"];
 
+/// The first minor version whose kubeadm has the phase `etcd-join`, hidden until 1.34.
+const ETCD_JOIN_SINCE: u32 = 31;
+
 /// The arguments for a step that makes a member; `None` for other kinds. `theirs` are the
 /// configuration's own `skipPhases`. kubeadm ignores those if `--skip-phases` is given, so the flag
 /// lists both sets.
@@ -32,6 +35,15 @@ pub fn join_arguments(kind: JobKind, config: &str, theirs: &[String]) -> Option<
         arguments.push(format!("--skip-phases={}", skips.join(",")));
     }
     Some(arguments)
+}
+
+/// Returns the arguments that finish a [`JobKind::JoinWhole`] whose etcd member already votes.
+/// `minor` is the minor version of Kubernetes, if known.
+pub(super) fn join_remainder(config: &str, theirs: &[String], minor: Option<u32>) -> Vec<String> {
+    let arguments = join_arguments(JobKind::JoinFinish, config, theirs).unwrap_or_default().into_iter();
+    // kubeadm rejects the name of a phase that it does not have.
+    let lacks_phase = minor.is_some_and(|minor| minor < ETCD_JOIN_SINCE);
+    arguments.map(|argument| if lacks_phase { argument.replace(",etcd-join", "") } else { argument }).collect()
 }
 
 /// Arguments that upload the certificates of control planes under the key in the configuration.

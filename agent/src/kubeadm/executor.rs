@@ -3,40 +3,20 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
-
 use crate::executor::{Feed, Job};
 use crate::host::SharedHost;
 use crate::instruction::{FileToLay, JobKind};
 use crate::kubeadm::call::{self, CallEnd};
-use crate::kubeadm::{
-    Cause, Diagnosis, Scrubber, init_remainder, join_arguments, kept, kubelet_certificate, logs, skip_phases,
-    upload_certs,
-};
+use crate::kubeadm::{Cause, Diagnosis, Scrubber, kept, kubelet_certificate, logs, upload_certs};
 use crate::kubectl::{self, Kubectl};
-use crate::phase::Mode;
 use crate::preflight::Requirements;
 use crate::report::{Ended, EtcdMembers, Failure, Seen};
 
-/// Slowest success seen: a control plane with one dead etcd member, 247 s. kubeadm's own limits add
-/// up to 23 min.
-const JOIN_LIMIT: Duration = Duration::from_secs(30 * 60);
-
 /// Uploading and the custodian's calls take a second.
-const SHORT_LIMIT: Duration = Duration::from_secs(2 * 60);
-
-/// How long the local etcd may take to show the promotion that kubeadm reported. It applies its log
-/// within seconds.
-const VOTE_LIMIT: Duration = Duration::from_secs(60);
+pub(super) const SHORT_LIMIT: Duration = Duration::from_secs(2 * 60);
 
 /// How far before a later step its logs are read, in milliseconds.
-const EARLIER_MS: u64 = 5 * 60_000;
-
-/// The polling interval.
-const LOOK_AGAIN: Duration = Duration::from_secs(1);
-
-/// Where kubeadm and the kubelet write.
-const WRITTEN: [&str; 2] = ["/etc/kubernetes", "/var/lib/kubelet"];
+pub(super) const EARLIER_MS: u64 = 5 * 60_000;
 
 /// Stock kubeadm and kubectl on a machine.
 #[derive(Clone)]
@@ -81,9 +61,9 @@ impl Kubeadm {
             | JobKind::JoinEtcd
             | JobKind::JoinFinish
             | JobKind::JoinWhole
-            | JobKind::JoinWorker => self.join(job, feed).await,
+            | JobKind::JoinWorker => Box::pin(self.join(&job, feed)).await,
             JobKind::WaitReady => self.wait_ready(&job, feed).await,
-            JobKind::Reset => self.reset_on_demand(&job, feed).await,
+            JobKind::Reset => Box::pin(self.reset_on_demand(&job, feed)).await,
             JobKind::Custodian | JobKind::ApplyTokens | JobKind::RestoreRenewals | JobKind::BindOperators => {
                 kubectl.apply(&job.payload).await
             }
@@ -143,65 +123,6 @@ impl Kubeadm {
         }
     }
 
-    async fn join(&self, job: Job, feed: &Feed) -> Ended {
-        drop(self.checking.lock().await);
-        let scrubber = Scrubber::new(&job.payload.scrub);
-        if matches!(job.mode, Mode::ResetFirst | Mode::GiveUp) && !self.undo(&job, &scrubber, feed).await {
-            if job.stop.is_cancelled() {
-                return Ended::Stopped;
-            }
-            let message =
-                "what an interrupted call left could not be reset; run `kubeadm reset -f` on the machine and look why";
-            return Ended::Failed(Failure::unclean(Cause::ResetFailed, message));
-        }
-        if job.mode == Mode::GiveUp {
-            let message = "the agent was ended during the call, and what it rests on is gone; the machine was reset";
-            return Ended::Failed(Failure::untouched(Cause::Interrupted, message));
-        }
-        if let Err(error) = self.keep_files(&job) {
-            let message = format!("the files that a reset would delete could not be copied: {error}");
-            return Ended::Failed(Failure::untouched(Cause::FilesNotWritten, message));
-        }
-        // The later steps of a join have the kubelet that the first one started.
-        let since_ms = self.host.unix_ms().saturating_sub(if job.kind.begins_join() { 0 } else { EARLIER_MS });
-        let prepared = match self.prepare(&job) {
-            Ok(calls) => self.judge(&job, &scrubber, feed).await.map(|()| calls),
-            Err(diagnosis) => Err(diagnosis),
-        };
-        let calls = match prepared {
-            Ok(calls) => calls,
-            Err(diagnosis) => return self.clean_up(&job, (diagnosis, since_ms), &scrubber, feed).await,
-        };
-        if job.kind == JobKind::Init && job.mode != Mode::Remainder {
-            self.certify_kubelet(&job, &scrubber, feed).await;
-        }
-        let deadline = Instant::now() + job.limit.unwrap_or(JOIN_LIMIT);
-        for arguments in calls {
-            let left = deadline.saturating_duration_since(Instant::now());
-            match call::kubeadm(self.host.as_ref(), arguments, left, &job.stop, &scrubber, feed).await {
-                CallEnd::Done => {}
-                CallEnd::Stopped => return Ended::Stopped,
-                CallEnd::Failed(diagnosis) => {
-                    return self.clean_up(&job, (diagnosis, since_ms), &scrubber, feed).await;
-                }
-            }
-        }
-        match self.evidence_of_success(job.kind).await {
-            Ok(seen) => {
-                // The kubelet does not fsync. After a power cut its certificate could be half
-                // written, and by then there is no token to get another.
-                if let Err(error) = self.host.synchronise(&WRITTEN) {
-                    tracing::error!(%error, "what kubeadm has written may not outlive a power cut");
-                }
-                if job.kind.ends_join() {
-                    kept::forget(self.host.as_ref());
-                }
-                Ended::Succeeded(seen)
-            }
-            Err(diagnosis) => self.clean_up(&job, (diagnosis, since_ms), &scrubber, feed).await,
-        }
-    }
-
     /// Waits for the Node. If it does not become Ready, the logs say more than its condition.
     async fn wait_ready(&self, job: &Job, feed: &Feed) -> Ended {
         let host = self.host.as_ref();
@@ -217,39 +138,7 @@ impl Kubeadm {
         }
     }
 
-    /// Writes the files and builds the arguments of the calls.
-    fn prepare(&self, job: &Job) -> Result<Vec<Vec<String>>, Diagnosis> {
-        self.lay(&job.payload.files)?;
-        let config = job.payload.config_path.as_ref().or(job.config_path.as_ref());
-        let config = config.ok_or_else(|| refuse("the server sent no kubeadm configuration for this step"))?;
-        let text = self.host.read(config).map_err(|error| refuse(&format!("cannot read {config}: {error}")))?;
-        let theirs = skip_phases(&String::from_utf8_lossy(&text))
-            .map_err(|_| refuse("the kubeadm configuration from the server is no YAML"))?;
-        Ok(match (job.mode, job.kind) {
-            (Mode::Remainder, JobKind::Init) => init_remainder(config, &theirs),
-            // All but the last part is done, and that may be repeated.
-            (Mode::Remainder, _) => join_arguments(JobKind::JoinFinish, config, &theirs).into_iter().collect(),
-            (_, kind) => join_arguments(kind, config, &theirs).into_iter().collect(),
-        })
-    }
-
-    /// Runs `kubeadm config validate` before anything is changed. Only "invalid configuration"
-    /// counts as a failure: a kubeadm without that command validates when it starts.
-    async fn judge(&self, job: &Job, scrubber: &Scrubber, feed: &Feed) -> Result<(), Diagnosis> {
-        let Some(config) = job.payload.config_path.as_ref().filter(|_| job.kind.begins_join()) else { return Ok(()) };
-        if job.mode == Mode::Remainder {
-            return Ok(());
-        }
-        let arguments = ["config", "validate", "--config", config].map(str::to_owned).to_vec();
-        match call::kubeadm(self.host.as_ref(), arguments, SHORT_LIMIT, &job.stop, scrubber, feed).await {
-            CallEnd::Failed(found) if found.cause == Cause::InvalidConfiguration => {
-                Err(Diagnosis { phase: None, ..found })
-            }
-            CallEnd::Failed(_) | CallEnd::Done | CallEnd::Stopped => Ok(()),
-        }
-    }
-
-    fn lay(&self, files: &[FileToLay]) -> Result<(), Diagnosis> {
+    pub(super) fn lay(&self, files: &[FileToLay]) -> Result<(), Diagnosis> {
         for file in files {
             self.host.lay(&file.path, file.mode, &file.content).map_err(|error| Diagnosis {
                 cause: Cause::FilesNotWritten,
@@ -258,29 +147,6 @@ impl Kubeadm {
             })?;
         }
         Ok(())
-    }
-
-    /// After kubeadm reported success for an etcd join, waits until etcd confirms it.
-    async fn evidence_of_success(&self, kind: JobKind) -> Result<Seen, Diagnosis> {
-        if !matches!(kind, JobKind::JoinEtcd | JobKind::JoinWhole)
-            || !self.host.exists("/etc/kubernetes/manifests/etcd.yaml")
-        {
-            return Ok(Seen::default());
-        }
-        let deadline = Instant::now() + VOTE_LIMIT;
-        loop {
-            let answer = self.host.etcd_members(true).await;
-            let why = match answer {
-                Ok(members) if members.self_votes() => return Ok(seen(members)),
-                Ok(_) => "the own etcd does not list this machine as a voter".to_owned(),
-                Err(error) => error.to_string(),
-            };
-            if Instant::now() >= deadline {
-                let message = format!("kubeadm joined etcd, but after {} s {why}", VOTE_LIMIT.as_secs());
-                return Err(Diagnosis { cause: Cause::LearnerNotInSync, message, phase: Some("etcd-join".to_owned()) });
-            }
-            sleep(LOOK_AGAIN).await;
-        }
     }
 
     async fn upload_certs(&self, job: &Job, feed: &Feed) -> Ended {
@@ -310,12 +176,8 @@ impl Kubeadm {
     }
 }
 
-fn seen(members: EtcdMembers) -> Seen {
+pub(super) fn seen(members: EtcdMembers) -> Seen {
     Seen { members: Some(Box::new(members)), ..Seen::default() }
-}
-
-fn refuse(message: &str) -> Diagnosis {
-    Diagnosis { cause: Cause::PayloadUnreadable, message: message.to_owned(), phase: None }
 }
 
 #[cfg(test)]

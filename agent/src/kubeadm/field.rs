@@ -5,6 +5,7 @@ mod checks;
 mod failures;
 mod lab;
 mod reasons;
+mod reset_guard;
 mod site;
 
 use std::net::IpAddr;
@@ -164,6 +165,14 @@ impl Host for Bench {
     }
     fn remove_all(&self, path: &str) -> io::Result<()> {
         self.machine.remove_all(path)
+    }
+    fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        let volume = |path: &str| self.volumes.lock().unwrap().iter().position(|(top, _)| path.starts_with(top));
+        if volume(from) == volume(to) {
+            self.machine.rename(from, to)
+        } else {
+            Err(io::ErrorKind::CrossesDevices.into())
+        }
     }
     fn link_target(&self, path: &str) -> Option<String> {
         self.machine.link_target(path)

@@ -44,9 +44,8 @@ const FOR_KUBELET: [&str; 4] = ["config.json", ".dockercfg", "seccomp", "credent
 /// Decides by a path below a folder, and its kind, whether it is copied.
 type Wanted<'a> = &'a dyn Fn(&str, EntryKind) -> bool;
 
-/// Copies all that a reset would delete, before a join writes anything. `more` are further folders
-/// that a reset of this machine empties.
-pub(super) fn before_join(host: &dyn Host, more: &[&str]) -> io::Result<()> {
+/// Copies all that a reset would delete, before a join writes anything.
+pub(super) fn before_join(host: &dyn Host) -> io::Result<()> {
     restore(host)?;
     if host.exists(IS_WHOLE) {
         return Ok(());
@@ -55,9 +54,7 @@ pub(super) fn before_join(host: &dyn Host, more: &[&str]) -> io::Result<()> {
     // What an earlier kubelet wrote would only disturb the next one. Mounts are not emptied.
     let is_brought = |path: &str, kind| kind != EntryKind::MountPoint && path != "pods" && !path.ends_with("_state");
     keep(host, KUBELET, &is_brought)?;
-    for folder in [PKI].iter().chain(more) {
-        keep(host, folder, &|_, _| true)?;
-    }
+    keep(host, PKI, &|_, _| true)?;
     host.synchronise(&[KEPT])?;
     host.lay(IS_WHOLE, 0o600, b"")
 }

@@ -35,6 +35,11 @@ pub(super) fn is_broken(host: &dyn Host) -> bool {
     host.exists(CURRENT) && !host.read(CURRENT).is_ok_and(|pem| is_whole(&pem))
 }
 
+/// Whether the kubelet has a kubeconfig and a certificate, and so needs no bootstrap token.
+pub(super) fn is_in_use(host: &dyn Host) -> bool {
+    host.exists("/etc/kubernetes/kubelet.conf") && host.exists(CURRENT) && !is_broken(host)
+}
+
 /// The certificate, if it has run out. The kubelet then can't ask for another one.
 pub(super) fn run_out(host: &dyn Host) -> Option<Parsed> {
     Parsed::of(&Zeroizing::new(host.read(CURRENT).ok()?)).filter(|it| it.ends_ms <= host.unix_ms())

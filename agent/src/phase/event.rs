@@ -9,11 +9,10 @@ use crate::report::{Ended, Progress, Report};
 pub enum Mode {
     /// On a machine that no earlier call has changed.
     Fresh,
-    /// After `kubeadm reset`.
-    ResetFirst,
     /// Only the rest of an interrupted call.
     Remainder,
-    /// Do not make the call: reset the machine and fail as interrupted.
+    /// Do not make the call: reset the machine if that is safe, and fail. A reset always ends the
+    /// attempt, so that a new kubelet never reuses a bootstrap token.
     GiveUp,
 }
 
@@ -68,7 +67,7 @@ pub enum Action {
         key: Key,
         /// The work of the step.
         kind: JobKind,
-        /// Whether it is run as it stands, after a reset, or only to its end.
+        /// Whether it is run from the start, resumed, or abandoned.
         mode: Mode,
     },
     /// Tell the server.

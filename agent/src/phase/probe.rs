@@ -19,13 +19,15 @@ pub enum Tristate {
 /// This machine's place in etcd.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Membership {
-    /// The member is listed and votes.
+    /// The member votes, and its etcd answers with a quorum.
     Voter,
     /// It is listed and does not vote yet.
     Learner,
-    /// It is not listed, or its etcd does not run.
-    #[default]
+    /// The machine has no etcd, or another member's list does not contain it.
     Absent,
+    /// Its etcd does not answer, and it may be a voter.
+    #[default]
+    Unknown,
 }
 
 /// What the machine shows of the call.
@@ -41,9 +43,7 @@ pub struct Evidence {
     pub traces: bool,
     /// The API server answers ready, asked with `admin.conf`.
     pub api_ready: Tristate,
-    /// The `kubeadm-config` ConfigMap exists.
-    pub kubeadm_config: Tristate,
-    /// The own Node exists, asked with `kubelet.conf`.
+    /// A worker's own Node exists, asked with `kubelet.conf`.
     pub node: Tristate,
     /// Place in etcd.
     pub membership: Membership,
@@ -60,81 +60,37 @@ pub enum Verdict {
     Again,
     /// Only the rest is to be made, which may be repeated.
     Remainder,
-    /// Reset the machine, then make it again.
-    ResetThenAgain,
-    /// The call depends on an earlier one whose work is gone: reset, and report the failure.
+    /// The call cannot be resumed: reset the machine if that is safe, and report the failure.
     GiveUp,
     /// Ask again later.
     Unclear,
 }
 
-/// The verdict on an interrupted call of `kind`. If `patient`, a missing answer is waited for;
-/// otherwise it counts as no.
+/// Decides what to do about an unfinished call of `kind`. While `patient`, a missing answer is
+/// waited for. [`Verdict::GiveUp`] permits no reset by itself: the executor needs a proof for that.
 pub fn judge(kind: JobKind, evidence: &Evidence, patient: bool) -> Verdict {
-    match kind {
-        JobKind::Init => judge_init(evidence, patient),
-        JobKind::JoinPrepare => unless_traces(evidence, Verdict::ResetThenAgain),
-        JobKind::JoinEtcd => judge_etcd(evidence),
-        JobKind::JoinFinish if evidence.admin_conf => Verdict::Again,
-        JobKind::JoinFinish => Verdict::GiveUp,
-        JobKind::JoinWhole => judge_whole(evidence, patient),
-        JobKind::JoinWorker => judge_worker(evidence, patient),
-        // Every other kind is safe to repeat.
-        _ => Verdict::Again,
-    }
-}
-
-fn unless_traces(evidence: &Evidence, otherwise: Verdict) -> Verdict {
-    if evidence.traces { otherwise } else { Verdict::Again }
-}
-
-/// Once the control plane answers, every later phase of init can be repeated. Before that, nothing
-/// that init did can be trusted.
-fn judge_init(evidence: &Evidence, patient: bool) -> Verdict {
-    if !evidence.admin_conf || !evidence.manifests {
-        return unless_traces(evidence, Verdict::ResetThenAgain);
-    }
-    match (evidence.api_ready, evidence.kubeadm_config) {
-        (Tristate::Yes, Tristate::Yes) if evidence.node != Tristate::No => Verdict::Remainder,
-        // The static pods may be starting still: a reboot is not a failure.
-        (Tristate::Unknown | Tristate::No, _) | (_, Tristate::Unknown) if patient => Verdict::Unclear,
-        _ => Verdict::ResetThenAgain,
-    }
-}
-
-/// kubeadm recognises its own peer URL and continues, so the phase can be repeated as long as the
-/// files of the earlier phases exist.
-fn judge_etcd(evidence: &Evidence) -> Verdict {
-    if evidence.membership == Membership::Voter {
-        Verdict::Completed
-    } else if evidence.admin_conf && evidence.manifests {
-        Verdict::Again
-    } else {
-        Verdict::GiveUp
-    }
-}
-
-fn judge_whole(evidence: &Evidence, patient: bool) -> Verdict {
-    if !evidence.traces {
-        return Verdict::Again;
-    }
-    let member = evidence.membership == Membership::Voter && evidence.kubelet_conf && evidence.manifests;
-    match evidence.node {
-        // Labels and taints may be missing still. Only phases that may be repeated set them.
-        Tristate::Yes if member && evidence.admin_conf => Verdict::Remainder,
-        Tristate::Unknown if member && patient => Verdict::Unclear,
-        _ => Verdict::ResetThenAgain,
-    }
-}
-
-/// `kubelet.conf` appears when the certificate has been signed, which is all that kubeadm waits
-/// for.
-fn judge_worker(evidence: &Evidence, patient: bool) -> Verdict {
-    match evidence.node {
-        _ if !evidence.traces => Verdict::Again,
-        Tristate::Yes if evidence.kubelet_conf => Verdict::Completed,
-        Tristate::Unknown if evidence.kubelet_conf && patient => Verdict::Unclear,
-        _ => Verdict::ResetThenAgain,
+    let unknown = if patient { Verdict::Unclear } else { Verdict::GiveUp };
+    let is_prepared = evidence.admin_conf && evidence.manifests;
+    match (kind, evidence.membership) {
+        _ if !kind.is_join_call() || (kind.begins_join() && !evidence.traces) => Verdict::Again,
+        // `kubelet.conf` and a certificate are all that kubeadm waits for on a worker.
+        (JobKind::JoinWorker, _) => match evidence.node {
+            Tristate::Yes if evidence.kubelet_conf => Verdict::Completed,
+            Tristate::Unknown if evidence.kubelet_conf => unknown,
+            _ => Verdict::GiveUp,
+        },
+        _ if !is_prepared => Verdict::GiveUp,
+        // Once the API server answers, every later phase of init can be repeated.
+        (JobKind::Init, _) if evidence.api_ready == Tristate::Yes => Verdict::Remainder,
+        // After a reboot, the static Pods may still be starting.
+        (JobKind::Init, _) | (JobKind::JoinEtcd | JobKind::JoinFinish | JobKind::JoinWhole, Membership::Unknown) => {
+            unknown
+        }
+        (JobKind::JoinEtcd, Membership::Voter) => Verdict::Completed,
+        (JobKind::JoinWhole, Membership::Voter) => Verdict::Remainder,
+        // kubeadm recognises its own peer URL and continues. An external etcd has no member here.
+        (JobKind::JoinEtcd | JobKind::JoinFinish, _) => Verdict::Again,
+        _ => Verdict::GiveUp,
     }
 }
 
@@ -142,68 +98,44 @@ fn judge_worker(evidence: &Evidence, patient: bool) -> Verdict {
 mod tests {
     use super::*;
 
-    fn none() -> Evidence {
-        Evidence::default()
-    }
-
-    fn traces() -> Evidence {
-        Evidence { traces: true, ..none() }
-    }
-
-    fn control_plane() -> Evidence {
-        Evidence { admin_conf: true, manifests: true, ..traces() }
-    }
-
-    fn answering() -> Evidence {
-        Evidence { api_ready: Tristate::Yes, kubeadm_config: Tristate::Yes, node: Tristate::Yes, ..control_plane() }
-    }
-
-    fn voter() -> Evidence {
-        Evidence { membership: Membership::Voter, kubelet_conf: true, ..control_plane() }
-    }
-
-    fn worker(node: Tristate) -> Evidence {
-        Evidence { kubelet_conf: true, node, ..traces() }
-    }
-
     #[test]
-    fn every_verb_is_judged_by_its_evidence() {
-        use Verdict::{Again, Completed, GiveUp, Remainder, ResetThenAgain, Unclear};
-        let no_config = Evidence { kubeadm_config: Tristate::No, ..answering() };
-        let learner = Evidence { membership: Membership::Learner, ..control_plane() };
-        let no_node = Evidence { node: Tristate::No, ..answering() };
-        // kind, evidence, verdict with patience, verdict without
+    fn each_step_is_judged_by_its_evidence() {
+        use Verdict::{Again, Completed, GiveUp, Remainder, Unclear};
+        let none = || Evidence { membership: Membership::Absent, ..Evidence::default() };
+        let traces = || Evidence { traces: true, ..none() };
+        let control_plane = |membership| Evidence { admin_conf: true, manifests: true, membership, ..traces() };
+        let answering = Evidence { api_ready: Tristate::Yes, ..control_plane(Membership::Voter) };
+        let worker = |node| Evidence { kubelet_conf: true, node, ..traces() };
+        // kind, evidence, verdict while waiting, verdict after the last probe
         let table = [
             (JobKind::Init, none(), Again, Again),
-            (JobKind::Init, traces(), ResetThenAgain, ResetThenAgain),
-            (JobKind::Init, control_plane(), Unclear, ResetThenAgain),
-            (JobKind::Init, no_config, ResetThenAgain, ResetThenAgain),
-            (JobKind::Init, no_node, ResetThenAgain, ResetThenAgain),
-            (JobKind::Init, answering(), Remainder, Remainder),
+            (JobKind::Init, traces(), GiveUp, GiveUp),
+            (JobKind::Init, control_plane(Membership::Unknown), Unclear, GiveUp),
+            (JobKind::Init, answering, Remainder, Remainder),
             (JobKind::JoinPrepare, none(), Again, Again),
-            (JobKind::JoinPrepare, traces(), ResetThenAgain, ResetThenAgain),
-            (JobKind::JoinPrepare, control_plane(), ResetThenAgain, ResetThenAgain),
+            (JobKind::JoinPrepare, traces(), GiveUp, GiveUp),
+            (JobKind::JoinPrepare, control_plane(Membership::Absent), GiveUp, GiveUp),
             (JobKind::JoinEtcd, none(), GiveUp, GiveUp),
-            (JobKind::JoinEtcd, control_plane(), Again, Again),
-            (JobKind::JoinEtcd, learner, Again, Again),
-            (JobKind::JoinEtcd, voter(), Completed, Completed),
-            (JobKind::JoinFinish, voter(), Again, Again),
+            (JobKind::JoinEtcd, control_plane(Membership::Absent), Again, Again),
+            (JobKind::JoinEtcd, control_plane(Membership::Learner), Again, Again),
+            (JobKind::JoinEtcd, control_plane(Membership::Unknown), Unclear, GiveUp),
+            (JobKind::JoinEtcd, control_plane(Membership::Voter), Completed, Completed),
+            (JobKind::JoinFinish, control_plane(Membership::Voter), Again, Again),
+            (JobKind::JoinFinish, control_plane(Membership::Unknown), Unclear, GiveUp),
             (JobKind::JoinFinish, traces(), GiveUp, GiveUp),
             (JobKind::JoinWhole, none(), Again, Again),
-            (JobKind::JoinWhole, control_plane(), ResetThenAgain, ResetThenAgain),
-            (JobKind::JoinWhole, voter(), Unclear, ResetThenAgain),
-            (JobKind::JoinWhole, Evidence { node: Tristate::Yes, ..voter() }, Remainder, Remainder),
+            (JobKind::JoinWhole, control_plane(Membership::Absent), GiveUp, GiveUp),
+            (JobKind::JoinWhole, control_plane(Membership::Learner), GiveUp, GiveUp),
+            (JobKind::JoinWhole, control_plane(Membership::Unknown), Unclear, GiveUp),
+            (JobKind::JoinWhole, control_plane(Membership::Voter), Remainder, Remainder),
             (JobKind::JoinWorker, none(), Again, Again),
-            (JobKind::JoinWorker, traces(), ResetThenAgain, ResetThenAgain),
+            (JobKind::JoinWorker, traces(), GiveUp, GiveUp),
             (JobKind::JoinWorker, worker(Tristate::Yes), Completed, Completed),
-            (JobKind::JoinWorker, worker(Tristate::Unknown), Unclear, ResetThenAgain),
-            (JobKind::JoinWorker, worker(Tristate::No), ResetThenAgain, ResetThenAgain),
+            (JobKind::JoinWorker, worker(Tristate::Unknown), Unclear, GiveUp),
+            (JobKind::JoinWorker, worker(Tristate::No), GiveUp, GiveUp),
             (JobKind::WaitReady, none(), Again, Again),
             (JobKind::Reset, traces(), Again, Again),
             (JobKind::ApplyTokens, none(), Again, Again),
-            (JobKind::DeleteTokens, none(), Again, Again),
-            (JobKind::UploadCertificates, none(), Again, Again),
-            (JobKind::ListEtcdMembers, none(), Again, Again),
         ];
         for (kind, evidence, patient, impatient) in table {
             assert_eq!(judge(kind, &evidence, true), patient, "{kind:?} {evidence:?}");
@@ -212,25 +144,22 @@ mod tests {
     }
 
     #[test]
-    fn without_patience_there_is_always_a_verdict() {
+    fn the_last_probe_always_gives_a_verdict() {
         let answers = [Tristate::Yes, Tristate::No, Tristate::Unknown];
+        let memberships = [Membership::Voter, Membership::Learner, Membership::Absent, Membership::Unknown];
         for kind in JobKind::ALL.iter().copied() {
-            for bits in 0..16_u8 {
-                for node in answers {
-                    for api_ready in answers {
-                        let evidence = Evidence {
-                            admin_conf: bits & 1 != 0,
-                            kubelet_conf: bits & 2 != 0,
-                            manifests: bits & 4 != 0,
-                            traces: bits & 8 != 0,
-                            api_ready,
-                            kubeadm_config: api_ready,
-                            node,
-                            ..Evidence::default()
-                        };
-                        assert_ne!(judge(kind, &evidence, false), Verdict::Unclear, "{kind:?} {evidence:?}");
-                    }
-                }
+            for bits in 0..16 * 3 * 3 * 4_usize {
+                let evidence = Evidence {
+                    admin_conf: bits & 1 != 0,
+                    kubelet_conf: bits & 2 != 0,
+                    manifests: bits & 4 != 0,
+                    traces: bits & 8 != 0,
+                    api_ready: answers[bits / 16 % 3],
+                    node: answers[bits / 48 % 3],
+                    membership: memberships[bits / 144],
+                    members: None,
+                };
+                assert_ne!(judge(kind, &evidence, false), Verdict::Unclear, "{kind:?} {evidence:?}");
             }
         }
     }

@@ -165,12 +165,13 @@ fn a_failed_step_runs_again_only_in_a_new_attempt() {
 }
 
 #[test]
-fn a_new_attempt_on_a_machine_left_half_done_begins_with_a_reset() {
+fn a_new_attempt_on_a_machine_left_half_done_resets_it_instead_of_joining() {
     let journal = interrupted(1, "prepare", JobKind::JoinPrepare);
     let mut driver = Driver::instructed(journal, mk_instruction(2, vec![mk_step("prepare", JobKind::JoinPrepare)]));
     assert!(driver.actions.contains(&Action::Sweep(vec!["/k.yaml".to_owned()])), "{:?}", driver.actions);
+    driver.on(Input::Probed(Evidence { traces: true, ..Evidence::default() }));
     driver.opened();
-    assert_eq!(driver.ran(), [("prepare".to_owned(), Mode::ResetFirst)]);
+    assert_eq!(driver.ran(), [("prepare".to_owned(), Mode::GiveUp)]);
 }
 
 #[test]
@@ -222,7 +223,8 @@ fn evidence_of_etcd_goes_with_the_report_of_an_interrupted_join() {
     let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("etcd-join", JobKind::JoinEtcd)]));
     let own = EtcdMember { id: "a".to_owned(), name: "n1".to_owned(), peer_urls: Vec::new(), learner: false };
     let members = EtcdMembers { members: vec![own], self_id: "a".to_owned() };
-    let evidence = Evidence { membership: Membership::Voter, members: Some(members.clone()), ..Evidence::default() };
+    let prepared = Evidence { admin_conf: true, manifests: true, ..Evidence::default() };
+    let evidence = Evidence { membership: Membership::Voter, members: Some(members.clone()), ..prepared };
     driver.on(Input::Probed(evidence));
     assert_eq!(driver.outcomes(), [Outcome::Succeeded(Seen { members: Some(Box::new(members)), ..Seen::default() })]);
 }
@@ -238,7 +240,26 @@ fn an_interrupted_step_whose_state_stays_unclear_is_reset_in_the_end() {
     }
     driver.on(Input::Probed(unclear));
     driver.opened();
-    assert_eq!(driver.ran(), [("join".to_owned(), Mode::ResetFirst)]);
+    assert_eq!(driver.ran(), [("join".to_owned(), Mode::GiveUp)]);
+}
+
+#[test]
+fn a_step_that_failed_without_a_reset_is_probed_in_the_next_attempt() {
+    let instruction = |attempt| mk_instruction(attempt, vec![mk_step("join", JobKind::JoinWhole)]);
+    let mut driver = Driver::instructed(Journal::default(), instruction(1));
+    driver.opened();
+    driver.fail(&key(1, "join"), false);
+    driver.on(Input::Instruction(instruction(2)));
+    assert!(matches!(driver.actions.last(), Some(Action::Probe { .. })), "{:?}", driver.actions);
+}
+
+#[test]
+fn an_unreadable_payload_does_not_make_a_half_done_machine_clean() {
+    let journal = interrupted(1, "prepare", JobKind::JoinPrepare);
+    let mut driver = Driver::instructed(journal, mk_instruction(1, vec![mk_step("etcd-join", JobKind::JoinEtcd)]));
+    driver.fail(&key(1, "etcd-join"), true);
+    assert!(matches!(driver.outcomes()[..], [Outcome::Failed(Failure { clean: false, .. })]));
+    assert!(driver.phase.journal().standing().begun);
 }
 
 #[test]

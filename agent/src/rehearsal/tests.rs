@@ -108,9 +108,9 @@ async fn an_interrupted_call_that_had_ended_is_seen_as_done_and_one_that_had_not
 async fn what_is_done_twice_is_seen_and_a_reset_between_too() {
     let dir = tempfile::tempdir().unwrap();
     play(Options::default(), mk_job(dir.path(), 1, "join", JobKind::JoinWorker, Mode::Fresh)).await;
-    play(Options::default(), mk_job(dir.path(), 1, "join", JobKind::JoinWorker, Mode::ResetFirst)).await;
+    play(Options::default(), mk_job(dir.path(), 1, "join", JobKind::JoinWorker, Mode::GiveUp)).await;
     play(Options::default(), mk_job(dir.path(), 1, "join", JobKind::JoinWorker, Mode::Remainder)).await;
-    assert_eq!(logged(dir.path()), "1 join\n1 join reset\n1 join\n");
+    assert_eq!(logged(dir.path()), "1 join\n1 join reset\n");
 }
 
 #[test]

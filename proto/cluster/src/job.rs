@@ -90,6 +90,10 @@ pub enum JobKind {
 /// them.
 pub const APPLIED_FIRST: [&str; 2] = ["Namespace", "CustomResourceDefinition"];
 
+/// The path of the kubeadm configuration that resumes a [`JobKind::JoinWhole`]. It discovers the
+/// cluster through `admin.conf`, because the bootstrap token may have ended.
+pub const RESUME_CONFIG: &str = "/run/muster/resume.yaml";
+
 /// Whom a kind of job serves, and with that who starts it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JobScope {
@@ -230,6 +234,12 @@ impl JobKind {
     /// is tried again.
     pub const fn follows_join(self) -> bool {
         matches!(self, Self::Custodian | Self::WaitReady)
+    }
+
+    /// Whether the machine's etcd member may vote during this step. If such a step fails and the
+    /// machine was not reset, a retry resumes it instead of starting a new join.
+    pub const fn is_resumable(self) -> bool {
+        matches!(self, Self::Init | Self::JoinEtcd | Self::JoinFinish | Self::JoinWhole)
     }
 
     /// It only looks, perhaps for ever, so the agent runs it beside its one other job.

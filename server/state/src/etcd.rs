@@ -119,7 +119,9 @@ impl State {
         let record = self.clusters.get(cluster)?;
         let view = record.etcd.as_ref()?;
         let name = &record.spec.name;
-        if let Some(former) = self.former_member(node) {
+        // The member at the address of a node that resumes a step is its own.
+        let resumes = node.current_step().is_some_and(|step| step.failures > 0);
+        if let Some(former) = self.former_member(node).filter(|_| !resumes) {
             let id = &former.member.id;
             return Some(match view.removal(id) {
                 Some(_) => format!("etcd member {id}, which was at this machine's address, is being taken out"),

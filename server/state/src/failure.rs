@@ -66,7 +66,7 @@ fn rule_of(cause: Cause) -> Rule {
 }
 
 /// The rule for a cause. `clean` says that the machine was left, or put back, as it was; without it
-/// nothing is retried, because kubeadm is not idempotent.
+/// no new join starts, because kubeadm is not idempotent.
 pub fn rule_for(cause: &str, clean: bool) -> Rule {
     // A name that is not known comes from an agent of another version.
     if clean { rule_of(cause.parse().unwrap_or(Cause::Unknown)) } else { Rule::StopAndAsk }

@@ -63,7 +63,7 @@ impl State {
     fn reads_certificates(&self, node: &Node) -> bool {
         let Some(place) = node.placement().filter(|place| place.role == Role::ControlPlane) else { return false };
         let pool = self.clusters.get(&place.cluster).and_then(|cluster| cluster.spec.pool(&place.pool));
-        let joins = !node.steps.is_empty() && !node.has_joined();
+        let joins = !node.has_stopped() && !node.has_joined();
         pool.is_none_or(|pool| pool.certificates != Certificates::Direct)
             && (joins || (node.may_begin() && self.coming_token(node).is_some()))
     }

@@ -156,13 +156,25 @@ fn init_moves_on_after_a_reported_reset_only() {
     world.done(JudgePreflight { node: two.clone(), revision: 1, problem: String::new() });
     assert_eq!(world.apply(grant(PermitKind::Init, &two)).unwrap_err().word(), "PermitHeld");
     world.report(&one, failure("Timeout", false));
-    assert_eq!(world.node(&one).failure.as_ref().unwrap().rule, Rule::StopAndAsk);
+    assert_eq!(world.node(&one).failure.as_ref().unwrap().rule, Rule::RetryAsIs);
     assert_eq!(world.apply(grant(PermitKind::Init, &two)).unwrap_err().word(), "PermitHeld");
-    // The same machine may try again by an operator's word.
-    world.advance_to(&one, JobKind::Init);
+    world.done(RetryNode { node: one.clone(), automatic: false });
     assert_eq!(world.node(&one).attempt, 2);
     world.report(&one, failure("Timeout", true));
     world.done(grant(PermitKind::Init, &two));
+}
+
+#[test]
+fn a_failure_without_a_reset_keeps_the_finished_steps_and_ends_the_token() {
+    let (mut world, holder, _) = two_at_etcd();
+    let token = world.node(&holder).bootstrap_token.clone().unwrap();
+    world.report(&holder, failure("Timeout", false));
+    assert!(!world.state.bootstrap_tokens[&token].state.is_wanted());
+    world.done(RetryNode { node: holder.clone(), automatic: false });
+    world.done(grant(PermitKind::EtcdJoin, &holder));
+    let node = world.node(&holder);
+    assert_eq!((node.attempt, node.phase), (2, Phase::JoiningEtcd));
+    assert_eq!(node.current_step().unwrap().kind, JobKind::JoinEtcd);
 }
 
 #[test]

@@ -13,6 +13,7 @@ use crate::etcd::EtcdError;
 use crate::executor::News;
 use crate::host::{Call, Entry, EntryKind, Exit, Host, OnLine, Output};
 use crate::instruction::{Key, ObjectName, Payload, RequestsTask};
+use crate::phase::Mode;
 use crate::report::{EtcdMember, Progress};
 
 const CONFIG: &str = "/etc/muster/kubeadm.yaml";
@@ -43,6 +44,7 @@ struct FakeHost {
     silent: Vec<String>,
 }
 
+const RESET: &str = "kubeadm reset -f --skip-phases=remove-etcd-member";
 const VALIDATE: &str = "kubeadm config validate";
 
 impl FakeHost {
@@ -241,7 +243,7 @@ async fn a_failure_that_changed_the_machine_is_followed_by_a_reset() {
     let Ended::Failed(failure) = ended else { panic!("{ended:?}") };
     assert_eq!((failure.cause, failure.clean), (Cause::CsrNotApproved, true));
     assert!(!failure.message.contains("hunter2"));
-    assert_eq!(host.calls()[1], "kubeadm reset -f");
+    assert_eq!(host.calls()[1], RESET);
 }
 
 #[tokio::test]
@@ -253,8 +255,8 @@ async fn a_reset_that_fails_or_leaves_traces_is_not_clean() {
     let (ended, ..) = execute(&Arc::new(host), mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
     assert!(matches!(ended, Ended::Failed(Failure { clean: false, .. })), "{ended:?}");
     host = FakeHost { answers: vec![failing("kubelet-start", "x")], ..FakeHost::default() };
-    host.files.lock().unwrap().insert("/var/lib/etcd/member".to_owned(), Vec::new());
-    let (ended, ..) = execute(&Arc::new(host), mk_job(JobKind::JoinWorker, Mode::Fresh, mk_payload())).await;
+    host.files.lock().unwrap().insert("/etc/kubernetes/admin.conf".to_owned(), Vec::new());
+    let (ended, ..) = execute(&Arc::new(host), mk_job(JobKind::JoinFinish, Mode::Fresh, mk_payload())).await;
     assert!(matches!(ended, Ended::Failed(Failure { clean: false, .. })), "{ended:?}");
 }
 
@@ -262,7 +264,7 @@ async fn a_reset_that_fails_or_leaves_traces_is_not_clean() {
 async fn a_failed_part_of_a_control_plane_join_is_reset_even_when_it_failed_in_a_check() {
     let host = Arc::new(FakeHost { answers: vec![failing("preflight", "x")], ..FakeHost::default() });
     execute(&host, mk_job(JobKind::JoinFinish, Mode::Fresh, mk_payload())).await;
-    assert_eq!(host.calls().last().unwrap(), "kubeadm reset -f");
+    assert_eq!(host.calls().last().unwrap(), RESET);
 }
 
 #[tokio::test(start_paused = true)]
@@ -277,13 +279,13 @@ async fn joining_etcd_ends_when_the_own_etcd_shows_a_voter() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_learner_that_never_votes_fails_the_step_and_is_reset() {
+async fn a_learner_that_never_votes_fails_the_step_and_is_not_reset_without_a_proof() {
     let host = FakeHost { members: Mutex::new(vec![mk_members(true)]), ..FakeHost::default() };
     host.files.lock().unwrap().insert("/etc/kubernetes/manifests/etcd.yaml".to_owned(), Vec::new());
     let host = Arc::new(host);
     let (ended, ..) = execute(&host, mk_job(JobKind::JoinEtcd, Mode::Fresh, mk_payload())).await;
-    assert!(matches!(ended, Ended::Failed(Failure { cause: Cause::LearnerNotInSync, .. })), "{ended:?}");
-    assert_eq!(host.calls().last().unwrap(), "kubeadm reset -f");
+    assert!(matches!(ended, Ended::Failed(Failure { cause: Cause::LearnerNotInSync, clean: false, .. })), "{ended:?}");
+    assert!(!host.calls().iter().any(|call| call == RESET));
 }
 
 #[tokio::test]
@@ -299,21 +301,19 @@ async fn a_later_step_uses_the_configuration_that_an_earlier_one_laid_down() {
 }
 
 #[tokio::test]
-async fn modes_after_an_interruption_reset_first_or_make_only_the_rest_or_give_up() {
+async fn an_interrupted_call_is_either_resumed_or_reset() {
     let calls = async |kind, mode| {
         let host = Arc::new(FakeHost::default());
         let (ended, ..) = execute(&host, mk_job(kind, mode, mk_payload())).await;
         (ended, host.calls())
     };
-    let (_, first) = calls(JobKind::JoinWorker, Mode::ResetFirst).await;
-    assert_eq!(first, ["kubeadm reset -f".to_owned(), format!("kubeadm join --config {CONFIG}")]);
     let (ended, rest) = calls(JobKind::Init, Mode::Remainder).await;
     assert!(matches!(ended, Ended::Succeeded(_)) && rest.iter().all(|call| call.starts_with("kubeadm init phase ")));
     let (_, rest) = calls(JobKind::JoinWhole, Mode::Remainder).await;
     assert!(rest[0].contains("--skip-phases=preflight"), "{rest:?}");
     let (ended, given_up) = calls(JobKind::JoinEtcd, Mode::GiveUp).await;
     assert!(matches!(ended, Ended::Failed(Failure { cause: Cause::Interrupted, clean: true, .. })));
-    assert_eq!(given_up, ["kubeadm reset -f"]);
+    assert_eq!(given_up, [RESET]);
 }
 
 #[tokio::test]
@@ -321,7 +321,7 @@ async fn no_argument_of_any_program_is_a_secret() {
     for kind in JobKind::ALL.iter().copied().filter(|kind| *kind != JobKind::WaitReady) {
         let host = Arc::new(FakeHost { members: Mutex::new(vec![mk_members(false)]), ..FakeHost::default() });
         let payload = Payload { manifest: Zeroizing::new(b"hunter2-hunter2".to_vec()), ..mk_payload() };
-        execute(&host, mk_job(kind, Mode::ResetFirst, payload)).await;
+        execute(&host, mk_job(kind, Mode::Fresh, payload)).await;
         assert!(
             !host.calls().iter().any(|call| call.contains("hunter2") || call.contains("KEY")),
             "{:?}",

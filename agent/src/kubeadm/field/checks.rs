@@ -58,7 +58,7 @@ async fn a_cri_socket_of_the_cluster_file_reaches_kubeadm_in_every_call_and_pref
     for (needs, socket) in [(needs, CRIO), (worker(), CONTAINERD)] {
         super::failures::run(&bench, &needs, crate::instruction::JobKind::Reset).await;
         let last = bench.calls.lock().unwrap().pop().unwrap();
-        assert_eq!(last, format!("kubeadm reset -f --cri-socket=unix://{socket}"));
+        assert_eq!(last, format!("kubeadm reset -f --skip-phases=remove-etcd-member --cri-socket=unix://{socket}"));
     }
 }
 

@@ -16,6 +16,15 @@ const UNHEALTHY: &str =
 
 /// Does a job; also returns the lines that go to the server.
 pub(super) async fn run(bench: &Arc<Bench>, needs: &Requirements, kind: JobKind) -> (Ended, Vec<String>) {
+    run_with_argument(bench, needs, kind, "").await
+}
+
+pub(super) async fn run_with_argument(
+    bench: &Arc<Bench>,
+    needs: &Requirements,
+    kind: JobKind,
+    argument: &str,
+) -> (Ended, Vec<String>) {
     let config = "/run/muster/init.yaml";
     let file = |path: &str| {
         let content = Zeroizing::new(b"kind: OfMuster".to_vec());
@@ -35,7 +44,7 @@ pub(super) async fn run(bench: &Arc<Bench>, needs: &Requirements, kind: JobKind)
         kubernetes_version: String::new(),
         payload,
         requests: RequestsTask::default(),
-        argument: String::new(),
+        argument: argument.to_owned(),
         config_path: None,
         limit: None,
         state_dir: PathBuf::from("/nowhere"),
@@ -56,7 +65,8 @@ pub(super) fn failing() -> Arc<Bench> {
         bench.does(start, |bench, _| {
             let pki =
                 ["apiserver.key", "etcd/ca.crt", "etcd/peer.key"].map(|name| format!("/etc/kubernetes/pki/{name}"));
-            let others = ["/etc/kubernetes/manifests/etcd.yaml", "/var/lib/kubelet/config.yaml"].map(str::to_owned);
+            let others =
+                ["/etc/kubernetes/manifests/kube-apiserver.yaml", "/var/lib/kubelet/config.yaml"].map(str::to_owned);
             pki.iter().chain(&others).for_each(|path| bench.write(path, "kubeadm's"));
             (1, UNHEALTHY.to_owned())
         });

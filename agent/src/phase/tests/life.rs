@@ -41,6 +41,8 @@ struct World {
     probing: Option<Key>,
     running: Option<(Key, JobKind)>,
     watching: Option<Key>,
+    /// The running call only resets the machine, and then fails.
+    resetting: bool,
     /// Calls that were begun and never looked into since.
     begun: BTreeSet<Key>,
     /// Calls whose work is done on the machine.
@@ -123,13 +125,12 @@ impl World {
             return;
         }
         assert_eq!(self.running, None, "two calls at once\n{trace}");
-        if mode == Mode::Fresh {
+        // On a machine that has joined, the executor refuses a join before it changes anything.
+        if mode == Mode::Fresh && !self.disk.joined {
             assert!(!self.begun.contains(&key), "made again without looking\n{trace}");
             assert!(!self.done.contains(&key), "made twice\n{trace}");
         }
-        if mode == Mode::ResetFirst {
-            self.done.clear();
-        }
+        self.resetting = mode == Mode::GiveUp;
         self.begun.insert(key.clone());
         self.running = Some((key, kind));
     }
@@ -200,6 +201,7 @@ impl World {
     }
 
     fn end(&mut self, good: bool) {
+        let good = good && !(self.resetting && self.running.is_some());
         let running = self.running.take().map(|(key, _)| key);
         // A watch ends when it has seen what it waits for.
         let ended = running.or_else(|| if good { self.watching.take() } else { None });
@@ -219,6 +221,7 @@ impl World {
         self.trace.push("--- crash".to_owned());
         if let Some((key, _)) = self.running.take()
             && done
+            && !self.resetting
         {
             self.done.insert(key);
         }
@@ -234,6 +237,10 @@ impl World {
         self.attempt += 1;
         self.act(&Event::Attach);
         for _ in 0..40 {
+            let failed = |(key, entry): (&Key, &Entry)| {
+                key.attempt == self.attempt && matches!(entry.state, State::Failed { .. })
+            };
+            self.attempt += u32::from(self.disk.entries.iter().any(failed));
             self.act(&Event::Instruct);
             self.act(&Event::Answer);
             self.act(&Event::Answer);

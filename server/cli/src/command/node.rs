@@ -106,7 +106,7 @@ fn after_removal(node: &Node) -> String {
             .to_owned()
     } else if node.attempt > 0 && node.role == muster_cluster::Role::ControlPlane.word() {
         format!(
-            ". After a mistake, approve it with --undo. If it is to leave, first run `kubeadm reset -f` on it or take its member out of etcd (docs/machines.md), and only then `kubectl delete node {name}`"
+            ". After a mistake, approve it with --undo. If it is to leave, first run `muster-agent reset` on it or take its member out of etcd (docs/machines.md), and only then `kubectl delete node {name}`"
         )
     } else if node.attempt > 0 {
         format!(

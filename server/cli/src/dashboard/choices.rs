@@ -164,7 +164,7 @@ pub(super) fn consequence(operation: NodeAction, node: &Node) -> &'static str {
             "The fleet forgets it, and its machine asks to be let in again."
         }
         NodeAction::Remove => {
-            "The fleet forgets it, and its machine asks to be let in again. If it is to leave its cluster, run `kubeadm reset -f` on it, and `kubectl delete node`."
+            "The fleet forgets it, and its machine asks to be let in again. If it is to leave its cluster, run `muster-agent reset` on it, and `kubectl delete node`."
         }
     }
 }

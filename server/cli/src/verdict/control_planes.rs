@@ -24,7 +24,7 @@ pub(super) fn removal_of(known: &Known<'_>, node: &Node) -> Option<String> {
 /// The steps that take a control plane out, by the name and the id of its member.
 pub(super) fn removal(known: &Known<'_>, cluster: &Cluster, name: &str, id: &str) -> String {
     format!(
-        "first take its member out of etcd ({}, or kubeadm reset -f on it if it still runs), only then kubectl \
+        "first take its member out of etcd ({}, or muster-agent reset on it if it still runs), only then kubectl \
          delete node {}{}",
         take_out(cluster, id),
         claim::word(name),

@@ -86,13 +86,13 @@ fn wants(node: &Node) -> bool {
 }
 
 /// Fails each attempt whose permit an operator has freed in the middle of its step. That step would
-/// never be open again. The next attempt begins with a reset of the machine.
+/// never be open again. The agent then resumes the join, or resets the machine if that is safe.
 pub(super) fn taken_away(view: View<'_>) -> impl Iterator<Item = Planned> {
     // Only control planes hold permits.
     let control_planes = view.state.clusters.keys().flat_map(|cluster| view.state.control_planes(cluster));
     control_planes.filter(|node| node.locked.is_none() && node.is_proven()).filter_map(move |node| {
         let step = node.current_step().filter(|step| step.state == JobState::Running)?;
-        let why = "nothing, since it was away when its permit was freed; it is reset when it comes back";
+        let why = "nothing, since it was away when its permit was freed; the join is retried when it comes back";
         (!view.state.may_run(node, step.kind)).then(|| Planned::give_up(step, node.attempt, Cause::Interrupted, why))
     })
 }

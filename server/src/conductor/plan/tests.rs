@@ -221,7 +221,10 @@ impl World {
 
     fn step(&mut self, id: &NodeId) {
         let Some(node) = self.state.nodes.get(id) else { return };
-        let Some(step) = node.current_step().filter(|step| self.state.may_run(node, step.kind)) else { return };
+        let Some(step) = node.current_step().filter(|step| step.is_open() && self.state.may_run(node, step.kind))
+        else {
+            return;
+        };
         let (kind, attempt, name) = (step.kind, node.attempt, node.label());
         let (report, fails) = match self.fails.remove(&(id.clone(), kind.step_id())) {
             Some(clean) => {
@@ -298,12 +301,15 @@ fn init_moves_to_another_node_only_after_a_clean_failure() {
 }
 
 #[test]
-fn an_unclean_init_stays_where_it_is_until_an_operator_says_so() {
+fn an_init_that_failed_without_a_reset_is_resumed_on_the_same_node() {
     let mut world = World::new("v1.36.2", 2, 1);
-    world.fails.insert((NodeId::from("id-cp0"), "init"), false);
-    world.run(30);
-    assert_eq!(world.node("cp0").phase, Phase::Failed);
+    for _ in 0..120 {
+        world.fails.insert((NodeId::from("id-cp0"), "init"), false);
+        world.run(1);
+    }
+    assert_eq!((world.node("cp0").phase, world.node("cp0").attempt), (Phase::Failed, 5));
     assert_eq!(world.node("cp1").phase, Phase::WaitingForInit);
+    world.fails.clear();
     let retry = muster_state::command::RetryNode { node: NodeId::from("id-cp0"), automatic: false };
     world.state.apply_command(world.now_ms, retry).expect("a retry");
     world.run(30);
@@ -315,9 +321,11 @@ fn an_unclean_init_stays_where_it_is_until_an_operator_says_so() {
 fn a_failed_etcd_join_keeps_the_permit_until_etcd_shows_no_learner() {
     let mut world = World::new("v1.36.2", 3, 0);
     world.run(3);
-    world.fails.insert((NodeId::from("id-cp1"), "etcd-join"), false);
     world.etcd.push(EtcdMember { id: "x".into(), name: String::new(), peer_urls: Vec::new(), learner: true });
-    world.run(30);
+    for _ in 0..120 {
+        world.fails.insert((NodeId::from("id-cp1"), "etcd-join"), false);
+        world.run(1);
+    }
     assert_eq!(world.node("cp1").phase, Phase::Failed);
     assert_eq!(world.node("cp2").phase, Phase::WaitingForEtcdPermit);
     world.etcd.retain(|member| !member.learner);

@@ -2,6 +2,7 @@
 //! directly, the PKI.
 
 use anyhow::anyhow;
+use muster_cluster::job::RESUME_CONFIG;
 use muster_kubeadm::{
     config::{DEFAULT_CERTIFICATES_DIR, Discovery, JoinControlPlane, JoinInputs, Timeouts, render_join},
     discovery,
@@ -24,19 +25,16 @@ pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyho
     let cluster = &records.cluster;
     let pool =
         cluster.spec.pool(&records.place.pool).ok_or_else(|| anyhow!("pool {} is no more", records.place.pool))?;
-    let token = open_token(server, records.token(records.node.bootstrap_token.as_ref())?)?;
-    let ca =
-        cluster.certificates.iter().find(|ca| ca.name == "ca.crt").ok_or_else(|| anyhow!("the cluster has no CA"))?;
-    let endpoint = records.endpoint()?;
-    let mut scrub = vec![Zeroizing::new(token.expose_secret().to_owned())];
-    let mut files = Vec::new();
-    let found = match kind {
-        // Use the node's own credentials, because the token may be gone by now. With
-        // `csrApproval: strict` it always is.
-        JobKind::JoinEtcd | JobKind::JoinFinish => {
-            DiscoveryInputs { way: Discovery::File { path: ADMIN.into() }, tls_token: None }
-        }
-        _ => by_token(pool, ca, endpoint, token, &mut files)?,
+    let (mut scrub, mut files) = (Vec::new(), Vec::new());
+    // Use the node's own credentials once it has them, because the token may be gone by then.
+    let by_kubeconfig = || DiscoveryInputs { way: Discovery::File { path: ADMIN.into() }, tls_token: None };
+    let found = if kind.begins_join() {
+        let token = open_token(server, records.token(records.node.bootstrap_token.as_ref())?)?;
+        let ca = cluster.certificates.iter().find(|ca| ca.name == "ca.crt");
+        scrub.push(Zeroizing::new(token.expose_secret().to_owned()));
+        by_token(pool, ca.ok_or_else(|| anyhow!("the cluster has no CA"))?, records.endpoint()?, token, &mut files)?
+    } else {
+        by_kubeconfig()
     };
     let place = records.of_machine();
     let control_plane = match records.place.role {
@@ -67,6 +65,10 @@ pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyho
     let file = File::transient(CONFIG, render_join(&inputs)?.file.expose());
     let config_path = file.path.clone();
     files.push(file);
+    if kind == JobKind::JoinWhole {
+        let resume = JoinInputs { discovery: by_kubeconfig().way, tls_bootstrap_token: None, ..inputs };
+        files.push(File { path: RESUME_CONFIG.into(), ..File::transient(CONFIG, render_join(&resume)?.file.expose()) });
+    }
     Ok(Payload { files, config_path, scrub, ..Payload::default() })
 }
 

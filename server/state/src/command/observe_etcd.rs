@@ -177,6 +177,10 @@ pub(super) fn judge_members(state: &mut State, cluster: &ClusterId, about: &Node
         );
         (Reason::EvidenceMissing, text)
     };
+    if reason == Reason::PermitReleased {
+        // A holder whose failed step is kept for a retry may no longer run it.
+        state.touch(about);
+    }
     // Do not repeat the event: etcd is checked every ten seconds, for days if nobody acts.
     let is_told = state
         .events

@@ -2,12 +2,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     NodeId, Reason, Refusal, State,
-    record::{Job, JobState},
+    record::{Job, JobKind, JobState, PermitKind},
     state::Context,
 };
 
-/// Lets a failed node start a new attempt. If the failed step came after the join, earlier steps
-/// are kept and only that step runs again. So does a job of an upgrade or a reboot.
+/// Lets a failed node start a new attempt. If the failed step came after the join or is to be
+/// resumed, earlier steps are kept and only that step runs again. So does a job of an upgrade or a
+/// reboot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RetryNode {
@@ -41,14 +42,30 @@ impl RetryNode {
             for step in failed {
                 *step = Job {
                     after: step.after.take(),
+                    failures: step.failures,
                     ..Job::new(step.id.clone(), &self.node, step.kind, context.now_ms)
                 };
             }
             node.failures = if self.automatic { node.failures } else { 0 };
         }
+        self.carry_init_permit(state);
         let who = if self.automatic { "after its pause" } else { "by an operator" };
         state.node_event(false, Reason::NodeRetried, format!("a new attempt starts {who}"), &self.node);
         state.touch(&self.node);
         Ok(())
+    }
+
+    /// Extends the init permit to the attempt that resumes `kubeadm init`. If a user has freed the
+    /// permit, the node starts over instead, because another node may have initialised the cluster.
+    fn carry_init_permit(&self, state: &mut State) {
+        let Some(node) = state.nodes.get_mut(&self.node) else { return };
+        if node.current_step().is_none_or(|step| step.kind != JobKind::Init) {
+            return;
+        }
+        let cluster = node.placement().and_then(|place| state.clusters.get_mut(&place.cluster));
+        match cluster.and_then(|cluster| cluster.permits.get_mut(&PermitKind::Init)) {
+            Some(permit) if permit.holder.as_ref() == Some(&self.node) => permit.attempt = node.attempt,
+            _ => node.steps.clear(),
+        }
     }
 }

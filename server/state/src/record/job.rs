@@ -77,7 +77,8 @@ pub struct Job {
     /// What the machine reported of its end, or why it was cancelled.
     #[serde(default, skip_serializing_if = "is_default")]
     pub evidence: Evidence,
-    /// Of a task: failures in a row of tasks that touch the same things, this one included.
+    /// Of a task: failures in a row of tasks that touch the same things, this one included. Of a
+    /// step: its failures since the join began.
     #[serde(default, skip_serializing_if = "is_default")]
     pub failures: u32,
     /// Key fingerprint to which its payload was released.

@@ -119,6 +119,8 @@ async fn evidence_of_an_untouched_machine_is_none_and_of_a_worker_its_node() {
     let kubeadm = Kubeadm::new(host.clone());
     assert!(!kubeadm.evidence("n1").await.traces);
     host.lay("/etc/kubernetes/kubelet.conf", 0o600, b"").unwrap();
+    assert!(!kubeadm.evidence("n1").await.kubelet_conf, "the kubelet writes it before it has a certificate");
+    host.lay(CURRENT, 0o600, certificate("system:node:n1").as_bytes()).unwrap();
     let evidence = kubeadm.evidence("n1").await;
     assert!(evidence.traces && evidence.kubelet_conf && !evidence.admin_conf);
     assert_eq!(evidence.node, crate::phase::Tristate::Yes);

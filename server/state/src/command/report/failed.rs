@@ -19,7 +19,7 @@ pub(super) struct Failure<'a> {
 }
 
 /// Records a failed step with its retry rule, and ends the attempt unless the machine has already
-/// joined.
+/// joined or the step is to be resumed.
 pub(super) fn apply(state: &mut State, at: &At<'_>, failure: Failure<'_>) {
     let Some(node) = state.nodes.get_mut(at.node) else { return };
     let is_expected = is_of_old_node(node, at, &failure);
@@ -37,9 +37,11 @@ pub(super) fn apply(state: &mut State, at: &At<'_>, failure: Failure<'_>) {
         return state.node_event(true, Reason::StepFailed, text, at.node);
     }
     let needs_etcd = node.steps.iter().any(|step| step.kind.permit() == Some(PermitKind::EtcdJoin));
-    forget_attempt(node);
     let doubtful = doubtful(node);
-    let token = node.bootstrap_token.take();
+    let token = node.bootstrap_token.clone();
+    if !is_resumed(at, &failure) {
+        forget_attempt(node);
+    }
     token.iter().for_each(|token| state.end_bootstrap_token(token));
     recall_approvals(state, at.node);
     if !is_expected && !is_said_of_pool(state, at.node) {
@@ -55,6 +57,12 @@ pub(super) fn apply(state: &mut State, at: &At<'_>, failure: Failure<'_>) {
         free_init_permit(state, &cluster, at);
     }
     state.refresh_cluster(&cluster);
+}
+
+/// Whether a retry resumes the step. A new join would need a reset, and the agent has either found
+/// that its etcd member votes, or could not prove that it does not.
+fn is_resumed(at: &At<'_>, failure: &Failure<'_>) -> bool {
+    at.kind.is_resumable() && !failure.clean
 }
 
 /// Whether kubeadm has refused a worker that came back only because its own Node from before the
@@ -102,6 +110,8 @@ fn noted(at: &At<'_>, failure: &Failure<'_>, count: u32) -> LastFailure {
         Rule::StopAndAsk
     } else if at.kind.follows_join() {
         Rule::RetryAsIs
+    } else if is_resumed(at, failure) {
+        if rule_for(failure.cause, true) == Rule::StopAndAsk { Rule::StopAndAsk } else { Rule::RetryAsIs }
     } else {
         rule_for(failure.cause, failure.clean)
     };
@@ -119,6 +129,7 @@ fn noted(at: &At<'_>, failure: &Failure<'_>, count: u32) -> LastFailure {
 
 fn forget_attempt(node: &mut Node) {
     node.steps.clear();
+    node.bootstrap_token = None;
     node.observation = None;
     // The next attempt is judged again.
     node.preflight_passed = false;

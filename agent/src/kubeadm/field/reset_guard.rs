@@ -1,0 +1,90 @@
+//! Resets of machines with etcd data, when no other member can confirm that they are safe.
+
+use super::failures::{failing, run, run_with_argument};
+use super::*;
+use crate::instruction::JobKind;
+use crate::report::{Ended, Failure};
+
+const DATABASE: &str = "/var/lib/etcd/member/snap/db";
+const BACKUPS: &str = "/var/lib/muster-etcd-backup";
+const OWN: &str = "https://192.0.2.12:2380";
+
+fn member(initial_cluster: &str) -> Arc<Bench> {
+    let bench = failing();
+    let manifest =
+        format!("- --name=n2\n- --initial-advertise-peer-urls={OWN}\n- --initial-cluster={initial_cluster}\n");
+    bench.write("/etc/kubernetes/manifests/etcd.yaml", &manifest);
+    bench.write("/etc/kubernetes/pki/ca.key", "the cluster's");
+    bench.write(DATABASE, "data");
+    bench
+}
+
+fn backed_up(bench: &Bench) -> Vec<String> {
+    let backups = bench.entries(BACKUPS).unwrap().into_iter().filter(|entry| entry.kind == EntryKind::Folder);
+    backups.map(|entry| bench.text(&format!("{BACKUPS}/{}/snap/db", entry.name))).collect()
+}
+
+#[track_caller]
+fn assert_unchanged(bench: &Bench, ended: &Ended, reason: &str) {
+    assert!(matches!(ended, Ended::Failed(failure) if failure.message.contains(reason)), "{ended:?}");
+    assert!(!bench.calls.lock().unwrap().iter().any(|call| call.starts_with("kubeadm reset")));
+    assert_eq!(bench.text(DATABASE), "data");
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_step_resets_a_member_while_etcd_does_not_answer() {
+    for kind in [JobKind::JoinEtcd, JobKind::JoinFinish, JobKind::Reset] {
+        let bench = member(&format!("n1=https://192.0.2.11:2380,n2={OWN}"));
+        bench.says("kubeadm join", 1, "error: error execution phase etcd-join: context deadline exceeded");
+        let (ended, _) = run(&bench, &control_plane(), kind).await;
+        assert_unchanged(&bench, &ended, "no other etcd member answered with a quorum (192.0.2.11:2379");
+        assert!(matches!(ended, Ended::Failed(Failure { clean: false, .. })));
+    }
+}
+
+#[tokio::test]
+async fn a_join_on_a_member_neither_overwrites_nor_removes_its_files() {
+    for kind in [JobKind::Init, JobKind::JoinPrepare, JobKind::JoinWhole, JobKind::JoinWorker] {
+        let bench = member(&format!("n2={OWN}"));
+        let (ended, _) = run(&bench, &control_plane(), kind).await;
+        assert_unchanged(&bench, &ended, "files of an earlier join");
+        assert_eq!(bench.text("/etc/kubernetes/pki/ca.key"), "the cluster's");
+    }
+}
+
+#[tokio::test]
+async fn the_last_member_needs_a_confirmation_which_is_audited_and_keeps_the_data() {
+    for is_own_disk in [false, true] {
+        let bench = member(&format!("n2={OWN}"));
+        bench.volumes.lock().unwrap().extend(is_own_disk.then(|| ("/var/lib/etcd/", Volume::default())));
+        let (ended, _) = run(&bench, &control_plane(), JobKind::Reset).await;
+        assert_unchanged(&bench, &ended, "`muster-agent reset --force`");
+        let (ended, _) = run_with_argument(&bench, &control_plane(), JobKind::Reset, "uid 0").await;
+        assert!(matches!(&ended, Ended::Succeeded(seen) if seen.summary.contains(BACKUPS)), "{ended:?}");
+        assert_eq!((backed_up(&bench), bench.is_filled_dir("/var/lib/etcd")), (vec!["data".to_owned()], false));
+        assert!(bench.text(&format!("{BACKUPS}/audit.log")).contains("uid 0 forced a reset"));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn not_even_a_confirmation_resets_a_machine_while_kubeadm_runs() {
+    let bench = member(&format!("n2={OWN}"));
+    bench.running.lock().unwrap().push("kubeadm");
+    let (ended, _) = run_with_argument(&bench, &control_plane(), JobKind::Reset, "uid 0").await;
+    assert_unchanged(&bench, &ended, "kubeadm is still running");
+}
+
+#[tokio::test]
+async fn a_failed_init_is_reset_and_its_data_is_moved_aside() {
+    let bench = failing();
+    bench.does("kubeadm init --config", |bench, _| {
+        bench.write(DATABASE, "data");
+        (1, "error: error execution phase wait-control-plane: timed out".to_owned())
+    });
+    let (ended, _) = run(&bench, &control_plane(), JobKind::Init).await;
+    assert!(
+        matches!(&ended, Ended::Failed(failure) if failure.clean && failure.message.contains(BACKUPS)),
+        "{ended:?}"
+    );
+    assert_eq!(backed_up(&bench), ["data"]);
+}

@@ -1,0 +1,252 @@
+//! Runs one step of `kubeadm init` or `kubeadm join`, and handles its failure.
+
+use std::time::Duration;
+
+use muster_cluster::job::RESUME_CONFIG;
+use muster_cluster::release::minor;
+use tokio::time::{Instant, sleep};
+
+use super::argv::join_remainder;
+use super::call::{self, CallEnd};
+use super::executor::{EARLIER_MS, SHORT_LIMIT, seen};
+use super::{
+    Cause, Diagnosis, Kubeadm, Scrubber, advice, init_remainder, join_arguments, kept, kubelet_certificate, logs,
+    membership, skip_phases,
+};
+use crate::executor::{Feed, Job};
+use crate::instruction::JobKind;
+use crate::phase::Mode;
+use crate::report::{Ended, Failure, Seen};
+
+/// Slowest success seen: a control plane with one dead etcd member, 247 s. kubeadm's own limits add
+/// up to 23 min.
+const JOIN_LIMIT: Duration = Duration::from_secs(30 * 60);
+
+/// How long the local etcd may take to show the promotion that kubeadm reported. It applies its log
+/// within seconds.
+const VOTE_LIMIT: Duration = Duration::from_secs(60);
+
+/// The polling interval.
+const LOOK_AGAIN: Duration = Duration::from_secs(1);
+
+/// Where kubeadm and the kubelet write.
+const WRITTEN: [&str; 2] = ["/etc/kubernetes", "/var/lib/kubelet"];
+
+/// How often to check whether kubeadm has written etcd's manifest.
+const MANIFEST_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Bytes of a failure's message that stay free for the state in which the machine was left.
+const OUTCOME_BYTES: usize = 384;
+
+impl Kubeadm {
+    pub(super) async fn join(&self, job: &Job, feed: &Feed) -> Ended {
+        drop(self.checking.lock().await);
+        let scrubber = Scrubber::new(&job.payload.scrub);
+        if job.mode == Mode::GiveUp {
+            let message = "an earlier kubeadm call did not complete and cannot be resumed";
+            return match self.undo(job, &scrubber, feed).await {
+                Ok(moved) => Ended::Failed(Failure::untouched(
+                    Cause::Interrupted,
+                    format!("{message}; the machine was reset{moved}"),
+                )),
+                Err(_) if job.stop.is_cancelled() => Ended::Stopped,
+                Err(error) => Ended::Failed(Failure::unclean(Cause::ResetFailed, format!("{message}; {error}"))),
+            };
+        }
+        if is_first_call(job)
+            && let Err(failure) = self.begin_join()
+        {
+            return Ended::Failed(failure);
+        }
+        // The later steps of a join have the kubelet that the first one started.
+        let since_ms = self.host.unix_ms().saturating_sub(if job.kind.begins_join() { 0 } else { EARLIER_MS });
+        let outcome = tokio::select! {
+            outcome = self.run_step(job, &scrubber, feed) => outcome,
+            never = self.sync_before_promotion(job) => match never {},
+        };
+        match outcome {
+            Ok(None) => Ended::Stopped,
+            Ok(Some(seen)) => {
+                // The kubelet does not fsync. After a power cut its certificate could be half
+                // written, and by then there is no token to get another.
+                self.sync_written();
+                if job.kind.ends_join() {
+                    kept::forget(self.host.as_ref());
+                }
+                Ended::Succeeded(seen)
+            }
+            Err(diagnosis) => self.clean_up(job, (diagnosis, since_ms), &scrubber, feed).await,
+        }
+    }
+
+    /// Checks that the machine is clean, and copies the files that a reset would delete. kubeadm
+    /// checks too, but by then the payload would have overwritten a member's keys.
+    fn begin_join(&self) -> Result<(), Failure> {
+        let traces = self.traces();
+        if !traces.is_empty() {
+            let is_member = kubelet_certificate::is_in_use(self.host.as_ref());
+            let cause = if is_member { Cause::AlreadyJoined } else { Cause::Leftovers };
+            let message = format!("the machine has files of an earlier join: {}", traces.join(", "));
+            return Err(Failure::untouched(cause, advice::added(cause, &message, 0)));
+        }
+        kept::before_join(self.host.as_ref()).map_err(|error| {
+            let message = format!("the files that a reset would delete could not be copied: {error}");
+            Failure::untouched(Cause::FilesNotWritten, message)
+        })
+    }
+
+    /// Runs the step's calls. Returns `None` if the agent is stopping.
+    async fn run_step(&self, job: &Job, scrubber: &Scrubber, feed: &Feed) -> Result<Option<Seen>, Diagnosis> {
+        let calls = self.prepare(job)?;
+        self.judge(job, scrubber, feed).await?;
+        if job.kind == JobKind::Init && is_first_call(job) {
+            self.certify_kubelet(job, scrubber, feed).await;
+        }
+        let deadline = Instant::now() + job.limit.unwrap_or(JOIN_LIMIT);
+        for arguments in calls {
+            let left = deadline.saturating_duration_since(Instant::now());
+            match call::kubeadm(self.host.as_ref(), arguments, left, &job.stop, scrubber, feed).await {
+                CallEnd::Done => {}
+                CallEnd::Stopped => return Ok(None),
+                CallEnd::Failed(diagnosis) => return Err(diagnosis),
+            }
+        }
+        self.evidence_of_success(job.kind).await.map(Some)
+    }
+
+    /// Flushes etcd's manifest and certificates as soon as kubeadm has written them. kubeadm does
+    /// not fsync, and a voter that loses them in a power cut cannot start again.
+    async fn sync_before_promotion(&self, job: &Job) -> std::convert::Infallible {
+        if matches!(job.kind, JobKind::JoinEtcd | JobKind::JoinWhole) {
+            while !self.host.read(membership::MANIFEST).is_ok_and(|manifest| !manifest.is_empty()) {
+                sleep(MANIFEST_POLL_INTERVAL).await;
+            }
+            self.sync_written();
+        }
+        std::future::pending().await
+    }
+
+    fn sync_written(&self) {
+        if let Err(error) = self.host.synchronise(&WRITTEN) {
+            tracing::error!(%error, "what kubeadm has written may not outlive a power cut");
+        }
+    }
+
+    /// Writes the files and builds the arguments of the calls.
+    fn prepare(&self, job: &Job) -> Result<Vec<Vec<String>>, Diagnosis> {
+        self.lay(&job.payload.files)?;
+        let resume = job.payload.files.iter().map(|file| &file.path).find(|path| *path == RESUME_CONFIG);
+        let config = resume.filter(|_| job.mode == Mode::Remainder).or(job.payload.config_path.as_ref());
+        let config = config.or(job.config_path.as_ref());
+        let config = config.ok_or_else(|| refuse("the server sent no kubeadm configuration for this step"))?;
+        let text = self.host.read(config).map_err(|error| refuse(&format!("cannot read {config}: {error}")))?;
+        let theirs = skip_phases(&String::from_utf8_lossy(&text))
+            .map_err(|_| refuse("the kubeadm configuration from the server is no YAML"))?;
+        Ok(match (job.mode, job.kind) {
+            (Mode::Remainder, JobKind::Init) => init_remainder(config, &theirs),
+            (Mode::Remainder, _) => vec![join_remainder(config, &theirs, minor(&job.kubernetes_version))],
+            (_, kind) => join_arguments(kind, config, &theirs).into_iter().collect(),
+        })
+    }
+
+    /// Runs `kubeadm config validate` before anything is changed. Only "invalid configuration"
+    /// counts as a failure: a kubeadm without that command validates when it starts.
+    async fn judge(&self, job: &Job, scrubber: &Scrubber, feed: &Feed) -> Result<(), Diagnosis> {
+        let Some(config) = job.payload.config_path.as_ref().filter(|_| job.kind.begins_join()) else { return Ok(()) };
+        if job.mode == Mode::Remainder {
+            return Ok(());
+        }
+        let arguments = ["config", "validate", "--config", config].map(str::to_owned).to_vec();
+        match call::kubeadm(self.host.as_ref(), arguments, SHORT_LIMIT, &job.stop, scrubber, feed).await {
+            CallEnd::Failed(found) if found.cause == Cause::InvalidConfiguration => {
+                Err(Diagnosis { phase: None, ..found })
+            }
+            CallEnd::Failed(_) | CallEnd::Done | CallEnd::Stopped => Ok(()),
+        }
+    }
+
+    /// After kubeadm reported success for an etcd join, waits until etcd confirms it.
+    async fn evidence_of_success(&self, kind: JobKind) -> Result<Seen, Diagnosis> {
+        if !matches!(kind, JobKind::JoinEtcd | JobKind::JoinWhole) || !self.host.exists(membership::MANIFEST) {
+            return Ok(Seen::default());
+        }
+        let deadline = Instant::now() + VOTE_LIMIT;
+        loop {
+            let answer = self.host.etcd_members(true).await;
+            let why = match answer {
+                Ok(members) if members.self_votes() => return Ok(seen(members)),
+                Ok(_) => "the own etcd does not list this machine as a voter".to_owned(),
+                Err(error) => error.to_string(),
+            };
+            if Instant::now() >= deadline {
+                let message = format!("kubeadm joined etcd, but after {} s {why}", VOTE_LIMIT.as_secs());
+                return Err(Diagnosis { cause: Cause::LearnerNotInSync, message, phase: Some("etcd-join".to_owned()) });
+            }
+            sleep(LOOK_AGAIN).await;
+        }
+    }
+
+    /// Adds the reasons from the logs since `since_ms` to a failure. Then resets the machine, unless
+    /// the step is to be resumed or a reset is not provably safe.
+    async fn clean_up(
+        &self,
+        job: &Job,
+        (diagnosis, since_ms): (Diagnosis, u64),
+        scrubber: &Scrubber,
+        feed: &Feed,
+    ) -> Ended {
+        let host = self.host.as_ref();
+        let untouched = diagnosis.left_untouched() && is_first_call(job) && !self.local_member().exists();
+        let mut message = diagnosis.message;
+        if !untouched || matches!(diagnosis.cause, Cause::ContainerRuntime | Cause::ImagePull) {
+            message = logs::explain(host, (&message, OUTCOME_BYTES), since_ms, scrubber, feed).await;
+        }
+        let outcome = if untouched {
+            self.remove_payload(job).map(|()| String::new()).map_err(|error| error.to_string())
+        } else if self.is_worth_resuming(job).await {
+            Err("the machine was not reset, because its etcd member is a voter; a retry resumes the step".to_owned())
+        } else {
+            self.undo(job, scrubber, feed).await.map_err(|error| error.to_string())
+        };
+        // The agent's next run handles what this one could not.
+        if outcome.is_err() && job.stop.is_cancelled() {
+            return Ended::Stopped;
+        }
+        let clean = outcome.is_ok();
+        let state = outcome.unwrap_or_else(|why| format!("; {why}"));
+        let message = advice::added(diagnosis.cause, &message, state.len()) + &state;
+        Ended::Failed(Failure { clean, ..Failure::untouched(diagnosis.cause, message) })
+    }
+
+    /// Whether the failed step should run again on the machine as it is. Removing a voter is the
+    /// riskier way, and only needed when the kubelet depends on a bootstrap token that has ended.
+    async fn is_worth_resuming(&self, job: &Job) -> bool {
+        match job.kind {
+            JobKind::Init => job.mode == Mode::Remainder,
+            JobKind::JoinEtcd | JobKind::JoinFinish | JobKind::JoinWhole => {
+                kubelet_certificate::is_in_use(self.host.as_ref()) && self.local_voter().await.is_some()
+            }
+            _ => false,
+        }
+    }
+
+    /// Removes what the agent wrote for a call that changed nothing. That may include CA keys,
+    /// which must not stay on a machine that is not a control plane.
+    fn remove_payload(&self, job: &Job) -> std::io::Result<()> {
+        let mut laid: Vec<String> = job.payload.files.iter().map(|file| file.path.clone()).collect();
+        laid.extend([kubelet_certificate::CURRENT, kubelet_certificate::WRITTEN].map(str::to_owned));
+        self.sweep(&laid);
+        kept::restore(self.host.as_ref())?;
+        kept::forget(self.host.as_ref());
+        Ok(())
+    }
+}
+
+/// Whether this call starts a join on a clean machine.
+fn is_first_call(job: &Job) -> bool {
+    job.kind.begins_join() && job.mode == Mode::Fresh
+}
+
+fn refuse(message: &str) -> Diagnosis {
+    Diagnosis { cause: Cause::PayloadUnreadable, message: message.to_owned(), phase: None }
+}

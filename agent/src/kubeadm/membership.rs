@@ -1,0 +1,132 @@
+//! Finds this machine's etcd member: in local files, and in the member list of the other members.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
+
+use super::Kubeadm;
+use super::preflight::ETCD_DIR;
+use crate::report::{EtcdMember, EtcdMembers};
+
+/// The static Pod of a stacked etcd.
+pub(super) const MANIFEST: &str = "/etc/kubernetes/manifests/etcd.yaml";
+
+/// The ports that kubeadm gives a stacked etcd (kubeadm `constants.go`).
+const CLIENT_PORT: u16 = 2379;
+const PEER_PORT: u16 = 2380;
+
+/// This machine's etcd member, as local files describe it.
+pub(super) struct LocalMember {
+    manifest: Option<String>,
+    /// Every directory that may be its `--data-dir`.
+    pub(super) data_dirs: BTreeSet<String>,
+    /// Whether one of them holds etcd data.
+    pub(super) has_data: bool,
+}
+
+impl LocalMember {
+    /// Whether etcd has run on this machine, or would start.
+    pub(super) const fn exists(&self) -> bool {
+        self.manifest.is_some() || self.has_data
+    }
+
+    /// Returns the comma-separated values of a flag in the manifest.
+    fn flag<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a str> {
+        let prefix = format!("--{name}=");
+        let words = self.manifest.iter().flat_map(|text| text.split(|c: char| c.is_whitespace() || c == '"'));
+        words.filter_map(move |word| word.strip_prefix(&prefix)).flat_map(|value| value.split(','))
+    }
+}
+
+/// The result of a linearizable member list, served by another member.
+pub(super) struct Listing {
+    /// `HOST:PORT` of the member that answered.
+    pub(super) endpoint: String,
+    /// This machine's member, if it is listed.
+    pub(super) own: Option<EtcdMember>,
+}
+
+/// Why this machine's membership is unknown.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum MembershipError {
+    #[error("this machine has etcd data, but no manifest that names its member")]
+    Unidentified,
+    #[error("no other etcd member is known, so this may be the cluster's last one")]
+    NoPeers,
+    #[error("etcd lists a member named {0} at another address")]
+    Ambiguous(String),
+    #[error("no other etcd member answered with a quorum ({0})")]
+    Unreachable(String),
+}
+
+impl Kubeadm {
+    pub(super) fn local_member(&self) -> LocalMember {
+        // An unreadable manifest still counts as one.
+        let read = || String::from_utf8_lossy(&self.host.read(MANIFEST).unwrap_or_default()).into_owned();
+        let manifest = self.host.exists(MANIFEST).then(read);
+        let member = LocalMember { manifest, data_dirs: BTreeSet::new(), has_data: false };
+        let configured = self.requirements().unwrap_or_default().etcd_dir;
+        let dirs = member.flag("data-dir").chain([ETCD_DIR, &configured]).map(|dir| dir.trim_end_matches('/'));
+        let data_dirs: BTreeSet<String> = dirs.filter(|dir| dir.starts_with('/')).map(str::to_owned).collect();
+        let has_data = data_dirs.iter().any(|dir| self.host.exists(&format!("{dir}/member")));
+        LocalMember { data_dirs, has_data, ..member }
+    }
+
+    /// Returns the member list if the local etcd is a voter and has a quorum.
+    pub(super) async fn local_voter(&self) -> Option<EtcdMembers> {
+        self.host.etcd_members(true).await.ok().filter(EtcdMembers::self_votes)
+    }
+
+    /// Asks the other members whether `local` is a member. The local etcd cannot answer that: it
+    /// does not serve the member list as a learner, and exits once it is removed.
+    pub(super) async fn list_through_peer(&self, local: &LocalMember) -> Result<Listing, MembershipError> {
+        let needs = self.requirements().unwrap_or_default();
+        let cached = self.host.etcd_members(false).await.ok();
+        let own_id = cached.as_ref().map(|list| list.self_id.clone());
+        let cached = cached.map(|list| list.members).unwrap_or_default();
+        let advertised = needs.api_address.parse::<IpAddr>().ok();
+        let advertised = advertised.map(|ip| format!("https://{}", SocketAddr::new(ip, PEER_PORT)));
+        // The manifest wins: the cluster file may have changed since it was written.
+        let mut own_urls: BTreeSet<&str> = local.flag("initial-advertise-peer-urls").collect();
+        if own_urls.is_empty() {
+            own_urls.extend(advertised.as_deref());
+        }
+        if own_urls.is_empty() && own_id.is_none() {
+            return Err(MembershipError::Unidentified);
+        }
+        let is_own = |member: &EtcdMember| {
+            Some(&member.id) == own_id.as_ref() || member.peer_urls.iter().any(|url| own_urls.contains(url.as_str()))
+        };
+        let initial = local.flag("initial-cluster").filter_map(|pair| Some(pair.split_once('=')?.1));
+        let listed = cached.iter().filter(|member| !is_own(member)).flat_map(|member| &member.peer_urls);
+        let urls = initial.chain(listed.map(String::as_str)).filter(|url| !own_urls.contains(url));
+        let endpoints: BTreeSet<String> =
+            urls.chain(needs.etcd.iter().map(String::as_str)).filter_map(client_endpoint).collect();
+        let mut error = MembershipError::NoPeers;
+        for endpoint in endpoints {
+            let list = match self.host.etcd_members_at(&endpoint).await {
+                Ok(list) => list,
+                Err(cause) => {
+                    error = MembershipError::Unreachable(format!("{endpoint}: {cause}"));
+                    continue;
+                }
+            };
+            // Only an answer from another, current member counts.
+            if !list.members.iter().any(|member| member.id == list.self_id && !is_own(member)) {
+                continue;
+            }
+            let own = list.members.iter().find(|member| is_own(member)).cloned();
+            let namesake = local.flag("name").find(|name| list.members.iter().any(|member| member.name == *name));
+            return match namesake.filter(|_| own.is_none()) {
+                Some(name) => Err(MembershipError::Ambiguous(name.to_owned())),
+                None => Ok(Listing { endpoint, own }),
+            };
+        }
+        Err(error)
+    }
+}
+
+/// Returns the client endpoint of the member with this URL or `HOST:PORT`.
+fn client_endpoint(url: &str) -> Option<String> {
+    let (host, _) = url.trim_start_matches("https://").rsplit_once(':')?;
+    Some(format!("{host}:{CLIENT_PORT}"))
+}

@@ -1,0 +1,89 @@
+//! Disposes of etcd's data during a reset, in an order that survives a crash at any point.
+//!
+//! `kubeadm reset` deletes the credentials that the guard needs. So the data is first renamed inside
+//! its own directory, which is atomic: a later run then finds no member, and finishes the job.
+
+use std::io;
+
+use super::guard::ResetProof;
+use crate::host::{EntryKind, Host};
+use crate::kubeadm::membership::{LocalMember, MANIFEST};
+
+/// Holds the data that a reset has moved aside, and `audit.log`.
+pub(super) const BACKUP_DIR: &str = "/var/lib/muster-etcd-backup";
+/// The prefix of a renamed `member` directory. The time in Unix milliseconds follows.
+const DETACHED: &str = "member-";
+
+/// Renames the data and removes the manifest, so that etcd does not start again.
+pub(super) fn detach(host: &dyn Host, local: &LocalMember, _: &ResetProof) -> io::Result<()> {
+    for dir in &local.data_dirs {
+        let member = format!("{dir}/member");
+        if host.exists(&member) {
+            relocate(host, &member, &unused_path(host, dir), EntryKind::Folder)?;
+        }
+    }
+    host.remove(MANIFEST)
+}
+
+/// Returns the directories that [`detach`] has renamed and [`dispose`] has not handled yet.
+pub(super) fn detached(host: &dyn Host, local: &LocalMember) -> Vec<String> {
+    let is_detached = |name: &str| name.strip_prefix(DETACHED).is_some_and(|time| time.parse::<u64>().is_ok());
+    let in_dir = |dir: &String| {
+        let entries = host.entries(dir).unwrap_or_default().into_iter().filter(|entry| is_detached(&entry.name));
+        entries.map(|entry| format!("{dir}/{}", entry.name)).collect::<Vec<_>>()
+    };
+    local.data_dirs.iter().flat_map(in_dir).collect()
+}
+
+/// Deletes the detached data or moves it to [`BACKUP_DIR`]. Returns the paths of the backups. etcd
+/// must have stopped, because a move to another file system copies the files.
+pub(super) fn dispose(host: &dyn Host, local: &LocalMember, proof: &ResetProof) -> io::Result<Vec<String>> {
+    // etcd may have restarted, and created the directory again, before the kubelet was stopped.
+    detach(host, local, proof)?;
+    let mut backups = Vec::new();
+    for path in detached(host, local) {
+        if proof.data_is_replicated() {
+            host.remove_all(&path)?;
+        } else {
+            let backup = unused_path(host, BACKUP_DIR);
+            relocate(host, &path, &backup, EntryKind::Folder)?;
+            backups.push(backup);
+        }
+    }
+    Ok(backups)
+}
+
+/// Appends a user's confirmation to the audit log. It is durable when this returns.
+pub(super) fn audit(host: &dyn Host, user: &str) -> io::Result<()> {
+    let path = format!("{BACKUP_DIR}/audit.log");
+    let mut log = if host.exists(&path) { host.read(&path)? } else { Vec::new() };
+    let time =
+        humantime::format_rfc3339_seconds(std::time::UNIX_EPOCH + std::time::Duration::from_millis(host.unix_ms()));
+    log.extend(format!("{time} {user} forced a reset without removing the etcd member\n").bytes());
+    host.lay(&path, 0o600, &log)
+}
+
+fn unused_path(host: &dyn Host, dir: &str) -> String {
+    let mut paths = (host.unix_ms()..).map(|time| format!("{dir}/{DETACHED}{time}"));
+    paths.find(|path| !host.exists(path)).unwrap_or_default()
+}
+
+/// Moves a directory. Across file systems, the source is removed only after the copy is durable.
+fn relocate(host: &dyn Host, from: &str, to: &str, kind: EntryKind) -> io::Result<()> {
+    match host.rename(from, to) {
+        Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {
+            copy_tree(host, from, to, kind)?;
+            host.synchronise(&[to])?;
+            host.remove_all(from)
+        }
+        renamed => renamed,
+    }
+}
+
+fn copy_tree(host: &dyn Host, from: &str, to: &str, kind: EntryKind) -> io::Result<()> {
+    host.copy(from, to, kind)?;
+    let entries = if kind == EntryKind::File { Vec::new() } else { host.entries(from)? };
+    entries
+        .iter()
+        .try_for_each(|it| copy_tree(host, &format!("{from}/{}", it.name), &format!("{to}/{}", it.name), it.kind))
+}

@@ -1,0 +1,128 @@
+//! Decides whether a machine may be reset. A reset needs a [`ResetProof`], and only this module can
+//! construct one.
+//!
+//! `kubeadm reset` is no guard: it removes the etcd member only if it can read the Node object, and
+//! deletes the data either way (kubeadm `cmd/phases/reset/removeetcdmember.go`). In a cluster of
+//! two members that loses quorum permanently.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use crate::executor::{Feed, Job};
+use crate::instruction::JobKind;
+use crate::kubeadm::Kubeadm;
+use crate::kubeadm::membership::{LocalMember, MembershipError};
+use crate::phase::Mode;
+
+/// How long to retry. etcd rejects membership changes for 5 s after a member has connected, and
+/// during an election.
+const PROOF_TIMEOUT: Duration = Duration::from_secs(30);
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Evidence that resetting this machine does not take a voter away from etcd.
+#[derive(Debug)]
+pub(super) struct ResetProof(Grounds);
+
+#[derive(Debug)]
+enum Grounds {
+    /// The machine has neither an etcd manifest nor etcd data.
+    NoEtcd,
+    /// Another member's linearizable member list does not contain this machine.
+    NotAMember,
+    /// `kubeadm init` did not complete, so no other node or user has credentials for this cluster.
+    NeverServed,
+    /// This user accepted the consequences.
+    Confirmed(String),
+}
+
+impl ResetProof {
+    /// Whether etcd's data may be deleted, because the cluster has it. Otherwise it is moved aside.
+    pub(super) const fn data_is_replicated(&self) -> bool {
+        matches!(self.0, Grounds::NotAMember)
+    }
+
+    /// Returns the user whose confirmation this is.
+    pub(super) fn confirmed_by(&self) -> Option<&str> {
+        if let Grounds::Confirmed(user) = &self.0 { Some(user) } else { None }
+    }
+}
+
+/// Why a reset is not known to be safe.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Unproven {
+    #[error("kubeadm is still running, and may promote this machine's etcd member")]
+    KubeadmRunning,
+    #[error(transparent)]
+    Membership(#[from] MembershipError),
+    #[error("etcd member {id} could not be removed: {cause}")]
+    NotRemoved { id: String, cause: String },
+    #[error("the other members do not list this machine, but its own etcd has a quorum")]
+    SeparateQuorum,
+}
+
+impl Unproven {
+    const fn is_permanent(&self) -> bool {
+        matches!(self, Self::Membership(error) if !matches!(error, MembershipError::Unreachable(_)))
+    }
+}
+
+impl Kubeadm {
+    /// Removes this machine's etcd member, if it has one, and returns the proof that it is gone.
+    /// The argument of a [`JobKind::Reset`] names a user who accepts a reset without that.
+    pub(super) async fn prove_reset_safe(&self, job: &Job, feed: &Feed) -> Result<ResetProof, Unproven> {
+        if cfg!(feature = "planted-bug-no-reset-guard") {
+            return Ok(ResetProof(Grounds::NotAMember));
+        }
+        let deadline = Instant::now() + PROOF_TIMEOUT;
+        let unproven = loop {
+            match self.find_grounds(job, feed).await {
+                Ok(grounds) => return Ok(ResetProof(grounds)),
+                Err(error) if error.is_permanent() || Instant::now() >= deadline || job.stop.is_cancelled() => {
+                    break error;
+                }
+                Err(_) => sleep(RETRY_INTERVAL).await,
+            }
+        };
+        let is_confirmed = job.kind == JobKind::Reset && !job.argument.is_empty();
+        if is_confirmed && !matches!(unproven, Unproven::KubeadmRunning) {
+            return Ok(ResetProof(Grounds::Confirmed(job.argument.clone())));
+        }
+        Err(unproven)
+    }
+
+    async fn find_grounds(&self, job: &Job, feed: &Feed) -> Result<Grounds, Unproven> {
+        // The preflight checks run kubeadm too, harmlessly.
+        let _no_checks = self.checking.lock().await;
+        if self.host.is_running("kubeadm") {
+            return Err(Unproven::KubeadmRunning);
+        }
+        let local = self.local_member();
+        if !local.exists() {
+            return Ok(Grounds::NoEtcd);
+        }
+        // A fresh init began on a clean machine and has just failed. One that was interrupted may
+        // have completed long ago, unless etcd never started.
+        if job.kind == JobKind::Init && (job.mode == Mode::Fresh || !local.has_data) {
+            return Ok(Grounds::NeverServed);
+        }
+        self.leave_etcd(&local, feed).await.map(|()| Grounds::NotAMember)
+    }
+
+    /// Removes a learner too: a promotion that kubeadm requested before it exited may still commit.
+    /// etcd itself rejects a removal that would lose quorum (`--strict-reconfig-check`).
+    async fn leave_etcd(&self, local: &LocalMember, feed: &Feed) -> Result<(), Unproven> {
+        let listing = self.list_through_peer(local).await?;
+        if let Some(member) = listing.own {
+            feed.line(format!("removing etcd member {} through {}", member.id, listing.endpoint));
+            // A timeout may hide a success, and a success is no proof: only the next list counts.
+            let removed = self.host.remove_etcd_member(&listing.endpoint, &member.id).await;
+            if self.list_through_peer(local).await?.own.is_some() {
+                let cause = removed.map_or_else(|error| error.to_string(), |()| "it is still listed".to_owned());
+                return Err(Unproven::NotRemoved { id: member.id, cause });
+            }
+        }
+        // After a restore, members of the old cluster keep a quorum of their own.
+        if self.local_voter().await.is_some() { Err(Unproven::SeparateQuorum) } else { Ok(()) }
+    }
+}
