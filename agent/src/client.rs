@@ -1,6 +1,7 @@
 //! gRPC channels over rustls. The TLS connection is made here and handed to tonic, so that only
 //! `muster-trust` verifies the server, with the pin as the only trust anchor.
 
+pub mod kubelet_signer;
 pub(crate) mod upload;
 
 use std::sync::Arc;

@@ -8,6 +8,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use crate::client::kubelet_signer::KubeletSigner;
 use crate::client::upload::Upload;
 use crate::host::SharedHost;
 use crate::instruction::{JobKind, Key, Payload, RequestsTask};
@@ -72,17 +73,29 @@ pub struct Feed {
     began: Instant,
     news: mpsc::Sender<News>,
     upload: Option<Arc<Upload>>,
+    signer: Option<Arc<dyn KubeletSigner>>,
 }
 
 impl Feed {
     /// For the call `key`, which begins now.
     pub fn new(key: Key, news: mpsc::Sender<News>) -> Self {
-        Self { key, began: Instant::now(), news, upload: None }
+        Self { key, began: Instant::now(), news, upload: None, signer: None }
     }
 
     /// The same, for a call that sends a snapshot.
     pub(crate) fn with_upload(self, upload: Option<Upload>) -> Self {
         Self { upload: upload.map(Arc::new), ..self }
+    }
+
+    /// Adds the signer for a call that needs the kubelet's client certificate.
+    #[must_use]
+    pub fn with_signer(self, signer: Option<Arc<dyn KubeletSigner>>) -> Self {
+        Self { signer, ..self }
+    }
+
+    /// Returns the signer, if a server was connected when the call began.
+    pub(crate) fn signer(&self) -> Option<&dyn KubeletSigner> {
+        self.signer.as_deref()
     }
 
     /// The way to a server for a snapshot, if there was one when the call began.

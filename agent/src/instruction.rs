@@ -153,6 +153,10 @@ pub struct Payload {
     pub delete: Vec<ObjectName>,
     /// Values to blank out of all output.
     pub scrub: Vec<Zeroizing<String>>,
+    /// Whether to request the kubelet's client certificate before kubeadm runs.
+    pub needs_kubelet_certificate: bool,
+    /// The Nodes for which to report whether they are Ready.
+    pub node_names: Vec<String>,
 }
 
 impl fmt::Debug for Payload {

@@ -10,6 +10,7 @@ mod manifests;
 mod proxy;
 mod requests;
 mod survey;
+mod tokens;
 mod upkeep;
 
 use std::time::Duration;

@@ -116,6 +116,8 @@ fn opened(message: join::StepPayload) -> Result<Payload, WireError> {
         manifest: Zeroizing::new(message.manifest),
         delete: message.delete.iter().map(|name| object(name)).collect::<Result<_, _>>()?,
         scrub: message.scrub.into_iter().map(Zeroizing::new).collect(),
+        needs_kubelet_certificate: message.needs_kubelet_certificate,
+        node_names: message.node_names,
     })
 }
 

@@ -43,6 +43,7 @@ pub mod instruction;
 pub mod join_command;
 pub mod judge_preflight;
 pub mod keyring;
+pub mod kubelet_certificate;
 pub mod kubelet_request;
 pub mod lasting_key;
 pub mod link_identity;

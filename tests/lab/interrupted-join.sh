@@ -52,6 +52,7 @@ say "what the cluster says"
 holds "the API serves what was written before" "$(marker)" configmap/written-before
 holds "both control planes are Ready" "$(kubectl get nodes -l node-role.kubernetes.io/control-plane --no-headers | grep -cw Ready)" 2
 holds "etcd has two voters and no other member" "$(voters) $(etcd_members | grep -c https)" "2 2"
+holds "no kubelet has requested its client certificate" "$(kubectl get csr --no-headers | grep -c client-kubelet || true)" 0
 holds "no node was locked" "$(muster events | grep -c NodeLocked || true)" 0
 [ "$MODE" = lock ] || holds "the promoted member is still the same" "$(member_of_n2)" "$MEMBER"
 

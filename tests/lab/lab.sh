@@ -71,8 +71,8 @@ holds() { # WHAT SEEN EXPECTED
   if [ "$2" = "$3" ]; then echo "$1: yes"; else echo "$1: NO ($2)"; touch "$WORK/failed"; fi
 }
 approvals_hold() { # what must be so wherever Muster approves
-  # Those that nobody has decided yet have no reason.
-  holds "Muster has approved all requests" "$(kubectl get csr --no-headers -o custom-columns=R:.status.conditions[*].reason |
-    grep -v '^<none>' | sort -u)" MusterApproved
+  # Undecided requests have no reason. There may be none at all: Muster issues a kubelet's first certificate itself.
+  local reasons; reasons=$(kubectl get csr -o jsonpath='{.items[*].status.conditions[*].reason}')
+  holds "Muster has approved all requests" "$(xargs <<<"${reasons//MusterApproved/}")" ""
   holds "the cluster approves nothing by itself" "$(kubectl get clusterrolebindings -o name | grep -ci autoapprove)" 0
 }

@@ -76,6 +76,8 @@ kubectl get nodes -o wide
 kubectl -n kube-system get secrets
 kubectl get csr -o custom-columns=NAME:.metadata.name,USER:.spec.username,SIGNER:.spec.signerName,REASON:.status.conditions[*].reason
 approvals_hold
+holds "only the kubelet without an agent has requested its client certificate" \
+  "$(kubectl get csr --no-headers | grep -c 'kube-apiserver-client-kubelet.*system:bootstrap:.*Approved,Issued')" 1
 etcd_members
 
 say "labels and taints of a pool change, and a worker is given a job"

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::Kubeadm;
+use super::{Kubeadm, manifests};
 use crate::host::{Host, stamp_of};
 
 /// The programs whose versions the preflight report has.
@@ -40,6 +40,13 @@ pub(super) fn api_server_version(host: &dyn Host) -> String {
     // HOST:PORT/NAME:TAG@DIGEST
     let name = image.and_then(|image| image.split('@').next()?.rsplit('/').next());
     name.and_then(|name| name.split_once(':')).map(|(_, tag)| tag.to_owned()).unwrap_or_default()
+}
+
+/// Returns `--cluster-signing-duration` of the controller manager's static Pod, or an empty string.
+pub(super) fn signing_duration(host: &dyn Host) -> String {
+    let manifest = host.read("/etc/kubernetes/manifests/kube-controller-manager.yaml").unwrap_or_default();
+    let manifest = String::from_utf8_lossy(&manifest);
+    manifests::flag_values(&manifest, "cluster-signing-duration").last().unwrap_or_default().to_owned()
 }
 
 impl Kubeadm {

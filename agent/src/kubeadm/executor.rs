@@ -64,9 +64,8 @@ impl Kubeadm {
             | JobKind::JoinWorker => Box::pin(self.join(&job, feed)).await,
             JobKind::WaitReady => self.wait_ready(&job, feed).await,
             JobKind::Reset => Box::pin(self.reset_on_demand(&job, feed)).await,
-            JobKind::Custodian | JobKind::ApplyTokens | JobKind::RestoreRenewals | JobKind::BindOperators => {
-                kubectl.apply(&job.payload).await
-            }
+            JobKind::Custodian | JobKind::RestoreRenewals | JobKind::BindOperators => kubectl.apply(&job.payload).await,
+            JobKind::ApplyTokens => kubectl.apply_tokens(&job.payload).await.unwrap_or_else(|ended| ended),
             JobKind::ApplyManifests => kubectl.apply_manifests(&job.payload.manifest).await,
             JobKind::DeleteTokens => kubectl.delete(&job.payload.delete).await,
             JobKind::UploadCertificates => self.upload_certs(&job, feed).await,

@@ -101,6 +101,8 @@ impl Kubeadm {
         self.judge(job, scrubber, feed).await?;
         if job.kind == JobKind::Init && is_first_call(job) {
             self.certify_kubelet(job, scrubber, feed).await;
+        } else if job.payload.needs_kubelet_certificate && is_first_call(job) {
+            self.request_kubelet_certificate(job, feed).await?;
         }
         let deadline = Instant::now() + job.limit.unwrap_or(JOIN_LIMIT);
         for arguments in calls {

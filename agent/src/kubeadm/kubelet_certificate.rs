@@ -8,13 +8,14 @@ use std::io;
 use std::time::Duration;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use rcgen::{CertificateParams, DistinguishedName, KeyPair};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 use serde::Deserialize;
 use zeroize::Zeroizing;
 
 use super::call::{self, CallEnd};
 use super::certificates::Parsed;
-use super::{Kubeadm, Scrubber};
+use super::{Cause, Diagnosis, Kubeadm, Scrubber};
 use crate::executor::{Feed, Job};
 use crate::host::Host;
 
@@ -80,12 +81,40 @@ pub(super) fn mend(host: &dyn Host) -> io::Result<Option<&'static str>> {
     Ok(None)
 }
 
+/// The bytes in one line of 64 base64 characters (RFC 7468).
+const PEM_LINE_BYTES: usize = 48;
+
 /// Where kubeadm writes a temporary kubeconfig. /run is in memory.
 const MADE_IN: &str = "/run/muster";
 /// The time limit for kubeadm to sign one certificate.
 const LIMIT: Duration = Duration::from_secs(60);
 
 impl Kubeadm {
+    /// Generates the kubelet's key, has a server certify it, and writes both. The kubelet then
+    /// submits no CSR, so the join no longer depends on Muster.
+    pub(super) async fn request_kubelet_certificate(&self, job: &Job, feed: &Feed) -> Result<(), Diagnosis> {
+        let failure = |cause, why: &dyn std::fmt::Display| Diagnosis {
+            cause,
+            message: format!("the kubelet's client certificate was not issued: {why}"),
+            phase: None,
+        };
+        let signer = feed.signer().ok_or_else(|| failure(Cause::Interrupted, &"no server is connected"))?;
+        let key = KeyPair::generate().map_err(|error| failure(Cause::Unknown, &error))?;
+        let mut params = CertificateParams::default();
+        params.distinguished_name = DistinguishedName::new();
+        let request = params.serialize_request(&key).map_err(|error| failure(Cause::Unknown, &error))?;
+        let certificate = signer.sign(job.key.attempt, request.der().to_vec()).await.map_err(|status| {
+            let is_taken = status.code() == tonic::Code::AlreadyExists;
+            failure(if is_taken { Cause::NameTaken } else { Cause::Interrupted }, &status.message())
+        })?;
+        let lines: Vec<String> = certificate.chunks(PEM_LINE_BYTES).map(|line| STANDARD.encode(line)).collect();
+        let (lines, key) = (lines.join("\n"), Zeroizing::new(key.serialize_pem()));
+        let pem = Zeroizing::new(format!("-----BEGIN CERTIFICATE-----\n{lines}\n-----END CERTIFICATE-----\n{}", *key));
+        feed.line(format!("writing the kubelet's client certificate to {CURRENT}"));
+        let written = self.host.lay(CURRENT, 0o600, pem.as_bytes()).and_then(|()| let_rotate(self.host.as_ref()));
+        written.map_err(|error| failure(Cause::FilesNotWritten, &format!("cannot write {CURRENT}: {error}")))
+    }
+
     /// Gives a cluster's first kubelet its certificate in advance. Otherwise the kubelet would
     /// request one as soon as the API server answers, with two problems. While `kubeadm init` runs,
     /// the cluster approves that request by itself, whoever should approve. And if nobody approves

@@ -62,3 +62,10 @@ pub(super) fn copies(paths: &[String]) -> Vec<String> {
     let is_own = |path: &&String| OF_KUBEADM.iter().any(|pod| **path == format!("{MANIFESTS}/{pod}.yaml"));
     paths.iter().filter(|path| path.starts_with(MANIFESTS) && !is_own(path)).cloned().collect()
 }
+
+/// Returns the comma-separated values of each `--name=` in the text of a manifest.
+pub(super) fn flag_values<'a>(manifest: &'a str, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+    let prefix = format!("--{name}=");
+    let words = manifest.split(|c: char| c.is_whitespace() || matches!(c, '"' | '\''));
+    words.filter_map(move |word| word.strip_prefix(&prefix)).flat_map(|value| value.split(','))
+}

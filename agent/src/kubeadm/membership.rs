@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
-use super::Kubeadm;
 use super::preflight::ETCD_DIR;
+use super::{Kubeadm, manifests};
 use crate::report::{EtcdMember, EtcdMembers};
 
 /// The static Pod of a stacked etcd.
@@ -31,9 +31,7 @@ impl LocalMember {
 
     /// Returns the comma-separated values of a flag in the manifest.
     fn flag<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a str> {
-        let prefix = format!("--{name}=");
-        let words = self.manifest.iter().flat_map(|text| text.split(|c: char| c.is_whitespace() || c == '"'));
-        words.filter_map(move |word| word.strip_prefix(&prefix)).flat_map(|value| value.split(','))
+        manifests::flag_values(self.manifest.as_deref().unwrap_or_default(), name)
     }
 }
 

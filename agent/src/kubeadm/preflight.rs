@@ -83,6 +83,7 @@ impl Kubeadm {
         report.findings.extend(of_member(host, &report));
         if report.joined {
             report.api_server_version = changes::api_server_version(host);
+            report.signing_duration = changes::signing_duration(host);
             report.upgraded_ms = changes::upgraded_ms(host);
             report.findings.extend(authorities::finding(host));
             report.findings.extend(Box::pin(super::reboot::finding(host, &self.wants_reboot)).await);

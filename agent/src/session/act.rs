@@ -1,5 +1,6 @@
 //! Carries out the actions of a step, strictly in order.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::sleep;
@@ -126,6 +127,8 @@ impl Session {
         };
         let (executor, feed) = (self.agent.executor.clone(), Feed::new(key, self.news.0.clone()));
         let feed = feed.with_upload((kind == JobKind::TakeSnapshot).then(|| self.upload()).flatten());
+        let signer = job.payload.needs_kubelet_certificate.then(|| self.upload()).flatten();
+        let feed = feed.with_signer(signer.map(|signer| Arc::new(signer) as _));
         let work = async move {
             let ended = executor.execute(job, &feed).await;
             feed.ended(ended).await;

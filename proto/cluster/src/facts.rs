@@ -92,6 +92,9 @@ fields! {
         kubectl_version: String = ("kubectl", No),
         /// Of a control plane: the tag of the image in its API server's static Pod, e.g. `v1.36.2`.
         api_server_version: String = ("API server", No),
+        /// Of a control plane: `--cluster-signing-duration` in its controller manager's static Pod,
+        /// e.g. `720h`; empty if the flag is not set.
+        signing_duration: String = ("", No),
         /// When `kubeadm upgrade` last wrote here, by the machine's clock, in milliseconds since
         /// the Unix epoch; 0: never.
         upgraded_ms: u64 = ("", No),

@@ -266,6 +266,12 @@ pub struct StepPayload {
     /// Values to blank out in every line of output before it is logged or sent.
     #[prost(string, repeated, tag = "5")]
     pub scrub: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Call IssueKubeletCertificate before kubeadm runs. CSRs made with this step's token are denied.
+    #[prost(bool, tag = "7")]
+    pub needs_kubelet_certificate: bool,
+    /// For apply-tokens: report which of these Nodes are Ready, as a JSON list in result_json.
+    #[prost(string, repeated, tag = "8")]
+    pub node_names: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
@@ -470,6 +476,24 @@ pub struct RenewResponse {
     pub certificate_chain: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
     #[prost(uint64, tag = "2")]
     pub generation: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct IssueKubeletCertificateRequest {
+    #[prost(uint32, tag = "1")]
+    pub attempt: u32,
+    /// PKCS#10, DER, of the kubelet's new key. The server ignores its subject and extensions.
+    #[prost(bytes = "vec", tag = "2")]
+    pub csr_der: ::prost::alloc::vec::Vec<u8>,
+    /// ECDSA P-256 with SHA-256 (ASN.1) over "muster/kubelet-certificate/v1\0" and csr_der, by the
+    /// node's identity key.
+    #[prost(bytes = "vec", tag = "3")]
+    pub signature: ::prost::alloc::vec::Vec<u8>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct IssueKubeletCertificateResponse {
+    /// X.509, DER, for the user system:node:NAME in the group system:nodes.
+    #[prost(bytes = "vec", tag = "1")]
+    pub certificate_der: ::prost::alloc::vec::Vec<u8>,
 }
 /// A piece of a snapshot, encrypted as proto/trust/src/snapshot.rs says. Pieces come in order.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -696,6 +720,37 @@ pub mod join_service_client {
                 .insert(GrpcMethod::new("muster.join.v1.JoinService", "PutSnapshot"));
             self.inner.unary(req, path, codec).await
         }
+        /// Issues the kubelet's client certificate, if the payload of the first step of a join asks for
+        /// one. Fails with ALREADY_EXISTS while the cluster has a Ready Node of this node's name.
+        pub async fn issue_kubelet_certificate(
+            &mut self,
+            request: impl tonic::IntoRequest<super::IssueKubeletCertificateRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::IssueKubeletCertificateResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.join.v1.JoinService/IssueKubeletCertificate",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new(
+                        "muster.join.v1.JoinService",
+                        "IssueKubeletCertificate",
+                    ),
+                );
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -734,6 +789,15 @@ pub mod join_service_server {
             request: tonic::Request<super::SnapshotPiece>,
         ) -> std::result::Result<
             tonic::Response<super::PutSnapshotResponse>,
+            tonic::Status,
+        >;
+        /// Issues the kubelet's client certificate, if the payload of the first step of a join asks for
+        /// one. Fails with ALREADY_EXISTS while the cluster has a Ready Node of this node's name.
+        async fn issue_kubelet_certificate(
+            &self,
+            request: tonic::Request<super::IssueKubeletCertificateRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::IssueKubeletCertificateResponse>,
             tonic::Status,
         >;
     }
@@ -934,6 +998,57 @@ pub mod join_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = PutSnapshotSvc(inner);
+                        let codec = crate::codec::SmallBuffers::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.join.v1.JoinService/IssueKubeletCertificate" => {
+                    #[allow(non_camel_case_types)]
+                    struct IssueKubeletCertificateSvc<T: JoinService>(pub Arc<T>);
+                    impl<
+                        T: JoinService,
+                    > tonic::server::UnaryService<super::IssueKubeletCertificateRequest>
+                    for IssueKubeletCertificateSvc<T> {
+                        type Response = super::IssueKubeletCertificateResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<
+                                super::IssueKubeletCertificateRequest,
+                            >,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as JoinService>::issue_kubelet_certificate(
+                                        &inner,
+                                        request,
+                                    )
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = IssueKubeletCertificateSvc(inner);
                         let codec = crate::codec::SmallBuffers::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

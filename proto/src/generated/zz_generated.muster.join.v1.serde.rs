@@ -1576,6 +1576,238 @@ impl<'de> serde::Deserialize<'de> for Instruction {
         deserializer.deserialize_struct("muster.join.v1.Instruction", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for IssueKubeletCertificateRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.attempt != 0 {
+            len += 1;
+        }
+        if !self.csr_der.is_empty() {
+            len += 1;
+        }
+        if !self.signature.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.join.v1.IssueKubeletCertificateRequest", len)?;
+        if self.attempt != 0 {
+            struct_ser.serialize_field("attempt", &self.attempt)?;
+        }
+        if !self.csr_der.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("csrDer", pbjson::private::base64::encode(&self.csr_der).as_str())?;
+        }
+        if !self.signature.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("signature", pbjson::private::base64::encode(&self.signature).as_str())?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for IssueKubeletCertificateRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "attempt",
+            "csr_der",
+            "csrDer",
+            "signature",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Attempt,
+            CsrDer,
+            Signature,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "attempt" => Ok(GeneratedField::Attempt),
+                            "csrDer" | "csr_der" => Ok(GeneratedField::CsrDer),
+                            "signature" => Ok(GeneratedField::Signature),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = IssueKubeletCertificateRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.join.v1.IssueKubeletCertificateRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<IssueKubeletCertificateRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut attempt__ = None;
+                let mut csr_der__ = None;
+                let mut signature__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Attempt => {
+                            if attempt__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("attempt"));
+                            }
+                            attempt__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::CsrDer => {
+                            if csr_der__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("csrDer"));
+                            }
+                            csr_der__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Signature => {
+                            if signature__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("signature"));
+                            }
+                            signature__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(IssueKubeletCertificateRequest {
+                    attempt: attempt__.unwrap_or_default(),
+                    csr_der: csr_der__.unwrap_or_default(),
+                    signature: signature__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.join.v1.IssueKubeletCertificateRequest", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for IssueKubeletCertificateResponse {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.certificate_der.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.join.v1.IssueKubeletCertificateResponse", len)?;
+        if !self.certificate_der.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("certificateDer", pbjson::private::base64::encode(&self.certificate_der).as_str())?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for IssueKubeletCertificateResponse {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "certificate_der",
+            "certificateDer",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            CertificateDer,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "certificateDer" | "certificate_der" => Ok(GeneratedField::CertificateDer),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = IssueKubeletCertificateResponse;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.join.v1.IssueKubeletCertificateResponse")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<IssueKubeletCertificateResponse, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut certificate_der__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::CertificateDer => {
+                            if certificate_der__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("certificateDer"));
+                            }
+                            certificate_der__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(IssueKubeletCertificateResponse {
+                    certificate_der: certificate_der__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.join.v1.IssueKubeletCertificateResponse", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for LogLines {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -4462,6 +4694,12 @@ impl serde::Serialize for StepPayload {
         if !self.scrub.is_empty() {
             len += 1;
         }
+        if self.needs_kubelet_certificate {
+            len += 1;
+        }
+        if !self.node_names.is_empty() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.StepPayload", len)?;
         if !self.files.is_empty() {
             struct_ser.serialize_field("files", &self.files)?;
@@ -4480,6 +4718,12 @@ impl serde::Serialize for StepPayload {
         if !self.scrub.is_empty() {
             struct_ser.serialize_field("scrub", &self.scrub)?;
         }
+        if self.needs_kubelet_certificate {
+            struct_ser.serialize_field("needsKubeletCertificate", &self.needs_kubelet_certificate)?;
+        }
+        if !self.node_names.is_empty() {
+            struct_ser.serialize_field("nodeNames", &self.node_names)?;
+        }
         struct_ser.end()
     }
 }
@@ -4496,6 +4740,10 @@ impl<'de> serde::Deserialize<'de> for StepPayload {
             "manifest",
             "delete",
             "scrub",
+            "needs_kubelet_certificate",
+            "needsKubeletCertificate",
+            "node_names",
+            "nodeNames",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -4505,6 +4753,8 @@ impl<'de> serde::Deserialize<'de> for StepPayload {
             Manifest,
             Delete,
             Scrub,
+            NeedsKubeletCertificate,
+            NodeNames,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -4531,6 +4781,8 @@ impl<'de> serde::Deserialize<'de> for StepPayload {
                             "manifest" => Ok(GeneratedField::Manifest),
                             "delete" => Ok(GeneratedField::Delete),
                             "scrub" => Ok(GeneratedField::Scrub),
+                            "needsKubeletCertificate" | "needs_kubelet_certificate" => Ok(GeneratedField::NeedsKubeletCertificate),
+                            "nodeNames" | "node_names" => Ok(GeneratedField::NodeNames),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -4555,6 +4807,8 @@ impl<'de> serde::Deserialize<'de> for StepPayload {
                 let mut manifest__ = None;
                 let mut delete__ = None;
                 let mut scrub__ = None;
+                let mut needs_kubelet_certificate__ = None;
+                let mut node_names__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Files => {
@@ -4589,6 +4843,18 @@ impl<'de> serde::Deserialize<'de> for StepPayload {
                             }
                             scrub__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::NeedsKubeletCertificate => {
+                            if needs_kubelet_certificate__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("needsKubeletCertificate"));
+                            }
+                            needs_kubelet_certificate__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::NodeNames => {
+                            if node_names__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodeNames"));
+                            }
+                            node_names__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(StepPayload {
@@ -4597,6 +4863,8 @@ impl<'de> serde::Deserialize<'de> for StepPayload {
                     manifest: manifest__.unwrap_or_default(),
                     delete: delete__.unwrap_or_default(),
                     scrub: scrub__.unwrap_or_default(),
+                    needs_kubelet_certificate: needs_kubelet_certificate__.unwrap_or_default(),
+                    node_names: node_names__.unwrap_or_default(),
                 })
             }
         }

@@ -24,6 +24,8 @@ pub enum Purpose {
     Snapshot,
     /// A machine that calls a lasting key its own in a renewal; the statement is that public key.
     LastingKeyIsMine,
+    /// A machine that requests its kubelet's client certificate; the statement is that PKCS#10.
+    KubeletCertificate,
 }
 
 impl Purpose {
@@ -33,6 +35,7 @@ impl Purpose {
             Self::Server => b"muster/server-join/v1\0",
             Self::Renewal => b"muster/renewal/v1\0",
             Self::Attachment => b"muster/attachment/v1\0",
+            Self::KubeletCertificate => b"muster/kubelet-certificate/v1\0",
             Self::Snapshot => b"muster/etcd-snapshot-sent/v1\0",
             Self::LastingKeyIsMine => b"muster/lasting-key-is-mine/v1\0",
         }

@@ -23,6 +23,7 @@ const TABLE: &[(&str, Listener)] = &[
     ("/muster.join.v1.JoinService/Attach", Listener::Nodes),
     ("/muster.join.v1.JoinService/Renew", Listener::Nodes),
     ("/muster.join.v1.JoinService/PutSnapshot", Listener::Nodes),
+    ("/muster.join.v1.JoinService/IssueKubeletCertificate", Listener::Nodes),
     ("/muster.admin.v1.AdminService/GetStatus", Listener::Operators),
     ("/muster.admin.v1.AdminService/Watch", Listener::Operators),
     ("/muster.admin.v1.AdminService/CreateCluster", Listener::Operators),

@@ -7,8 +7,8 @@ mod stream;
 use std::{pin::Pin, sync::Arc, time::Duration};
 
 use muster_proto::join::v1::{
-    AgentMessage, PutSnapshotResponse, RenewRequest, RenewResponse, ServerMessage, SnapshotPiece,
-    agent_message::Message as FromAgent, join_service_server::JoinService,
+    AgentMessage, IssueKubeletCertificateRequest, IssueKubeletCertificateResponse, PutSnapshotResponse, RenewRequest,
+    RenewResponse, ServerMessage, SnapshotPiece, agent_message::Message as FromAgent, join_service_server::JoinService,
 };
 use muster_state::Refusal;
 use tokio::{sync::oneshot, time::timeout};
@@ -21,8 +21,8 @@ use super::{
     status, wire,
 };
 use crate::{
-    operations::{Server, signing, snapshots},
-    peers::backend::{CertificateAsk, Renewal, SignError},
+    operations::{Server, kubelet_certificate, signing, snapshots},
+    peers::backend::{CertificateAsk, KubeletCertificateAsk, Renewal, SignError},
 };
 
 /// The time limit for an agent's hello. It is the first packet, but a slow link needs seconds.
@@ -67,6 +67,18 @@ impl JoinService for Join {
         let piece = wire::snapshot::parse_piece(caller::node(&request)?, request.into_inner());
         snapshots::receive(&self.server, piece).await.map_err(status::of_signing)?;
         Ok(Response::new(PutSnapshotResponse {}))
+    }
+
+    async fn issue_kubelet_certificate(
+        &self,
+        request: Request<IssueKubeletCertificateRequest>,
+    ) -> Result<Response<IssueKubeletCertificateResponse>, Status> {
+        let node = caller::node(&request)?;
+        let IssueKubeletCertificateRequest { attempt, csr_der, signature } = request.into_inner();
+        let (csr, signature) = (csr_der.into(), signature.into());
+        let ask = KubeletCertificateAsk { node: node.id, key: node.key, attempt, csr, signature };
+        let certificate = kubelet_certificate::issue(&self.server, ask).await.map_err(status::of_signing)?;
+        Ok(Response::new(IssueKubeletCertificateResponse { certificate_der: certificate.0 }))
     }
 
     async fn renew(&self, request: Request<RenewRequest>) -> Result<Response<RenewResponse>, Status> {

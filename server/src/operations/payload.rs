@@ -36,6 +36,10 @@ pub struct Payload {
     pub delete: Vec<String>,
     /// Values to blank out of output.
     pub scrub: Vec<Zeroizing<String>>,
+    /// Whether the agent must request the kubelet's client certificate first.
+    pub needs_kubelet_certificate: bool,
+    /// The Nodes for which the agent reports whether they are Ready.
+    pub node_names: Vec<String>,
 }
 
 /// A file for a machine.

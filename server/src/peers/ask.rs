@@ -9,7 +9,7 @@ use openraft::raft::{AppendEntriesRequest, InstallSnapshotRequest, VoteRequest};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::backend::{AttachmentAsk, CertificateAsk, InstructionAsk, ProofAsk, SnapshotAsk};
+use super::backend::{AttachmentAsk, CertificateAsk, InstructionAsk, KubeletCertificateAsk, ProofAsk, SnapshotAsk};
 use super::logs::LogAsk;
 use super::start_check::{Announcement, Start};
 use crate::web::metrics::PeerCall;
@@ -82,6 +82,8 @@ pub enum MemberAsk {
     RequestServer(ProofAsk),
     /// The certificate of an admitted node's key.
     Certify(CertificateAsk),
+    /// The client certificate of a node's kubelet.
+    CertifyKubelet(KubeletCertificateAsk),
     /// A machine has attached to the relay that asks.
     Attach(Box<AttachmentAsk>),
     /// The instruction of a node that is attached to it.
@@ -111,7 +113,7 @@ impl Ask {
             Self::Raft(RaftAsk::ReadIndex) => PeerCall::ReadIndex,
             Self::Raft(RaftAsk::Campaign) => PeerCall::Campaign,
             Self::Member(MemberAsk::Enrol(_) | MemberAsk::Nonce | MemberAsk::RequestServer(_)) => PeerCall::Enrol,
-            Self::Member(MemberAsk::Certify(_)) => PeerCall::Certify,
+            Self::Member(MemberAsk::Certify(_) | MemberAsk::CertifyKubelet(_)) => PeerCall::Certify,
             Self::Member(MemberAsk::Attach(_)) => PeerCall::Attach,
             Self::Member(MemberAsk::Instruct(_)) => PeerCall::Instruct,
             Self::Member(MemberAsk::Progress) => PeerCall::Progress,

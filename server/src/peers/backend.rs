@@ -70,6 +70,21 @@ pub struct Renewal {
     pub lasting_key: Option<(muster_trust::lasting::LastingKeyProof, Bytes)>,
 }
 
+/// Requests the client certificate of a node's kubelet.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KubeletCertificateAsk {
+    /// The node.
+    pub node: NodeId,
+    /// Fingerprint of the identity key that the node presented.
+    pub key: Digest,
+    /// The join attempt.
+    pub attempt: u32,
+    /// PKCS#10, DER, of the kubelet's key.
+    pub csr: Bytes,
+    /// The identity key's signature over `csr`.
+    pub signature: Bytes,
+}
+
 /// Says that a machine has attached to the relay that asks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttachmentAsk {
@@ -187,6 +202,9 @@ pub trait Backend: Send + Sync + 'static {
 
     /// The generation of a node's key, and its certificate.
     async fn certify(&self, from: ServerId, ask: CertificateAsk) -> Result<(u64, Certificate), SignError>;
+
+    /// Issues a kubelet's client certificate, and returns it in DER.
+    async fn certify_kubelet(&self, ask: KubeletCertificateAsk) -> Result<Bytes, SignError>;
 
     /// Records that a machine has attached to server `from`, if the machine has signed that.
     async fn attach(&self, from: ServerId, ask: AttachmentAsk) -> Result<(), SignError>;

@@ -210,6 +210,7 @@ impl<M: Machine> PeerServer<M> {
             MemberAsk::Nonce => said(&self.backend.nonce()),
             MemberAsk::RequestServer(proof) => said(&self.backend.request_server(from, proof).await),
             MemberAsk::Certify(ask) => said(&self.backend.certify(from, ask).await),
+            MemberAsk::CertifyKubelet(ask) => said(&self.backend.certify_kubelet(ask).await),
             MemberAsk::Attach(ask) => said(&self.backend.attach(from, *ask).await),
             MemberAsk::Instruct(ask) => said(&self.backend.instruct(from, ask).await),
             MemberAsk::Snapshot(ask) => said(&self.backend.snapshot(from, ask).await),

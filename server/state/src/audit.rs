@@ -78,6 +78,11 @@ impl Action {
                 by.clone_from(&it.caller);
                 format!("secrets of step {} (attempt {}) to {} with key {}", it.job, it.attempt, node(&it.node), it.key)
             }
+            Command::IssueKubeletCertificate(it) => {
+                by.clone_from(&it.caller);
+                let seconds = it.not_after_ms.saturating_sub(state.now_ms).div_ceil(1000);
+                format!("a kubelet certificate ({seconds} s) for key {} of {}", it.kubelet_key, node(&it.node))
+            }
             Command::ReleaseJoinCommand(it) => {
                 by.clone_from(&it.caller);
                 format!("a join line ({}) with token {}", it.role, it.token)

@@ -37,6 +37,7 @@ mod grant_permit;
 mod hand_data_keys;
 mod instruct;
 mod issue_certificate;
+mod issue_kubelet_certificate;
 mod issue_server_certificate;
 mod judge_preflight;
 mod keep_machine;
@@ -317,6 +318,7 @@ commands! {
     record_snapshot_copies::RecordSnapshotCopies: Spares -> (),
     release_snapshot::ReleaseSnapshot: Spares -> (),
     adopt_node::AdoptNode: Changes -> (),
+    issue_kubelet_certificate::IssueKubeletCertificate: Changes -> crate::NodeName,
 }
 
 pub use enrol::Enrolled;

@@ -27,9 +27,9 @@ pub const SERVING_SIGNER: &str = "kubernetes.io/kubelet-serving";
 /// What the user name of a bootstrap token begins with.
 const TOKEN_USER: &str = "system:bootstrap:";
 /// What the user name of a kubelet begins with.
-const NODE_USER: &str = "system:node:";
+pub const NODE_USER: &str = "system:node:";
 /// The group of kubelets, and the organisation in their certificates.
-const NODES: &str = "system:nodes";
+pub const NODES: &str = "system:nodes";
 
 /// A certificate request as the API server tells of it, and what is in its PKCS#10.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

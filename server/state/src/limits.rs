@@ -160,6 +160,9 @@ pub const DATA_KEY_COPY_MAX: usize = 512;
 pub const EPOCHS_MAX: usize = 256;
 /// How often a join is tried before an operator is asked.
 pub const ATTEMPTS_MAX: u32 = 5;
+/// Kubelet certificates per join attempt. An agent needs another only if it crashed before it had
+/// written the last one.
+pub const KUBELET_CERTIFICATES_MAX: usize = 3;
 
 /// Log windows whose comparison between voters is kept, so that a voter several windows behind can
 /// still check itself.

@@ -20,7 +20,7 @@ use muster_state::{
 use crate::world::friendly::done;
 use crate::world::friendly::failed;
 use crate::{
-    linking::{attacks, honest, node_name},
+    linking::{attacks, honest, is_revoked_but_not_locked, node_name},
     world::{self, HOUR_MS, World, digest, friendly::failure, name, secret},
 };
 
@@ -114,7 +114,7 @@ fn of_two_requests_with_one_token_in_one_look_neither_is_approved() {
     let claim = honest(&node_name(&world, &id), &token);
     see(&mut world, vec![request("u1", &claim), request("u2", &claim)]);
     assert_eq!(due(&world), [("u1".to_owned(), false), ("u2".to_owned(), false)]);
-    assert!(world.node(&id).locked.is_some());
+    assert!(is_revoked_but_not_locked(&world, &id));
 }
 
 #[test]
@@ -329,7 +329,7 @@ fn a_second_request_in_the_last_look_of_a_strict_detached_cluster_denies_both() 
     world.now_ms += limits::TOKEN_FORGOTTEN_MS;
     see(&mut world, vec![request("u1", &claim), request("u2", &claim)]);
     assert!(due(&world).iter().all(|(_, approve)| !approve) && due(&world).len() == 2);
-    assert!(world.node(&id).locked.is_some() && world.node(&id).requests.iter().all(|seen| !seen.approved));
+    assert!(is_revoked_but_not_locked(&world, &id) && world.node(&id).requests.iter().all(|seen| !seen.approved));
     assert!(world.state.events.iter().all(|event| event.reason != Reason::CsrApproved));
 }
 

@@ -120,7 +120,12 @@ fn a_node_whose_name_a_ready_node_has_is_not_told_to_join_until_that_is_gone() {
     let seen = world.node(&id);
     assert!(seen.phase == Phase::Preflight && seen.message.contains("name is taken"), "{}", seen.message);
     let token = seen.bootstrap_token.clone();
-    let instruct = Instruct { node: id.clone(), steps: vec![JobKind::JoinWorker, JobKind::WaitReady], token };
+    let instruct = Instruct {
+        node: id.clone(),
+        steps: vec![JobKind::JoinWorker, JobKind::WaitReady],
+        token,
+        certify_kubelet: false,
+    };
     assert!(world.apply(instruct.clone()).unwrap_err().to_string().contains("Ready Node"));
     see(&mut world, Some(false));
     world.done(instruct);

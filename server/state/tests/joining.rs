@@ -257,7 +257,12 @@ fn a_node_gets_one_token_of_its_own_cluster_and_it_is_deleted_after_the_join() {
     assert_eq!(world.apply(mint.clone()).unwrap_err().word(), "Exists");
     let second = MintBootstrapToken { id: "b2".into(), ..mint };
     assert_eq!(world.apply(second).unwrap_err().word(), "WrongPhase");
-    let early = Instruct { node: node.clone(), steps: vec![JobKind::JoinWorker], token: Some("b1".into()) };
+    let early = Instruct {
+        node: node.clone(),
+        steps: vec![JobKind::JoinWorker],
+        token: Some("b1".into()),
+        certify_kubelet: false,
+    };
     assert_eq!(world.apply(early).unwrap_err().word(), "WrongPhase");
     world.settle();
     assert!(world.node(&node).has_joined());
@@ -281,7 +286,8 @@ fn steps_that_do_not_fit_are_not_instructed() {
         vec![JobKind::JoinWhole],
         vec![JobKind::JoinWorker, JobKind::JoinWorker],
     ] {
-        let refused = world.apply(Instruct { node: node.clone(), steps, token: None }).unwrap_err();
+        let refused =
+            world.apply(Instruct { node: node.clone(), steps, token: None, certify_kubelet: false }).unwrap_err();
         assert_eq!(refused.word(), "WrongPhase");
     }
 }

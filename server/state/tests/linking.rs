@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use muster_state::{
     NodeId, Phase, Reason, TokenId,
-    command::{DecideCsr, LockNode, MoveTokens, ObserveNodes, RecordLink, TokenStep, UpdateCluster},
+    command::{DecideCsr, Instruct, LockNode, MoveTokens, ObserveNodes, RecordLink, TokenStep, UpdateCluster},
     csr::{CLIENT_SIGNER, CsrClaim, CsrContent, CsrDecision, SERVING_SIGNER},
     record::{ApiNode, BootstrapTokenState, JobKind, LinkCondition, Purpose},
 };
@@ -47,6 +47,11 @@ pub(crate) fn honest(name: &str, token: &TokenId) -> CsrClaim {
         content: Some(content),
         node_is_ready: false,
     }
+}
+
+/// Whether the node's bootstrap token has ended, and the node may still try again.
+pub(crate) fn is_revoked_but_not_locked(world: &World, id: &NodeId) -> bool {
+    world.state.coming_token(world.node(id)).is_none() && world.node(id).locked.is_none()
 }
 
 pub(crate) fn ask(world: &mut World, uid: &str, claim: &CsrClaim) -> CsrDecision {
@@ -131,8 +136,19 @@ fn whatever_else_is_asked_for_with_a_nodes_token_is_denied_and_told() {
         assert!(has_event(&world, "CsrDenied"), "{what}");
         // The machine's own request is now the second one for its token.
         assert!(is_denied(&ask(&mut world, "own", &claim)), "{what}");
-        assert!(world.node(&id).locked.is_some(), "{what}");
+        assert!(is_revoked_but_not_locked(&world, &id), "{what}");
     }
+}
+
+#[test]
+fn every_request_is_denied_in_an_attempt_whose_kubelet_certificate_muster_issues() {
+    let (mut world, id, token) = mk_joining();
+    let (steps, claim) = (vec![JobKind::JoinWorker], honest(&node_name(&world, &id), &token));
+    world.state.nodes.get_mut(&id).unwrap().steps.clear();
+    world.done(Instruct { node: id.clone(), steps, token: Some(token.clone()), certify_kubelet: true });
+    assert!(is_denied(&ask(&mut world, "u1", &claim)) && is_denied(&ask(&mut world, "u2", &claim)));
+    // kubeadm still needs the token.
+    assert!(world.state.bootstrap_tokens[&token].is_live(world.now_ms) && world.node(&id).locked.is_none());
 }
 
 #[test]
@@ -146,14 +162,13 @@ fn a_token_of_one_node_is_of_no_use_for_another() {
 }
 
 #[test]
-fn a_second_request_with_one_token_is_denied_locks_the_node_and_ends_the_token() {
+fn a_second_request_with_one_token_is_denied_and_ends_the_token_but_locks_no_node() {
     let (mut world, id, token) = mk_joining();
     let claim = honest(&node_name(&world, &id), &token);
     assert_eq!(ask(&mut world, "u1", &claim), CsrDecision::Approve);
     assert!(is_denied(&ask(&mut world, "u2", &claim)));
-    assert!(world.node(&id).locked.as_ref().unwrap().contains(token.as_str()));
     assert_eq!(world.state.bootstrap_tokens[&token].state, BootstrapTokenState::Ending);
-    assert!(has_event(&world, "NodeLocked"));
+    assert!(is_revoked_but_not_locked(&world, &id) && has_event(&world, "CsrDenied"));
     // The first one, if nothing has been done about it yet, is denied too.
     assert!(is_denied(&ask(&mut world, "u1", &claim)));
     for uid in 3..200 {

@@ -273,7 +273,8 @@ fn conductors(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
                 1 => vec![JobKind::JoinWhole, JobKind::WaitReady],
                 _ => vec![JobKind::JoinWorker, JobKind::WaitReady],
             };
-            Instruct { node: id, steps, token: pick(state.bootstrap_tokens.keys().cloned(), b) }.into()
+            Instruct { node: id, steps, token: pick(state.bootstrap_tokens.keys().cloned(), b), certify_kubelet: false }
+                .into()
         }
         42 => {
             let purpose = if c % 4 == 0 { Purpose::JoinCommand(Role::Worker) } else { Purpose::Node(id) };

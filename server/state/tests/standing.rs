@@ -331,7 +331,14 @@ fn a_machine_that_was_not_let_in_is_told_nothing() {
         world.apply(world.confirmation(&node, key)).err(),
         world.apply(renewal(&node, 1, 1, 101)).err(),
         world.apply(hello(&node, facts(1))).err(),
-        world.apply(Instruct { node: node.clone(), steps: vec![JobKind::JoinWorker], token: None }).err(),
+        world
+            .apply(Instruct {
+                node: node.clone(),
+                steps: vec![JobKind::JoinWorker],
+                token: None,
+                certify_kubelet: false,
+            })
+            .err(),
         world.apply(Release { node, attempt: 0, job: "join".into(), key, caller: "s".into() }).err(),
     ];
     for refusal in refused {

@@ -7,7 +7,7 @@ use muster_state::{
     NodeId, Reason, TokenId,
     command::{
         JobOutcome, LockNode, MintBootstrapToken, MoveTokens, RemoveNode, Report, RevokeToken, Sweep, TokenStep,
-        UnlockNode, UpdateCluster,
+        UpdateCluster,
     },
     csr::{CsrClaim, CsrContent, CsrDecision, NextAction},
     limits::{CSR_GRACE_PERIOD_MS, TOKEN_FORGOTTEN_MS},
@@ -16,7 +16,7 @@ use muster_state::{
 use proptest::prelude::*;
 
 use crate::{
-    linking::{ask, attacks, has_event, honest, is_denied, node_name},
+    linking::{ask, attacks, has_event, honest, is_denied, is_revoked_but_not_locked, node_name},
     world::{HOUR_MS, World, name, secret},
 };
 
@@ -123,7 +123,7 @@ fn what_is_asked_about_a_held_request_again_changes_and_tells_nothing() {
 }
 
 #[test]
-fn a_second_request_denies_both_and_locks_the_node_whoever_was_first_and_whenever_it_comes() {
+fn a_second_request_denies_both_and_ends_the_token_whoever_was_first_and_whenever_it_comes() {
     for wait_ms in [0, CSR_GRACE_PERIOD_MS, CSR_GRACE_PERIOD_MS + 9_000] {
         let (mut world, id, token, claim) = mk_asking();
         assert!(is_held(&ask(&mut world, "first", &claim)));
@@ -134,12 +134,11 @@ fn a_second_request_denies_both_and_locks_the_node_whoever_was_first_and_wheneve
             world.now_ms += wait_ms - CSR_GRACE_PERIOD_MS;
         }
         assert!(is_denied(&ask(&mut world, "second", &claim)), "{wait_ms}");
-        assert!(world.node(&id).locked.as_ref().unwrap().contains(token.as_str()));
+        assert!(!state_of(&world, &token).is_wanted() && world.node(&id).locked.is_none());
         assert_eq!(look(&world, "first", &claim), NextAction::Decide);
         assert!(is_denied(&ask(&mut world, "first", &claim)), "{wait_ms}");
         delete(&mut world);
         world.now_ms += HOUR_MS;
-        world.done(UnlockNode { node: id.clone() });
         for uid in ["first", "second", "third"] {
             assert!(is_denied(&ask(&mut world, uid, &claim)), "{wait_ms}: {uid}");
         }
@@ -158,7 +157,7 @@ fn a_request_that_comes_before_its_machines_kubelet_has_started_leaves_the_token
     }
     assert_eq!(state_of(&world, &token), BootstrapTokenState::Present);
     assert!(is_denied(&ask(&mut world, "own", &claim)));
-    assert!(is_denied(&ask(&mut world, "thief", &claim)) && world.node(&id).locked.is_some());
+    assert!(is_denied(&ask(&mut world, "thief", &claim)) && is_revoked_but_not_locked(&world, &id));
 }
 
 #[test]
@@ -188,7 +187,7 @@ fn what_is_wrong_is_denied_at_once_and_the_machines_own_is_then_the_second_one()
     for (what, attack) in attacks(&claim) {
         let mut world = World { state: world.state.clone(), now_ms: world.now_ms };
         assert!(is_denied(&ask(&mut world, "thief", &attack)), "{what}");
-        assert!(is_denied(&ask(&mut world, "own", &claim)) && world.node(&id).locked.is_some(), "{what}");
+        assert!(is_denied(&ask(&mut world, "own", &claim)) && is_revoked_but_not_locked(&world, &id), "{what}");
         let mut world = World { state: world.state.clone(), now_ms: world.now_ms };
         assert!(is_denied(&ask(&mut world, "own", &claim)), "{what}");
     }

@@ -162,6 +162,13 @@ fn check(proof: &enrolment::Proof) -> Result<(enrolment::Statement, Vec<u8>), St
 impl JoinService for Service {
     type AttachStream = Replies<join::ServerMessage>;
 
+    async fn issue_kubelet_certificate(
+        &self,
+        _: Request<join::IssueKubeletCertificateRequest>,
+    ) -> Result<Response<join::IssueKubeletCertificateResponse>, Status> {
+        Err(Status::unimplemented("this server has no cluster CA"))
+    }
+
     async fn put_snapshot(
         &self,
         _: Request<join::SnapshotPiece>,

@@ -34,6 +34,23 @@ pub fn certificate_lifetime(fields: &KubeadmFields) -> Option<Duration> {
     fields.cluster["certificateValidityPeriod"].as_str().and_then(go_duration)
 }
 
+/// The controller manager's default for `--cluster-signing-duration`.
+const SIGNING_DURATION: Duration = Duration::from_secs(365 * 24 * 3600);
+
+/// Returns the lifetime of the certificates that the controller manager signs with these fields.
+#[must_use]
+pub fn signing_duration(fields: &KubeadmFields) -> Duration {
+    let value = flag(&fields.cluster["controllerManager"]["extraArgs"], "cluster-signing-duration");
+    value.as_deref().and_then(parse_signing_duration).unwrap_or(SIGNING_DURATION)
+}
+
+/// Parses a value of `--cluster-signing-duration`, a Go duration such as `720h`. Returns `None` if
+/// it is invalid or zero.
+#[must_use]
+pub fn parse_signing_duration(text: &str) -> Option<Duration> {
+    go_duration(text).filter(|duration| !duration.is_zero())
+}
+
 /// The files by which control planes speak to an etcd outside of the cluster; `None` where there is
 /// none, or it needs none.
 #[must_use]

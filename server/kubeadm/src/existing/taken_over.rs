@@ -21,7 +21,16 @@ const CLIENT_CA: &str = "client-ca-file";
 const FLAGS: [(&str, &[&str]); 3] = [
     // Preflight holds a control plane back that lacks these files.
     (API_SERVER, &["admission-control-config-file", "audit-policy-file", "encryption-provider-config"]),
-    (MANAGER, &["allocate-node-cidrs", "node-cidr-mask-size", "node-cidr-mask-size-ipv4", "node-cidr-mask-size-ipv6"]),
+    (
+        MANAGER,
+        &[
+            "allocate-node-cidrs",
+            "cluster-signing-duration",
+            "node-cidr-mask-size",
+            "node-cidr-mask-size-ipv4",
+            "node-cidr-mask-size-ipv6",
+        ],
+    ),
     (KUBELETS[1], &[CLIENT_CA]),
 ];
 

@@ -18,11 +18,13 @@ use prost::Message as _;
 use crate::{
     api::{join::instruction, wire::statement},
     ledger::MembershipError,
-    operations::{NotAVoter, Server, admit_server, audit_log, enrol_machine, lasting_key, signing, snapshots},
+    operations::{
+        NotAVoter, Server, admit_server, audit_log, enrol_machine, kubelet_certificate, lasting_key, signing, snapshots,
+    },
     peers::{
         backend::{
-            AttachmentAsk, Backend, CertificateAsk, InstructionAsk, ProofAsk, ServerInfo, SignError, SignedInstruction,
-            SnapshotAsk,
+            AttachmentAsk, Backend, CertificateAsk, InstructionAsk, KubeletCertificateAsk, ProofAsk, ServerInfo,
+            SignError, SignedInstruction, SnapshotAsk,
         },
         leader::Progress,
     },
@@ -73,6 +75,11 @@ impl Backend for Server {
     async fn certify(&self, _: u64, ask: CertificateAsk) -> Result<(u64, Certificate), SignError> {
         read_for_relay(self, |_| ()).await?;
         signing::certify(self, ask).await
+    }
+
+    async fn certify_kubelet(&self, ask: KubeletCertificateAsk) -> Result<Bytes, SignError> {
+        read_for_relay(self, |_| ()).await?;
+        kubelet_certificate::issue(self, ask).await
     }
 
     async fn attach(&self, from: u64, AttachmentAsk { hello, signature }: AttachmentAsk) -> Result<(), SignError> {

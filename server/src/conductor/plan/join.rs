@@ -48,7 +48,8 @@ fn next(view: View<'_>, cluster: &Cluster, node: &Node) -> Option<Planned> {
         }
         Role::ControlPlane => vec![JobKind::JoinWhole, JobKind::WaitReady],
     };
-    Some(Planned::propose(Instruct { node: node.id.clone(), steps, token: Some(token.id.clone()) }))
+    let (token, certify_kubelet) = (Some(token.id.clone()), cluster.issues_certificates());
+    Some(Planned::propose(Instruct { node: node.id.clone(), steps, token, certify_kubelet }))
 }
 
 /// Whether `kubeadm-certs` will still be there when the node reads it, or the node does not need

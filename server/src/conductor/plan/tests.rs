@@ -19,6 +19,7 @@ use super::{Planned, View, plan};
 mod etcd;
 mod field;
 mod imported;
+mod join_model;
 mod joins;
 mod requests;
 mod tasks;
@@ -37,6 +38,7 @@ fn mk_pool(name: &str, role: Role, nodes: &[String]) -> Pool {
 }
 
 /// A fleet whose machines obey.
+#[derive(Clone)]
 struct World {
     state: State,
     cluster: ClusterId,

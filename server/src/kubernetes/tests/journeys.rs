@@ -64,7 +64,7 @@ async fn a_node_joins_with_a_token_of_its_own_and_one_approved_request() {
 }
 
 #[tokio::test]
-async fn a_thief_is_denied_and_the_node_is_locked_and_its_token_goes() {
+async fn a_second_request_is_denied_and_its_token_is_deleted() {
     let (double, world) = start().await;
     let (id, token) = world.worker("machine-w1", "w1").await;
     world.joins(&id, &token).await;
@@ -74,7 +74,7 @@ async fn a_thief_is_denied_and_the_node_is_locked_and_its_token_goes() {
     until_verdict(&double, "stolen", "Denied").await;
     world.until_token(&token, BootstrapTokenState::Deleted).await;
     assert!(double.names(SECRETS).is_empty());
-    assert_eq!(world.node(&id).phase, Phase::Locked);
+    assert_eq!(world.node(&id).locked, None);
     world.stop().await;
 }
 

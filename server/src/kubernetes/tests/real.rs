@@ -9,10 +9,7 @@ use std::{
 };
 
 use muster_kubeadm::{group::Role, jws, link_rbac, rbac, token::BootstrapToken};
-use muster_state::{
-    Phase,
-    record::{self as state, BootstrapTokenState, LinkCondition, Purpose},
-};
+use muster_state::record::{self as state, BootstrapTokenState, LinkCondition, Purpose};
 use serde_json::Value;
 
 use super::world::{World, node, pkcs10, pki_of, until};
@@ -253,7 +250,7 @@ async fn attacks(lab: &Lab, world: &World) {
     lab.until_verdict("a3", "Approved").await;
     lab.post(&whole, "a3-again", &pkcs10("system:node:a3", "system:nodes")).unwrap();
     lab.until_verdict("a3-again", "Denied").await;
-    assert_eq!(world.node(&id).phase, Phase::Locked);
+    assert_eq!(world.node(&id).locked, None);
     world.until_token(&token, BootstrapTokenState::Deleted).await;
     // A deleted token authenticates for some seconds more: what it asks for now is denied too.
     if lab.post(&whole, "a3-late", &pkcs10("system:node:a3", "system:nodes")).is_ok() {

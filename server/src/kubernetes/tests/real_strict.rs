@@ -45,7 +45,7 @@ async fn on_real_kubernetes_a_request_is_approved_when_its_token_lets_nobody_in_
         lab.until_verdict(name, "Denied").await;
         assert!(lab.csr(name)["status"]["certificate"].is_null());
     }
-    assert!(joining[1..].iter().all(|(id, ..)| world.node(id).locked.is_some()));
+    assert!(joining[1..].iter().all(|(id, ..)| world.node(id).requests.iter().all(|seen| !seen.approved)));
     lab.until_verdict("w1", "Approved").await;
     assert!(!authenticates(&lab, &joining[0].2) && post(0, "w1-late", "system:node:w1").is_err());
     until("a certificate", async || {

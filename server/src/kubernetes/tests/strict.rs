@@ -2,7 +2,7 @@
 //! token.
 
 use muster_state::{
-    NodeId, Phase, Reason, TokenId,
+    NodeId, Reason, TokenId,
     command::UpdateCluster,
     limits::TOKEN_FORGOTTEN_MS,
     record::{BootstrapTokenState, CsrApproval, Hold, JudgedRequest, LinkCondition},
@@ -69,7 +69,7 @@ async fn until_stolen(double: &Double, world: &World, id: &NodeId, token: &Token
     }
     world.until_token(token, BootstrapTokenState::Deleted).await;
     assert!(double.names(SECRETS).is_empty());
-    assert_eq!(world.node(id).phase, Phase::Locked);
+    assert_eq!(world.node(id).locked, None);
     assert!(world.node(id).requests.iter().all(|seen| !seen.approved && !seen.hold.is_waiting()));
 }
 

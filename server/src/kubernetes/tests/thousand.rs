@@ -138,7 +138,12 @@ async fn used(lab: &Lab, world: &Arc<World>, all: &[(NodeId, TokenId)]) -> [Dura
         let world = world.clone();
         async move {
             let steps = vec![JobKind::JoinWorker, JobKind::WaitReady];
-            world.server.ledger.propose(Instruct { node, steps, token: Some(token) }).await.unwrap();
+            world
+                .server
+                .ledger
+                .propose(Instruct { node, steps, token: Some(token), certify_kubelet: false })
+                .await
+                .unwrap();
         }
     })
     .await;

@@ -188,7 +188,11 @@ impl World {
         let token = token.await.unwrap();
         self.until_token(&token, BootstrapTokenState::Present).await;
         let steps = vec![JobKind::JoinPrepare, JobKind::JoinEtcd, JobKind::JoinFinish, JobKind::WaitReady];
-        self.server.ledger.propose(Instruct { node: node.clone(), steps, token: Some(token) }).await.unwrap();
+        self.server
+            .ledger
+            .propose(Instruct { node: node.clone(), steps, token: Some(token), certify_kubelet: false })
+            .await
+            .unwrap();
         succeed(&self.server, &node, JobKind::JoinPrepare).await;
         node
     }
@@ -219,7 +223,11 @@ impl World {
     /// It is told these steps, once its token is there.
     pub(super) async fn is_told(&self, node: &NodeId, token: &TokenId, steps: Vec<JobKind>) {
         self.until_token(token, BootstrapTokenState::Present).await;
-        self.server.ledger.propose(Instruct { node: node.clone(), steps, token: Some(token.clone()) }).await.unwrap();
+        self.server
+            .ledger
+            .propose(Instruct { node: node.clone(), steps, token: Some(token.clone()), certify_kubelet: false })
+            .await
+            .unwrap();
     }
 
     /// kubeadm has come to that phase on it.
@@ -292,7 +300,7 @@ async fn first_control_plane(server: &Server, address: &str) {
     let grant = GrantPermit { cluster: CLUSTER.into(), kind: PermitKind::Init, node: node.clone() };
     server.ledger.propose(grant).await.unwrap();
     let steps = vec![JobKind::Init, JobKind::Custodian, JobKind::WaitReady];
-    server.ledger.propose(Instruct { node: node.clone(), steps, token: None }).await.unwrap();
+    server.ledger.propose(Instruct { node: node.clone(), steps, token: None, certify_kubelet: false }).await.unwrap();
     for step in [JobKind::Init, JobKind::Custodian, JobKind::WaitReady] {
         succeed(server, &node, step).await;
     }

@@ -28,8 +28,10 @@ pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyho
     let (mut scrub, mut files) = (Vec::new(), Vec::new());
     // Use the node's own credentials once it has them, because the token may be gone by then.
     let by_kubeconfig = || DiscoveryInputs { way: Discovery::File { path: ADMIN.into() }, tls_token: None };
-    let found = if kind.begins_join() {
-        let token = open_token(server, records.token(records.node.bootstrap_token.as_ref())?)?;
+    let token = kind.begins_join().then(|| records.token(records.node.bootstrap_token.as_ref())).transpose()?;
+    let needs_kubelet_certificate = token.is_some_and(|token| token.kubelet_certificates.is_some());
+    let found = if let Some(token) = token {
+        let token = open_token(server, token)?;
         let ca = cluster.certificates.iter().find(|ca| ca.name == "ca.crt");
         scrub.push(Zeroizing::new(token.expose_secret().to_owned()));
         by_token(pool, ca.ok_or_else(|| anyhow!("the cluster has no CA"))?, records.endpoint()?, token, &mut files)?
@@ -69,7 +71,7 @@ pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyho
         let resume = JoinInputs { discovery: by_kubeconfig().way, tls_bootstrap_token: None, ..inputs };
         files.push(File { path: RESUME_CONFIG.into(), ..File::transient(CONFIG, render_join(&resume)?.file.expose()) });
     }
-    Ok(Payload { files, config_path, scrub, ..Payload::default() })
+    Ok(Payload { files, config_path, scrub, needs_kubelet_certificate, ..Payload::default() })
 }
 
 /// The discovery method, and the token for the kubelet's TLS bootstrap.

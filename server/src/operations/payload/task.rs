@@ -78,7 +78,11 @@ fn apply_tokens(server: &Server, records: &Records) -> anyhow::Result<Payload> {
         items.push(made.secret.expose().clone());
         scrub.push(Zeroizing::new(made.token.expose_secret().to_owned()));
     }
-    Ok(Payload { manifest: list(items)?, scrub, ..Payload::default() })
+    let node_names = server.ledger.read(|state| {
+        let nodes = records.tokens.iter().filter_map(|token| state.nodes.get(token.purpose.node()?)?.placement());
+        nodes.filter(|_| records.cluster.issues_certificates()).map(|place| place.name.to_string()).collect()
+    });
+    Ok(Payload { manifest: list(items)?, scrub, node_names, ..Payload::default() })
 }
 
 fn list(items: Vec<Value>) -> anyhow::Result<Zeroizing<Vec<u8>>> {

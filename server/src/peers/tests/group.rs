@@ -86,6 +86,13 @@ impl Backend for Members {
         Err(SignError::Moved)
     }
 
+    async fn certify_kubelet(
+        &self,
+        _: crate::peers::backend::KubeletCertificateAsk,
+    ) -> Result<muster_state::Bytes, SignError> {
+        Err(SignError::Moved)
+    }
+
     async fn certify(&self, _: ServerId, _: CertificateAsk) -> Result<(u64, Certificate), SignError> {
         Err(SignError::Moved)
     }

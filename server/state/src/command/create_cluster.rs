@@ -66,6 +66,8 @@ impl CreateCluster {
                 differs: None,
                 deleted_ms: 0,
                 renewal_ms: 0,
+                kubelet_certificates: None,
+                name_is_taken: false,
                 requests: Vec::new(),
             };
             state.bootstrap_tokens.insert(token.clone(), record);

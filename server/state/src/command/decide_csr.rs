@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use super::lock_node::lock_as_copied;
+use super::lock_node::recall_approvals;
 use crate::{
     ClusterId, Digest, NodeId, Reason, Refusal, State, TokenId,
     csr::{CsrClaim, CsrDecision, Judgement},
@@ -85,20 +85,18 @@ impl DecideCsr {
             }
         }
         end_held(state, judgement);
+        // The node is not locked: a kubelet that restarts without a certificate also submits a
+        // second request, with a new key.
         if judgement.stolen {
-            let token = judgement.token.as_ref().map(ToString::to_string).unwrap_or_default();
-            let why = format!(
-                "bootstrap token {token} is in other hands as well; certificate request {} was denied",
-                self.name
-            );
-            lock_as_copied(state, id, &why);
+            judgement.token.iter().for_each(|token| state.end_bootstrap_token(token));
+            recall_approvals(state, id);
         }
         if noted != Noted::Nothing || !judgement.hold.is_waiting() {
             state.touch(id);
         }
     }
 
-    /// Records the decision on a request from a join line for one name. There is no node to lock: a
+    /// Records the decision on a request from a join line for one name. A
     /// stolen token is revoked, and an event warns of it.
     fn of_join_command(&self, state: &mut State, id: &TokenId, judged: JudgedRequest, judgement: &Judgement) {
         let Some(token) = state.bootstrap_tokens.get_mut(id) else { return };

@@ -18,6 +18,9 @@ pub struct Instruct {
     pub steps: Vec<JobKind>,
     /// The bootstrap token made for it; absent for the first control plane.
     pub token: Option<TokenId>,
+    /// Whether a voter issues the kubelet's client certificate before the join.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub certify_kubelet: bool,
 }
 
 impl Instruct {
@@ -30,6 +33,9 @@ impl Instruct {
         let idle = node.bootstrap_token.clone().filter(|token| self.token.as_ref() != Some(token));
         let pool = node.placement().and_then(|place| state.clusters.get(&place.cluster)?.spec.pool(&place.pool));
         let labelling = pool.map(Labelling::at_registration).unwrap_or_default();
+        if let Some(token) = self.token.as_ref().and_then(|id| state.bootstrap_tokens.get_mut(id)) {
+            token.kubelet_certificates = self.certify_kubelet.then_some(0);
+        }
         let Some(node) = state.nodes.get_mut(&self.node) else { return Err(Refusal::not_found("node", self.node)) };
         // A kubelet that finds its Node there leaves its labels and taints as they are.
         if !node.is_returning() || node.attempt == 0 {

@@ -61,7 +61,7 @@ pub enum JobOutcome {
     },
     /// It has compared etcd's members with the Nodes, and these lack one that is Ready.
     LostMembers(Vec<LostMember>),
-    /// It has made a survey or a round of evictions, and this is the JSON of its result.
+    /// It has made a survey, a round of evictions or a check of node names, and this is the JSON of its result.
     Found(String),
 }
 
@@ -170,7 +170,9 @@ impl JobOutcome {
             Self::Requests(_) => Err(Refusal::invalid("requests", "were not asked for")),
             Self::LostMembers(_) if kind == JobKind::CheckMembers => Ok(()),
             Self::LostMembers(_) => Err(Refusal::invalid("lost_members", "were not asked for")),
-            Self::Found(_) if matches!(kind, JobKind::CheckUpgrade | JobKind::DrainNodes) => Ok(()),
+            Self::Found(_) if matches!(kind, JobKind::CheckUpgrade | JobKind::DrainNodes | JobKind::ApplyTokens) => {
+                Ok(())
+            }
             Self::Found(_) => Err(Refusal::invalid("result_json", "was not asked for")),
             Self::Succeeded { .. } if kind == JobKind::ObserveRequests => {
                 Err(Refusal::invalid("requests", "this task is done only with a list of requests"))

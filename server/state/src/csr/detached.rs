@@ -87,7 +87,7 @@ impl State {
         }
         for (request, decision) in judged {
             // Decide approvals again: if the list had two requests with one token, the second has
-            // locked the node, so the first must not be approved either.
+            // revoked it, so the first must not be approved either.
             let decision = match decision {
                 Some(CsrDecision::Approve) => self.decide(id, &request, context),
                 other => other,

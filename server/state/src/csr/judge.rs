@@ -75,8 +75,18 @@ impl State {
         let Some(place) = node.placement().filter(|place| place.cluster == cluster.id) else {
             return about(deny(format!("the machine of bootstrap token {} was not admitted", token.id)));
         };
+        if token.kubelet_certificates.is_some() {
+            let name = &place.name;
+            return about(deny(format!(
+                "Muster issues the kubelet certificate of {name}, so its token may request none"
+            )));
+        }
         if node.requests.iter().any(|seen| seen.token.as_ref() == Some(&token.id) && seen.uid != uid) {
-            let why = format!("a second certificate request was made with bootstrap token {}", token.id);
+            let why = format!(
+                "a second certificate request was made with bootstrap token {}: either the kubelet restarted, or the \
+                 token was stolen. The token is revoked, and the join is retried with a new one",
+                token.id
+            );
             return Judgement { stolen: true, ..about(deny(why)) };
         }
         let seen = node.requests.iter().find(|seen| seen.token.as_ref() == Some(&token.id) && seen.uid == uid);

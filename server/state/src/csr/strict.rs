@@ -14,8 +14,8 @@
 //!   [`limits::TOKEN_FORGOTTEN_MS`] more.
 //! - `Approved`: no second request came.
 //!
-//! A second request with the same token, at any time before, is the sign of a stolen token: both
-//! are denied and the node is locked. [`Request::next_state`] holds all transitions.
+//! A second request with the same token, at any time before, may come from a thief: both are
+//! denied and the token is revoked. [`Request::next_state`] holds all transitions.
 
 use super::{CsrClaim, CsrDecision, Judgement};
 use crate::{

@@ -178,6 +178,13 @@ pub struct BootstrapToken {
     pub renewal_ms: u64,
     /// For a join line with a name: the certificate requests made with it, oldest first.
     pub requests: Vec<JudgedRequest>,
+    /// For a node's token: how many kubelet certificates were issued in its attempt. If set, every
+    /// CSR made with the token is denied. `None`: the kubelet submits a CSR.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub kubelet_certificates: Option<u32>,
+    /// For a node's token: the agent that created its Secret saw a Ready Node of that node's name.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub name_is_taken: bool,
 }
 
 impl BootstrapTokenState {

@@ -228,7 +228,10 @@ fn planning() -> Vec<(&'static str, CommandEnvelope)> {
     let free =
         FreePermit { cluster: cluster(), kind: PermitKind::EtcdJoin, holder: node(), reason: "it burned".into() };
     vec![
-        ("Instruct", plain(Instruct { node: node(), steps: every_step, token: Some("b1".into()) })),
+        (
+            "Instruct",
+            plain(Instruct { node: node(), steps: every_step, token: Some("b1".into()), certify_kubelet: false }),
+        ),
         ("GrantPermit-init", plain(GrantPermit { cluster: cluster(), kind: PermitKind::Init, node: node() })),
         ("GrantPermit-etcd-join", plain(GrantPermit { cluster: cluster(), kind: PermitKind::EtcdJoin, node: node() })),
         ("FreePermit", plain(free)),

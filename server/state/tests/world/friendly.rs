@@ -74,7 +74,7 @@ fn begin(state: &State, node: &Node, place: &Placement) -> Option<Command> {
         }
         if permit.holder.as_ref() == Some(&id) && permit.attempt == node.attempt + 1 {
             let steps = vec![JobKind::Init, JobKind::Custodian, JobKind::WaitReady];
-            return Some(Instruct { node: id, steps, token: None }.into());
+            return Some(Instruct { node: id, steps, token: None, certify_kubelet: false }.into());
         }
         let mine = permit.holder.is_none() || permit.holder.as_ref() == Some(&id);
         return mine.then(|| GrantPermit { cluster: cluster.id.clone(), kind: PermitKind::Init, node: id }.into());
@@ -89,7 +89,7 @@ fn begin(state: &State, node: &Node, place: &Placement) -> Option<Command> {
                     vec![JobKind::JoinPrepare, JobKind::JoinEtcd, JobKind::JoinFinish, JobKind::WaitReady]
                 }
             };
-            Some(Instruct { node: id, steps, token: Some(token.id.clone()) }.into())
+            Some(Instruct { node: id, steps, token: Some(token.id.clone()), certify_kubelet: false }.into())
         }
         Some((_, BootstrapTokenState::Present)) => None,
         Some((_, BootstrapTokenState::Ending | BootstrapTokenState::Deleted)) | None => Some(mint(state, node, place)),

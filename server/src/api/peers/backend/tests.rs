@@ -1,6 +1,7 @@
 //! A voter, and a relay that tries what its place allows: it has the whole state, its own
 //! certificate, and all that ever passed through it.
 
+mod kubelet_certificates;
 mod lasting_keys;
 mod snapshots;
 

@@ -12,9 +12,9 @@ use muster_state::{
 use super::*;
 
 /// Requests of the cluster by name, and what became of each.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Requests {
-    pending: BTreeMap<String, CsrClaim>,
+    pub(super) pending: BTreeMap<String, CsrClaim>,
     pub(super) concluded: Vec<Verdict>,
     pub(super) looks: u32,
     /// So many looks fail.
@@ -84,22 +84,26 @@ fn ask(world: &mut World, name: &str) {
 }
 
 fn ask_with(world: &mut World, name: &str, token: &TokenId) {
-    let group = "system:bootstrappers:muster:demo:worker";
+    world.requests.pending.insert(format!("csr-{name}"), claim(name, "worker", token.as_str()));
+}
+
+/// Returns the CSR that the kubelet of a node with this role submits with a bootstrap token.
+pub(super) fn claim(name: &str, role: &str, token: &str) -> CsrClaim {
+    let group = &format!("system:bootstrappers:muster:demo:{role}");
     let texts = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect();
     let content = CsrContent {
         common_names: vec![format!("system:node:{name}")],
         organizations: vec!["system:nodes".into()],
         ..CsrContent::default()
     };
-    let claim = CsrClaim {
+    CsrClaim {
         signer: CLIENT_SIGNER.into(),
         user: format!("system:bootstrap:{token}"),
         groups: texts(&["system:bootstrappers", group, "system:authenticated"]),
         usages: texts(&["digital signature", "client auth"]),
         content: Some(content),
         node_is_ready: false,
-    };
-    world.requests.pending.insert(format!("csr-{name}"), claim);
+    }
 }
 
 /// Time goes on, and custodians do their tasks; workers do nothing.

@@ -1,6 +1,8 @@
+use std::collections::BTreeSet;
+
 use super::{JobOutcome, tell_end};
 use crate::{
-    ClusterId, Reason, State, TokenId,
+    ClusterId, NodeName, Reason, State, TokenId,
     command::observe_etcd::judge_members,
     etcd_snapshots::NOT_COME,
     record::{BootstrapToken, BootstrapTokenState, EtcdMember, Job, JobState, Task},
@@ -22,6 +24,9 @@ pub(super) fn apply(state: &mut State, job: &Job, task: &Task, outcome: JobOutco
         node.jobs.retain(|other| other.id != job.id);
     }
     state.note_applied(&cluster, task, (!is_done).then_some(job.evidence.message.as_str()));
+    if let (Task::ApplyTokens(tokens), true) = (task, is_done) {
+        note_taken_names(state, tokens, &outcome);
+    }
     if let JobOutcome::Requests(seen) = outcome {
         state.decide_seen(&cluster, seen, job.created_ms, context);
     } else if let JobOutcome::LostMembers(lost) = &outcome {
@@ -42,6 +47,19 @@ pub(super) fn apply(state: &mut State, job: &Job, task: &Task, outcome: JobOutco
     }
     state.changes.push(Change::Other);
     state.refresh_cluster(&cluster);
+}
+
+/// Marks the tokens for whose nodes' names the custodian found a Ready Node. A list that cannot be
+/// read marks all of them.
+fn note_taken_names(state: &mut State, tokens: &[TokenId], outcome: &JobOutcome) {
+    let ready =
+        if let JobOutcome::Found(json) = outcome { serde_json::from_str(json).ok() } else { Some(BTreeSet::new()) };
+    for id in tokens {
+        let Some(token) = state.bootstrap_tokens.get_mut(id) else { continue };
+        let place = token.purpose.node().and_then(|node| state.nodes.get(node)?.placement());
+        token.name_is_taken =
+            place.is_some_and(|place| ready.as_ref().is_none_or(|it: &BTreeSet<NodeName>| it.contains(&place.name)));
+    }
 }
 
 /// The job of a snapshot has ended. It counts as a failure unless a server has stored the snapshot.

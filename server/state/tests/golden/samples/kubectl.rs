@@ -1,8 +1,8 @@
-//! Manifests, and operators' certificates for clusters.
+//! Manifests, and client certificates for clusters.
 
 use muster_state::{
-    CommandEnvelope, Reply, SecretName,
-    command::{RecordTask, ResealSecrets},
+    CommandEnvelope, Digest, NodeName, Reply, SecretName,
+    command::{IssueKubeletCertificate, RecordTask, ResealSecrets},
     record::Task,
 };
 
@@ -14,7 +14,16 @@ use crate::world::{DAY_MS, START_MS, World};
 pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let failed = RecordTask { cluster: "c1".into(), task: Task::ApplyManifests(1), problem: Some("403".into()) };
     let resealed = rotating::resealed(SecretName::Manifests("c1".into()));
+    let kubelet = IssueKubeletCertificate {
+        node: "01node".into(),
+        attempt: 1,
+        identity_key: Digest([1; 32]),
+        kubelet_key: Digest([2; 32]),
+        not_after_ms: START_MS + DAY_MS,
+        caller: "spiffe://fleet/server/1".into(),
+    };
     vec![
+        ("IssueKubeletCertificate", plain(kubelet)),
         ("SetManifests", plain(manifests(2))),
         ("OpenTask-manifests", plain(open(Task::ApplyManifests(2)))),
         ("OpenTask-bindings", plain(open(Task::BindOperators))),
@@ -27,6 +36,7 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
 /// Their replies.
 pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     vec![
+        ("IssueKubeletCertificate", Reply::IssueKubeletCertificate(NodeName::parse("w1").unwrap())),
         ("SetManifests", Reply::SetManifests(())),
         ("RecordTask", Reply::RecordTask(())),
         ("ReleaseClusterCertificate", Reply::ReleaseClusterCertificate(())),

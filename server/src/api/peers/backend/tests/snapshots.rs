@@ -22,8 +22,10 @@ async fn asked(server: &Server, machine: &Machine, id: &str) -> NodeId {
     let revision = ledger.read(|state| state.nodes[&node].preflight_revision);
     ledger.propose(JudgePreflight { node: node.clone(), revision, problem: String::new() }).await.unwrap();
     ledger.propose(GrantPermit { cluster: cluster.clone(), kind: PermitKind::Init, node: node.clone() }).await.unwrap();
-    let attempt =
-        ledger.propose(Instruct { node: node.clone(), steps: vec![JobKind::Init], token: None }).await.unwrap();
+    let attempt = ledger
+        .propose(Instruct { node: node.clone(), steps: vec![JobKind::Init], token: None, certify_kubelet: false })
+        .await
+        .unwrap();
     ledger.propose(Report { attempt, ..Report::new(node.clone(), "init".into(), done(None)) }).await.unwrap();
     let secret = Secret::SnapshotKey(&cluster, id).seal(&server.keys().unwrap().sealer, 1, &[7; 32]).unwrap();
     let key = SnapshotKey { id: id.to_owned(), secret };

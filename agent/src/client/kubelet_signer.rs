@@ -1,0 +1,38 @@
+//! Requests the kubelet's client certificate from a server.
+
+use std::fmt;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use muster_proto::join::v1::IssueKubeletCertificateRequest;
+use muster_proto::join::v1::join_service_client::JoinServiceClient;
+use muster_trust::statement::{Purpose, sign_for};
+use tokio::time::timeout;
+use tonic::Status;
+
+use super::upload::Upload;
+
+/// A commit takes a second on a slow disk, and a leader election a few more.
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Has a kubelet's key certified by its cluster's CA.
+#[async_trait]
+pub trait KubeletSigner: fmt::Debug + Send + Sync {
+    /// Returns the certificate (DER) for a PKCS#10 request (DER) made in this join attempt.
+    ///
+    /// # Errors
+    /// `ALREADY_EXISTS` if a Ready Node has this node's name. Any other refusal or transport error.
+    async fn sign(&self, attempt: u32, csr_der: Vec<u8>) -> Result<Vec<u8>, Status>;
+}
+
+#[async_trait]
+impl KubeletSigner for Upload {
+    async fn sign(&self, attempt: u32, csr_der: Vec<u8>) -> Result<Vec<u8>, Status> {
+        let signature = sign_for(Purpose::KubeletCertificate, &self.key, &csr_der);
+        let signature = signature.map_err(|error| Status::internal(error.to_string()))?;
+        let request = IssueKubeletCertificateRequest { attempt, csr_der, signature };
+        let mut client = JoinServiceClient::new(self.channel.clone());
+        let response = timeout(TIMEOUT, client.issue_kubelet_certificate(request)).await;
+        Ok(response.map_err(|_| Status::deadline_exceeded("the server did not answer"))??.into_inner().certificate_der)
+    }
+}

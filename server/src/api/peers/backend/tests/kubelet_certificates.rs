@@ -1,0 +1,117 @@
+//! Kubelet client certificates, as a relay requests them for a machine.
+
+use muster_state::{
+    ClusterId, TokenId,
+    command::{ApproveNode, Enrol, GrantPermit, Instruct, JobOutcome, JudgePreflight, LockNode, OpenTask, Report},
+    facts::Preflight,
+    fixture::{done, mk_approval, mk_enrol},
+    record::{self, JobKind, PermitKind, Task},
+};
+use x509_parser::parse_x509_certificate;
+
+use super::*;
+use crate::operations::mint_token;
+
+async fn approve(
+    server: &Server,
+    cluster: &ClusterId,
+    machine: &Machine,
+    (pool, name): (&str, &str),
+    preflight: Preflight,
+) -> NodeId {
+    let ledger = &server.ledger;
+    let node = ledger.propose(Enrol { csr: Bytes(machine.request()), ..mk_enrol(name, None) }).await.unwrap().node;
+    let approval = ledger.read(|state| mk_approval(state, &node, pool, name));
+    ledger.propose(ApproveNode { cluster: Some(cluster.clone()), ..approval }).await.unwrap();
+    ledger.propose(RecordHello { preflight, ..machine.hello(server, &node, (1, 1)).hello }).await.unwrap();
+    let revision = ledger.read(|state| state.nodes[&node].preflight_revision);
+    ledger.propose(JudgePreflight { node: node.clone(), revision, problem: String::new() }).await.unwrap();
+    node
+}
+
+/// Starts the join of the worker w1. The control plane reports this signing duration, and this
+/// outcome for the creation of the worker's token.
+async fn joining(server: &Server, machine: &Machine, signing_duration: &str, applied: JobOutcome) -> NodeId {
+    let ledger = &server.ledger;
+    let cluster = ledger.read(|state| state.cluster_named("prod").unwrap().id.clone());
+    let preflight = Preflight { signing_duration: signing_duration.into(), ..Preflight::default() };
+    let first = approve(server, &cluster, &Machine::new(), ("cp", "cp1"), preflight).await;
+    ledger
+        .propose(GrantPermit { cluster: cluster.clone(), kind: PermitKind::Init, node: first.clone() })
+        .await
+        .unwrap();
+    let init = Instruct { node: first.clone(), steps: vec![JobKind::Init], token: None, certify_kubelet: false };
+    let attempt = ledger.propose(init).await.unwrap();
+    ledger.propose(Report { attempt, ..Report::new(first.clone(), "init".into(), done(None)) }).await.unwrap();
+    let node = approve(server, &cluster, machine, ("worker", "w1"), Preflight::default()).await;
+    let token: TokenId = mint_token::run(server, &cluster, record::Purpose::Node(node.clone()), 60_000).await.unwrap();
+    let task = OpenTask { cluster, task: Task::ApplyTokens(vec![token.clone()]), custodian: first.clone() };
+    let job = muster_state::JobId::numbered(ledger.propose(task).await.unwrap());
+    ledger.propose(Report::new(first, job, applied)).await.unwrap();
+    let join =
+        Instruct { node: node.clone(), steps: vec![JobKind::JoinWorker], token: Some(token), certify_kubelet: true };
+    ledger.propose(join).await.unwrap();
+    node
+}
+
+/// Returns a request, signed by `machine`, that asks for an administrator's subject.
+fn request(server: &Server, node: &NodeId, machine: &Machine) -> KubeletCertificateAsk {
+    let mut params = CertificateParams::new(["kubernetes".to_owned()]).unwrap();
+    params.distinguished_name.push(rcgen::DnType::OrganizationName, "system:masters");
+    let csr = params.serialize_request(&KeyPair::generate().unwrap()).unwrap().der().to_vec();
+    let (key, signature) =
+        (server.ledger.read(|state| state.nodes[node].identity.key), machine.sign(Purpose::KubeletCertificate, &csr));
+    KubeletCertificateAsk { node: node.clone(), key, attempt: 1, csr: Bytes(csr), signature }
+}
+
+fn audited(server: &Server) -> usize {
+    server.ledger.read(|state| state.audit.latest.iter().filter(|it| it.action == "IssueKubeletCertificate").count())
+}
+
+#[tokio::test]
+async fn the_certificate_has_the_nodes_name_and_no_longer_a_lifetime_than_the_clusters_signer_gives() {
+    for (flag, hours) in [("", 365 * 24), ("2h", 2), ("87600h", 365 * 24)] {
+        let (founded, machine) = (fleet_with_a_token().await, Machine::new());
+        let server = &founded.server;
+        let node = joining(server, &machine, flag, done(None)).await;
+        let der = server.certify_kubelet(request(server, &node, &machine)).await.unwrap();
+        let (_, certificate) = parse_x509_certificate(&der.0).unwrap();
+        assert_eq!(certificate.subject().to_string(), "CN=system:node:w1, O=system:nodes");
+        assert!(certificate.subject_alternative_name().unwrap().is_none() && !certificate.is_ca());
+        let left = certificate.validity().time_to_expiration().unwrap().whole_seconds();
+        assert!((hours * 3600 - 600..=hours * 3600).contains(&left), "{flag}: {left} s");
+        assert_eq!(audited(server), 1);
+        founded.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn only_the_unlocked_node_itself_gets_a_few_certificates_in_its_current_attempt() {
+    let (founded, machine) = (fleet_with_a_token().await, Machine::new());
+    let server = &founded.server;
+    let node = joining(server, &machine, "", done(None)).await;
+    let forged = server.certify_kubelet(request(server, &node, &Machine::new())).await;
+    assert!(matches!(forged, Err(SignError::Statement(_))), "{forged:?}");
+    let stale = server.certify_kubelet(KubeletCertificateAsk { attempt: 2, ..request(server, &node, &machine) }).await;
+    assert!(matches!(stale, Err(SignError::Refused(Refusal::WrongPhase { .. }))), "{stale:?}");
+    assert_eq!(audited(server), 0);
+    for _ in 0..3 {
+        server.certify_kubelet(request(server, &node, &machine)).await.unwrap();
+    }
+    let fourth = server.certify_kubelet(request(server, &node, &machine)).await;
+    assert!(matches!(fourth, Err(SignError::Refused(Refusal::Full { .. }))), "{fourth:?}");
+    server.ledger.propose(LockNode { node: node.clone(), reason: String::new() }).await.unwrap();
+    let locked = server.certify_kubelet(request(server, &node, &machine)).await;
+    assert!(matches!(locked, Err(SignError::Refused(Refusal::Locked(_)))), "{locked:?}");
+    founded.stop().await;
+}
+
+#[tokio::test]
+async fn no_certificate_is_issued_for_the_name_of_a_ready_node() {
+    let (founded, machine) = (fleet_with_a_token().await, Machine::new());
+    let server = &founded.server;
+    let node = joining(server, &machine, "", JobOutcome::Found(r#"["w1"]"#.into())).await;
+    let refused = server.certify_kubelet(request(server, &node, &machine)).await;
+    assert!(matches!(refused, Err(SignError::Refused(Refusal::Exists { .. }))), "{refused:?}");
+    founded.stop().await;
+}

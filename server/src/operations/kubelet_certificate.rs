@@ -1,0 +1,66 @@
+//! Issues a kubelet's client certificate before its node joins, so that a started join does not
+//! wait for a CSR approval.
+
+use std::time::Duration;
+
+use muster_kubeadm::config::{parse_signing_duration, signing_duration};
+use muster_secrets::pki::{CertificateRequest, ClientTerms, file, issue_for_request};
+use muster_state::{
+    Bytes, Digest, Refusal, State,
+    command::IssueKubeletCertificate,
+    csr::{NODE_USER, NODES},
+    record::Cluster,
+};
+use muster_trust::statement::{self, Purpose};
+
+use super::{Server, link_identity, sealed_secret::Secret, signing::ask_voters};
+use crate::peers::{
+    ask::MemberAsk,
+    backend::{KubeletCertificateAsk, SignError},
+};
+
+/// Verifies the node's request, commits the audit record, then signs. Returns the certificate in
+/// DER. Only the public key is taken from the request: the subject comes from the node's record.
+///
+/// # Errors
+/// [`SignError::Refused`] unless the node is starting a join under a name that no Ready Node has;
+/// [`SignError::Statement`] if the node's identity key did not sign the request.
+pub async fn issue(server: &Server, ask: KubeletCertificateAsk) -> Result<Bytes, SignError> {
+    let Ok(keys) = server.keys() else { return ask_voters(server, MemberAsk::CertifyKubelet(ask)).await };
+    let KubeletCertificateAsk { node, key, attempt, csr, signature } = ask;
+    let (identity, cluster, lifetime) = server.ledger.read(|state| {
+        let record = state.node(&node)?;
+        let identity = record.identity.request_of(&key).ok_or_else(|| Refusal::not_found("key", key))?;
+        let place = record.placement().ok_or_else(|| Refusal::not_found("approved node", &node))?;
+        let cluster = state.cluster(&place.cluster)?;
+        Ok::<_, Refusal>((identity.clone(), cluster.clone(), lifetime(state, cluster)))
+    })?;
+    let invalid = |error: &dyn std::fmt::Display| SignError::Request(error.to_string());
+    let identity = CertificateRequest::parse(&identity.0).map_err(|error| invalid(&error))?;
+    // A relay terminates the node's TLS connection, and must not substitute a key of its own.
+    statement::verify_for(Purpose::KubeletCertificate, identity.spki_der(), &csr.0, &signature.0)
+        .map_err(|_| SignError::Statement("the request is not signed by the node's identity key".to_owned()))?;
+    let request = CertificateRequest::parse(&csr.0).map_err(|error| invalid(&error))?;
+    let ca = link_identity::authority(&cluster).zip(cluster.keys.get(file::CA_KEY));
+    let (ca, sealed) = ca.ok_or_else(|| invalid(&"Muster does not have the key of this cluster's CA"))?;
+    let now_ms = server.ledger.clock_ms();
+    let not_after_ms = now_ms.saturating_add(u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX));
+    let (kubelet_key, caller) = (Digest(*request.pin().as_bytes()), server.spiffe.clone());
+    let command = IssueKubeletCertificate { node, attempt, identity_key: key, kubelet_key, not_after_ms, caller };
+    let user = format!("{NODE_USER}{}", server.ledger.propose(command).await?);
+    let sign = || {
+        let ca_key = Secret::ClusterKey(&cluster.id, file::CA_KEY).open(&keys.sealer, sealed)?;
+        let terms = ClientTerms { user: &user, group: NODES };
+        anyhow::Ok(issue_for_request((ca, ca_key.as_slice()), &request, terms, now_ms, not_after_ms)?)
+    };
+    let certificate = sign().map_err(|error| SignError::Request(format!("cannot sign the certificate: {error:#}")))?;
+    Ok(Bytes(certificate.to_vec()))
+}
+
+/// Returns the shortest lifetime that the cluster's own signer may give. Patches and manual edits
+/// change it without the cluster file, so the control planes report theirs.
+fn lifetime(state: &State, cluster: &Cluster) -> Duration {
+    let reports = state.control_planes(&cluster.id).filter_map(|node| node.preflight.as_ref());
+    let observed = reports.filter_map(|report| parse_signing_duration(&report.signing_duration));
+    observed.fold(signing_duration(&cluster.spec.kubeadm), Duration::min)
+}
