@@ -1,0 +1,165 @@
+//! Model-based test of control-plane joins.
+//!
+//! Real: the replicated state, the planner, the wire conversions, and the agent's decider, executor
+//! and reset guard. Modelled: etcd's membership, the kubelet, kubeadm and the disk. A run numbers
+//! the points that it passes, and injects each fault at the point with its number.
+//!
+//! Invariants: no voter's data is deleted, no node is locked, and once the faults have ended the
+//! join completes or names what a user must do.
+
+mod agent;
+mod cluster;
+mod machine;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use muster_state::command::RetryNode;
+use muster_state::fixture::failed;
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep};
+
+use self::agent::Agent;
+use self::cluster::{Fault, Kubeadm, Model};
+use super::*;
+
+/// Virtual time between two rounds of the server and the agents.
+const TICK: Duration = Duration::from_secs(3);
+/// Virtual time after which a join that has neither completed nor stopped counts as stuck.
+const DEADLINE: Duration = Duration::from_secs(3 * 3600);
+
+type Shared = Arc<Mutex<Model>>;
+
+#[derive(Clone, Copy, Debug)]
+struct Scenario {
+    /// The number of control planes before and after.
+    size: (usize, usize),
+    kubeadm: Kubeadm,
+    /// Whether Muster has the CA key. Without it, each kubelet submits a CSR.
+    has_ca_key: bool,
+}
+
+impl Scenario {
+    /// Returns a server whose first control planes are Ready, and whose other nodes are enrolled.
+    fn initial_world(self) -> World {
+        let mut world = World::new("v1.34.3", self.size.1, 0);
+        world.attached = (0..self.size.0).map(|at| NodeId::from(format!("id-cp{at}"))).collect();
+        world.run(20);
+        if self.kubeadm != Kubeadm::Phased {
+            world = world.with_whole_joins();
+        }
+        for (at, node) in world.state.nodes.values_mut().enumerate() {
+            (node.facts.addresses, node.rehearsed) = (vec![cluster::address(at)], false);
+        }
+        let cluster = world.state.clusters.get_mut(&world.cluster).unwrap();
+        cluster.spec.kubernetes.csr_approval = Some(CsrApproval::Muster);
+        cluster.keys.extend(self.has_ca_key.then(|| ("ca.key".to_owned(), sealed())));
+        world
+    }
+
+    /// Runs one schedule of faults, and returns the number of points that it passed.
+    fn check(self, initial: &World, faults: &[(usize, Fault)]) -> usize {
+        let model = Arc::new(Mutex::new(Model::new(initial.clone(), self, faults)));
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+        let outcome = runtime.block_on(self.run(&model, faults.len()));
+        let model = model.lock();
+        assert!(outcome.is_ok(), "{outcome:?} in {self:?} with {faults:?}:\n{}", model.trace.join("\n"));
+        model.points
+    }
+
+    async fn run(self, model: &Shared, faults: usize) -> Result<(), String> {
+        let mut agents: Vec<Agent> = (self.size.0..self.size.1).map(|at| Agent::new(model, at)).collect();
+        let (started, mut has_retried) = (Instant::now(), false);
+        while started.elapsed() < DEADLINE {
+            serve(&mut model.lock());
+            for agent in &mut agents {
+                agent.tick().await;
+            }
+            sleep(TICK).await;
+            let mut model = model.lock();
+            model.check_invariants()?;
+            if model.has_active_fault() {
+                continue;
+            }
+            if model.world.all_ready() {
+                return model.check_complete();
+            }
+            let mut nodes = model.world.state.nodes.values();
+            let Some(node) = nodes.find(|node| node.failure.as_ref().is_some_and(|it| it.retry_at_ms == 0)) else {
+                continue;
+            };
+            let (node, message) = (node.id.clone(), node.message.clone());
+            if faults < 2 || !message.contains("`muster node retry`") {
+                return Err(format!("the join stopped: {message}"));
+            }
+            // The advice must work, unless a power loss has destroyed a voter's files.
+            if std::mem::replace(&mut has_retried, true) {
+                let is_explained = !model.has_quorum() && message.contains("Restore etcd's quorum");
+                return if is_explained { Ok(()) } else { Err(format!("a retry did not help: {message}")) };
+            }
+            let now_ms = model.world.now_ms;
+            model.world.state.apply_command(now_ms, RetryNode { node, automatic: false }).unwrap();
+        }
+        let model = model.lock();
+        Err(format!("stuck: {:?}", model.world.state.nodes.values().map(|node| &node.message).collect::<Vec<_>>()))
+    }
+}
+
+/// Runs the planner once, and has the custodians do their tasks.
+fn serve(model: &mut Model) {
+    model.world.now_ms += u64::try_from(TICK.as_millis()).unwrap();
+    model.advance();
+    if !model.server_is_up() {
+        return;
+    }
+    model.world.conduct();
+    let has_quorum = model.has_quorum();
+    let world = &mut model.world;
+    for id in world.attached.clone() {
+        for (job, task) in world.tasks_of(&id).map(|(job, task)| (job.clone(), task.clone())).collect::<Vec<_>>() {
+            let outcome = if has_quorum { world.outcome(task) } else { failed("etcdserver: request timed out") };
+            world.state.apply_command(world.now_ms, Report::new(id.clone(), job, outcome)).unwrap();
+        }
+    }
+}
+
+/// Checks every fault at every point, then pairs of them. `JOIN_MODEL_STRIDE=N` checks every Nth
+/// pair in the scenarios other than the default one.
+#[expect(clippy::disallowed_methods, reason = "the variable selects how much a test checks")]
+fn explore(size: (usize, usize)) {
+    let stride = std::env::var("JOIN_MODEL_STRIDE").map_or(31, |text| text.parse().unwrap());
+    let faults_from = |first: usize, end: usize| (first..end).flat_map(|at| Fault::ALL.map(|fault| (at, fault)));
+    for kubeadm in [Kubeadm::Phased, Kubeadm::Whole, Kubeadm::KubeletFirst] {
+        for has_ca_key in [true, false] {
+            let scenario = Scenario { size, kubeadm, has_ca_key };
+            let initial = scenario.initial_world();
+            let stride = if kubeadm == Kubeadm::Phased && has_ca_key { 1 } else { stride };
+            let mut pairs = 0_usize;
+            for first in faults_from(0, scenario.check(&initial, &[])) {
+                // The recovery from the first fault passes further points.
+                for second in faults_from(first.0, scenario.check(&initial, &[first])) {
+                    pairs += 1;
+                    if pairs.is_multiple_of(stride) {
+                        scenario.check(&initial, &[first, second]);
+                    }
+                }
+            }
+            println!("{scenario:?}: {} of {pairs} pairs", pairs / stride);
+        }
+    }
+}
+
+#[test]
+fn growing_from_one_control_plane_to_two_survives_faults() {
+    explore((1, 2));
+}
+
+#[test]
+fn growing_from_two_control_planes_to_three_survives_faults() {
+    explore((2, 3));
+}
+
+#[test]
+fn growing_from_three_control_planes_to_five_survives_faults() {
+    explore((3, 5));
+}
