@@ -2,11 +2,12 @@
 //! events; the disk keeps the latest million, for queries like `muster events --since 90d`. The
 //! audit log is kept in full: `history/audit.rs`.
 //!
-//! Events are copies of committed data, and only the event list depends on them. So they need no
-//! fsync while the state still has them, a server that was down has a gap, and unreadable files are
-//! moved aside. They are stored in sled, which no other module uses.
+//! Events are copies of committed data, and only the event list depends on them. So they are
+//! written in batches, a server that was down has a gap, and unreadable files are moved aside. They
+//! are stored in sled, which no other module uses.
 
 mod audit;
+mod sync;
 mod value;
 
 use std::io::ErrorKind;
@@ -55,13 +56,22 @@ struct HistoryStore {
 struct Files {
     events: ::sled::Db,
     audit: ::sled::Tree,
+    syncer: Arc<Mutex<sync::Syncer>>,
 }
 
 impl Files {
     fn open(directory: &Path) -> Result<Self, ::sled::Error> {
         let config = ::sled::Config::new().path(directory).cache_capacity(CACHE_BYTES).flush_every_ms(None);
         let events = config.open()?;
-        Ok(Self { audit: events.open_tree("audit")?, events })
+        let syncer = Arc::new(Mutex::new(sync::Syncer::open(directory)?));
+        Ok(Self { audit: events.open_tree("audit")?, events, syncer })
+    }
+
+    /// Makes all writes durable. Events need this too: they share their files with the audit log,
+    /// and sled moves old pages when it writes new ones.
+    fn sync(&self) -> Result<(), ::sled::Error> {
+        self.events.flush()?;
+        Ok(self.syncer.lock().sync()?)
     }
 }
 
@@ -149,12 +159,12 @@ impl History {
             last = Some(event.sequence);
         }
         let Some(last) = last else { return Ok(None) };
-        self.with(|Files { events, .. }| {
+        self.with(|files @ Files { events, .. }| {
             for old in events.range(..key(last.saturating_sub(KEPT_MAX))) {
                 batch.remove(old?.0);
             }
             events.apply_batch(batch)?;
-            events.flush().map(|_| Some(last))
+            files.sync().map(|()| Some(last))
         })
     }
 }

@@ -12,6 +12,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
+use muster_server::history::{self, History};
+use muster_state::{Digest, record::AuditRecord};
 use muster_tests::disk::{Chance, Cut, Fault, Load, Mains, Setup, Variable, serial_in};
 
 /// Acknowledgements seen before the plug is pulled, at most; the actual number is random.
@@ -138,5 +140,39 @@ fn cut_all_together() -> Result<()> {
     }
     let acknowledged: usize = disks.iter().map(|(.., acknowledged)| acknowledged.len()).sum();
     println!("{cuts} cuts of {TOGETHER} disks at once, {acknowledged} acknowledged writes, none lost");
+    Ok(())
+}
+
+/// The test runs itself as the writer, because the shim must be preloaded into a process.
+#[test]
+fn audit_records_survive_a_power_cut() -> Result<()> {
+    const WRITER: &str = "AUDIT_WRITER_DATA_DIR";
+    let open = |data_dir: &Path| History::open(&history::directory(data_dir, "fleet"));
+    // The last record does not compress, and is so large that sled stores it in a separate file.
+    let large: String = (0..100_000_u64).map(|n| (n.wrapping_pow(5) % 1_000_003).to_string()).collect();
+    let records = [(1, "small".to_owned()), (2, large)].map(|(sequence, what)| AuditRecord {
+        sequence,
+        at_ms: 1,
+        by: "ann".into(),
+        action: "CreateCluster".into(),
+        what,
+        previous: Digest([0; 32]),
+    });
+    if let Some(data_dir) = std::env::var_os(WRITER) {
+        let history = open(Path::new(&data_dir));
+        records.chunks(1).try_for_each(|record| history.keep_audit_records(record))?;
+        // sled would sync when it is dropped.
+        std::mem::forget(history);
+        return Ok(());
+    }
+    let (mut mains, data_dir) = (Mains::new()?, tempfile::tempdir()?);
+    let mut writer = std::process::Command::new(std::env::current_exe()?);
+    writer.args(["--exact", "audit_records_survive_a_power_cut"]).env(WRITER, data_dir.path());
+    let written = writer.envs(mains.plug_in(data_dir.path())?).output()?;
+    ensure!(written.status.success(), "{written:?}");
+    mains.cut()?;
+    mains.restore(Cut::Strict, &mut Chance::new())?;
+    let kept = open(data_dir.path()).audit_records(0, usize::MAX)?;
+    ensure!(kept == records, "{} of {} records are left", kept.len(), records.len());
     Ok(())
 }

@@ -55,12 +55,12 @@ impl History {
     /// # Errors
     /// If the disk refuses.
     pub fn keep_audit_records(&self, records: &[AuditRecord]) -> io::Result<()> {
-        let written = self.with(|Files { audit, .. }| {
+        let written = self.with(|files @ Files { audit, .. }| {
             for together in records.chunks(TOGETHER) {
                 let last = together.last().map_or(0, |record| record.sequence);
                 audit.insert(key(last), value::render(together, self.version()))?;
             }
-            audit.flush().map(drop)
+            files.sync()
         });
         written.map_err(io::Error::from)
     }
