@@ -10,10 +10,10 @@ use muster_proto::join::v1::{
     AgentMessage, IssueKubeletCertificateRequest, IssueKubeletCertificateResponse, PutSnapshotResponse, RenewRequest,
     RenewResponse, ServerMessage, SnapshotPiece, agent_message::Message as FromAgent, join_service_server::JoinService,
 };
-use muster_state::Refusal;
+use muster_state::{NodeId, Refusal, State, record::Node};
 use tokio::{sync::oneshot, time::timeout};
 use tokio_stream::Stream;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::{
     caller,
@@ -28,6 +28,24 @@ use crate::{
 /// The time limit for an agent's hello. It is the first packet, but a slow link needs seconds.
 const HELLO_WITHIN: Duration = Duration::from_secs(30);
 
+/// Why a relay does not serve a control plane. Reports are not signed, and those of a control plane
+/// decide which CSRs are approved.
+pub(in crate::api) const VOTERS_ONLY: &str =
+    "control planes attach to voters only, and this server is a relay: the machine must reach a voter's node port";
+
+/// Checks whether the node was admitted as a control plane.
+pub(in crate::api) fn is_control_plane(state: &State, node: &NodeId) -> bool {
+    state.nodes.get(node).is_some_and(Node::is_control_plane)
+}
+
+/// Refuses a control plane unless this server is a voter. Its agent then tries the next server.
+fn require_voter(server: &Server, node: &NodeId) -> Result<(), Status> {
+    if server.speaks_to_machines() || !server.ledger.read(|state| is_control_plane(state, node)) {
+        return Ok(());
+    }
+    Err(status::with_reason(Code::Unavailable, VOTERS_ONLY.to_owned(), "NotAVoter"))
+}
+
 /// The join service.
 pub struct Join {
     /// What the server holds. All streams share it.
@@ -40,6 +58,7 @@ impl JoinService for Join {
 
     async fn attach(&self, request: Request<Streaming<AgentMessage>>) -> Result<Response<Self::AttachStream>, Status> {
         let node = caller::node(&request)?;
+        require_voter(&self.server, &node.id)?;
         let heard = request.extensions().get::<Connection>().map_or_else(LastHeard::now, |it| it.heard.clone());
         let mut from_agent = Box::new(request.into_inner());
         let first = tokio::select! {

@@ -115,8 +115,6 @@ pub struct SignedInstruction {
 /// A question about a snapshot of etcd.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SnapshotAsk {
-    /// A relay passes on a piece from a machine that is attached to it. The answer is empty.
-    Put(Box<SnapshotPiece>),
     /// Asks for the next bytes of a stored one; at its end there are none.
     Read {
         /// The id of its key.
@@ -127,7 +125,7 @@ pub enum SnapshotAsk {
 }
 
 /// A piece of an encrypted snapshot, as its custodian has sent it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotPiece {
     /// The custodian.
     pub node: NodeId,
@@ -209,7 +207,8 @@ pub trait Backend: Send + Sync + 'static {
     /// Records that a machine has attached to server `from`, if the machine has signed that.
     async fn attach(&self, from: ServerId, ask: AttachmentAsk) -> Result<(), SignError>;
 
-    /// Whether this node is attached to server `from`: only then does a relay speak for it.
+    /// Whether this node is a worker attached to server `from`:
+    /// only then does a relay speak for it.
     async fn is_attached(&self, from: ServerId, node: &NodeId) -> bool;
 
     /// Some records of the audit log after that one, oldest first; none if there are none, or they

@@ -1,7 +1,7 @@
 //! Which commands a server may forward to the leader.
 //!
 //! A voter holds the data keys and serves operators, so it may forward almost anything. A relay may
-//! forward only commands about itself, and reports from machines attached to it. A machine's other
+//! forward only commands about itself, and reports from workers attached to it. A machine's other
 //! requests need the machine's own signature, which a voter verifies: see [`super::backend`].
 
 use muster_state::{NodeId, command::Command};

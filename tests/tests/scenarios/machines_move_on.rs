@@ -134,7 +134,7 @@ fn nothing_was_done_twice(fleet: &Fleet, machines: &[Machine]) -> Result<()> {
 }
 
 #[test]
-fn machines_enrol_and_join_through_a_relay_that_holds_no_keys() -> Result<()> {
+fn workers_join_through_a_relay_that_holds_no_keys_and_control_planes_move_on_to_a_voter() -> Result<()> {
     let mut fleet = Fleet::of(1)?;
     let relay = fleet.add_learner(&ServerSettings { alone_for_nodes: true, ..ServerSettings::default() })?;
     let cluster =
@@ -142,7 +142,12 @@ fn machines_enrol_and_join_through_a_relay_that_holds_no_keys() -> Result<()> {
     let mut machines = Vec::new();
     for enrolment in cluster.apply(&fleet.servers[0])? {
         let mut machine = fleet.machine(&enrolment.node)?;
-        machine.paste(&line_for(&enrolment, &fleet, relay)?, "")?;
+        let line = line_for(&enrolment, &fleet, relay)?;
+        machine.paste(&line, "")?;
+        machine.wait_log(WHILE, &["control planes attach to voters only"])?;
+        ensure!(hangs_on(&machine, &fleet).is_none(), "{}", machine.log());
+        machine.kill()?;
+        machine.paste(&line, &format!("--server {}:9443", fleet.servers[0].address()))?;
         machines.push(machine);
     }
     let made = fleet.json(&["token", "create", "--pool", "worker"])?;
@@ -157,8 +162,8 @@ fn machines_enrol_and_join_through_a_relay_that_holds_no_keys() -> Result<()> {
     fleet.servers[relay].kill_and_restart()?;
     let waited = fleet.muster(&["wait", "cluster/prod", "--for", "control-planes=1,workers=1", "--timeout", "1m"])?;
     ensure!(waited.code == 0, "{waited:?}\n{}", machines.iter().map(Machine::log).collect::<Vec<_>>().join("\n"));
-    for machine in &machines {
-        ensure!(hangs_on(machine, &fleet) == Some(relay), "{} is elsewhere:\n{}", machine.name(), machine.log());
+    for (machine, server) in machines.iter().zip([0, relay]) {
+        ensure!(hangs_on(machine, &fleet) == Some(server), "{} is elsewhere:\n{}", machine.name(), machine.log());
     }
     let listed = fleet.list()?;
     let found = listed.iter().find(|server| server["role"] == "learner").context("no learner")?;

@@ -113,19 +113,17 @@ fn a_snapshot_outlives_a_bad_disk_a_lost_server_new_keys_and_the_whole_fleet() -
 }
 
 #[test]
-fn snapshots_come_each_hour_through_a_relay_and_status_says_when_they_do_not() -> Result<()> {
+fn snapshots_come_each_hour_are_copied_to_a_relay_and_status_says_when_they_do_not() -> Result<()> {
     let clock = Clock::new()?;
     let settings = ServerSettings { clock: Some(clock.clone()), alone_for_nodes: true, ..ServerSettings::default() };
     let mut fleet = Fleet::with(1, &settings)?;
-    let relay = fleet.add_learner(&settings)?;
+    fleet.add_learner(&settings)?;
     let (voter, file) = (&fleet.servers[0], cluster_file());
     let line = file.apply(voter)?.remove(0).line;
     let mut machine = fleet.machine("cp1")?;
     machine.set_clock(&clock);
-    machine
-        .paste(&line.replace(&format!("{}:", voter.address()), &format!("{}:", fleet.servers[relay].address())), "")?;
+    machine.paste(&line, "")?;
     fleet.done(&["wait", "cluster/prod", "--for", "control-planes=1", "--timeout", "2m"])?;
-    machine.wait_log(WHILE, &["attached", &fleet.servers[relay].address().to_string()])?;
     ensure!(fleet.done(&["cluster", "describe", "prod"])?.contains("none yet"));
     clock.set(3_600)?;
     becomes(voter, &LIST, "/items/0/servers", &json!(["1", "2"]))?;

@@ -169,6 +169,7 @@ async fn serve(stream: &NodeStream, mut from_agent: Up) -> StreamEnd {
     let (mut told, mut sent, mut probe) = (None, None, SentProbe::default());
     loop {
         let up_to_date = Box::pin(async {
+            super::require_voter(server, &node.id)?;
             probe.pass_on(stream).await?;
             stay_attached(stream).await?;
             welcome(stream, &mut told).await?;

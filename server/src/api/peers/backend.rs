@@ -16,7 +16,10 @@ use muster_trust::{
 use prost::Message as _;
 
 use crate::{
-    api::{join::instruction, wire::statement},
+    api::{
+        join::{VOTERS_ONLY, instruction, is_control_plane},
+        wire::statement,
+    },
     ledger::MembershipError,
     operations::{
         NotAVoter, Server, admit_server, audit_log, enrol_machine, kubelet_certificate, lasting_key, signing, snapshots,
@@ -84,6 +87,9 @@ impl Backend for Server {
 
     async fn attach(&self, from: u64, AttachmentAsk { hello, signature }: AttachmentAsk) -> Result<(), SignError> {
         self.keys()?;
+        if self.ledger.read(|state| is_control_plane(state, &hello.node)) {
+            return Err(SignError::Request(VOTERS_ONLY.to_owned()));
+        }
         let not_signed = || SignError::Statement("the machine has not signed that it is attached there".to_owned());
         let key =
             hello.key.filter(|_| hello.stream.is_some_and(|stream| stream.server == from)).ok_or_else(not_signed)?;
@@ -102,8 +108,7 @@ impl Backend for Server {
     }
 
     async fn is_attached(&self, from: u64, node: &NodeId) -> bool {
-        let look =
-            |state: &State| state.nodes.get(node).and_then(|node| node.attached).is_some_and(|at| at.server == from);
+        let look = |state: &State| is_relayed_by(state, from, node);
         // This server may not have applied yet what the relay has seen.
         self.ledger.read(look) || self.ledger.linearizable_read(look).await.unwrap_or_default()
     }
@@ -113,16 +118,8 @@ impl Backend for Server {
     }
 
     async fn snapshot(&self, from: u64, ask: SnapshotAsk) -> Result<Bytes, SignError> {
-        match ask {
-            SnapshotAsk::Read { id, offset } => snapshots::read_for(self, from, id, offset).await,
-            SnapshotAsk::Put(piece) => {
-                self.keys()?;
-                if !self.is_attached(from, &piece.node).await {
-                    return Err(SignError::Request(format!("the machine is not attached to server {from}")));
-                }
-                snapshots::receive(self, *piece).await.map(|()| Bytes::default())
-            }
-        }
+        let SnapshotAsk::Read { id, offset } = ask;
+        snapshots::read_for(self, from, id, offset).await
     }
 
     async fn instruct(
@@ -134,8 +131,7 @@ impl Backend for Server {
             return Err(NotAVoter.into());
         }
         let found = read_for_relay(self, |state| {
-            let at = state.nodes.get(&node).and_then(|node| node.attached);
-            at.filter(|at| at.server == from).and_then(|_| instruction::current(state, &node, &key))
+            is_relayed_by(state, from, &node).then(|| instruction::current(state, &node, &key)).flatten()
         });
         let Some(current) = found.await? else {
             tracing::info!(from, %node, "a relay asked for the instruction of a node that is not attached to it");
@@ -149,6 +145,13 @@ impl Backend for Server {
         })?;
         Ok(SignedInstruction { instruction: Bytes(message), by })
     }
+}
+
+/// Checks whether relay `from` may speak for the node. It never may for a control plane, even for
+/// one that attached while that server was still a voter.
+fn is_relayed_by(state: &State, from: u64, node: &NodeId) -> bool {
+    let attached = state.nodes.get(node).and_then(|node| node.attached);
+    attached.is_some_and(|at| at.server == from) && !is_control_plane(state, node)
 }
 
 /// A linearizable read, so the state includes whatever the relay has seen. A server without keys

@@ -1,7 +1,7 @@
-//! Takes the pieces of a snapshot from its custodian. A relay passes them on to a voter.
+//! Takes the pieces of a snapshot from its custodian.
 
 use muster_secrets::pki::CertificateRequest;
-use muster_state::{Bytes, Digest, State, command::RecordSnapshot, record::SnapshotContent};
+use muster_state::{Digest, State, command::RecordSnapshot, record::SnapshotContent};
 use muster_trust::{
     snapshot::statement,
     statement::{Purpose, verify_for},
@@ -9,10 +9,7 @@ use muster_trust::{
 
 use crate::{
     operations::{Server, signing},
-    peers::{
-        ask::MemberAsk,
-        backend::{SignError, SnapshotAsk, SnapshotPiece},
-    },
+    peers::backend::{SignError, SnapshotPiece},
 };
 
 /// Writes one piece. With the last one the snapshot is on this disk and in the state.
@@ -20,10 +17,7 @@ use crate::{
 /// # Errors
 /// [`SignError`]: it is not asked for, has no room, is out of order, or is not signed by its node.
 pub async fn receive(server: &Server, piece: SnapshotPiece) -> Result<(), SignError> {
-    if server.keys().is_err() {
-        let ask = MemberAsk::Snapshot(SnapshotAsk::Put(Box::new(piece)));
-        return signing::ask_voters::<Bytes>(server, ask).await.map(drop);
-    }
+    server.keys()?;
     let SnapshotPiece { node, key, id, offset, total_bytes: bytes, data, revision, rehearsed, signature } = piece;
     let (store, ceiling_bytes) = (&server.snapshots, server.snapshots.ceiling_bytes());
     let check = |state: &State| {
