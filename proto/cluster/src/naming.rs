@@ -143,6 +143,18 @@ impl ClusterSpec {
         host_label(name) == "kubernetes"
             || all.any(|host| host.eq_ignore_ascii_case(name) || host_label(host).eq_ignore_ascii_case(name))
     }
+
+    /// Checks that a node of this role may have this name. A control plane has the API server's key
+    /// anyway, so only workers are restricted.
+    ///
+    /// # Errors
+    /// A sentence, if a worker would get a name of the API server.
+    pub fn check_name_for(&self, role: crate::Role, name: &NodeName) -> Result<(), String> {
+        if role == crate::Role::ControlPlane || !self.is_name_of_api(name) {
+            return Ok(());
+        }
+        Err(format!("{name} is a name of the API server, which a worker could then impersonate: choose another name"))
+    }
 }
 
 #[cfg(test)]

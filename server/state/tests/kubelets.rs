@@ -104,3 +104,33 @@ fn a_kubelets_server_is_certified_for_its_own_name_and_a_declared_address_only()
     }
     assert!(world.state.nodes.values().all(|node| node.requests.len() <= 4));
 }
+
+#[test]
+fn a_worker_gets_neither_a_name_of_the_api_server_nor_a_serving_certificate_for_it() {
+    let (mut world, id, _) = mk_joining();
+    let own = node_name(&world, &id);
+    let mut serving = CsrClaim {
+        signer: SERVING_SIGNER.into(),
+        usages: set(&["digital signature", "server auth"]),
+        ..claim(&own, &own)
+    };
+    serving.content.as_mut().unwrap().dns_names = vec![own.clone()];
+    assert_eq!(ask(&mut world, "r1", &serving), CsrDecision::Approve);
+    let spec = &mut world.state.clusters.get_mut(&"c1".into()).unwrap().spec;
+    spec.kubeadm.cluster = serde_json::json!({ "apiServer": { "certSANs": [own, "api.example"] } });
+    let endpoint = spec.endpoint_host().to_owned();
+    assert!(is_denied(&ask(&mut world, "r2", &serving)));
+
+    let node = world.pending(4);
+    for taken in [endpoint.as_str(), "api.example", "kubernetes.default.svc"] {
+        let approval = ApproveNode { pool: Some("workers".into()), name: Some(name(taken)), ..world.approval(&node) };
+        let purpose = Purpose::NamedJoinCommand(Role::Worker, name(taken));
+        let line =
+            MintBootstrapToken { id: "line".into(), cluster: "c1".into(), purpose, secret: secret(9), ttl_ms: HOUR_MS };
+        let token = crate::world::token("named", "c1", "workers", Some(taken), 1);
+        for refusal in [world.apply(approval).err(), world.apply(line).err(), world.apply(token).err()] {
+            assert!(refusal.unwrap().to_string().contains("a name of the API server"), "{taken}");
+        }
+    }
+    world.control_plane(5, "api.example");
+}

@@ -45,7 +45,8 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
             let mut add = |name: &str, weight, problem: String| {
                 found.add(weight, &format!("pools[{number}].nodes[{at}].{name}"), problem);
             };
-            if let Err(problem) = check_node_name(&node.name) {
+            if let Err(problem) = check_node_name(&node.name).and_then(|()| spec.check_name_for(pool.role, &node.name))
+            {
                 add("name", Weight::Refused, problem);
             }
             if !node.provider_id.is_empty() && !provider_ids.insert(&node.provider_id) {

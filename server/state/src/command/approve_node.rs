@@ -207,6 +207,7 @@ impl ApproveNode {
         let claimed = || state.claimed_name(record, spec.pool(&pool), &self.key, facts).given();
         let name = self.name.clone().or(suggested).or_else(claimed);
         let name = name.unwrap_or_else(|| NodeName::made(&pool, self.node.as_str()));
+        spec.check_name_for(role, &name).map_err(|problem| Refusal::invalid("name", problem))?;
         Ok(Placement { cluster, pool, role, name, assurance: Assurance::Approved })
     }
 

@@ -48,8 +48,11 @@ impl CreateEnrolmentToken {
             }
             (pool, None) => pool.clone(),
         };
-        if cluster.spec.pool(&pool).is_none() {
+        let Some(role) = cluster.spec.pool(&pool).map(|pool| pool.role) else {
             return Err(Refusal::not_found("pool", pool));
+        };
+        if let Some(name) = &self.node_name {
+            cluster.spec.check_name_for(role, name).map_err(|problem| Refusal::invalid("node_name", problem))?;
         }
         if self.uses == 0 {
             return Err(Refusal::invalid("uses", "must be at least 1"));

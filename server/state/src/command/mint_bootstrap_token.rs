@@ -40,7 +40,9 @@ impl MintBootstrapToken {
             }
             state.changes.push(Change::Node(id.clone()));
         }
-        if let Some(name) = self.purpose.line_name() {
+        if let Some((name, role)) = self.purpose.line_name().zip(self.purpose.line_role()) {
+            let spec = &state.cluster(&self.cluster)?.spec;
+            spec.check_name_for(role, name).map_err(|problem| Refusal::invalid("node_name", problem))?;
             let holder = state.node_named(&self.cluster, name);
             if let Some(holder) = holder {
                 return Err(Refusal::NameTaken { name: name.clone(), holder: holder.id.to_string() });

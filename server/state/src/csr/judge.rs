@@ -230,6 +230,9 @@ fn serving(cluster: &Cluster, place: &Placement, claim: &CsrClaim) -> CsrDecisio
     if content.dns_names.is_empty() && content.addresses.is_empty() {
         return deny("it asks for no name");
     }
+    if let Err(problem) = cluster.spec.check_name_for(place.role, &place.name) {
+        return deny(problem);
+    }
     let declared = cluster.spec.named_node(&place.name).map(|(_, node)| node);
     if let Some(name) = content.dns_names.iter().find(|name| name.as_str() != place.name.as_str()) {
         return deny(format!("{name:?} is not the name of node {}", place.name));
