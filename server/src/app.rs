@@ -159,6 +159,7 @@ async fn own_place(
         identity: own.cell(),
         anchors: CurrentAnchors::new(membership.anchors()?),
         history: History::open(&history::directory(&config.server.data_dir, &membership.fleet)),
+        audit_rate: Default::default(),
         fleet: FleetId(membership.fleet),
         id,
         start: group.consensus.generation(),

@@ -23,6 +23,7 @@ pub mod admit_server;
 pub mod apply_cluster;
 pub mod ask_custodian;
 pub mod audit_log;
+pub mod audit_rate;
 pub mod certificates_object;
 pub mod certify_operator;
 pub mod cluster_certificate;
@@ -85,6 +86,8 @@ pub struct Server {
     pub ledger: Ledger,
     /// Older events and audit records, which the state no longer holds.
     pub history: History,
+    /// The rate limit on audit records for operators who are not administrators.
+    pub audit_rate: audit_rate::AuditRate,
     /// The public half of the fleet's authorities.
     pub anchors: CurrentAnchors,
     /// The fleet's keys; only a voter has them.

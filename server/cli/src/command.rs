@@ -31,7 +31,7 @@ mod wait;
 
 pub(crate) use enrolment::EnrolmentEndpoint;
 pub(super) use help::manual;
-pub(crate) use node::{Fingerprints, Known, NodeAction, known};
+pub(crate) use node::{Known, NodeAction, known};
 pub(crate) use token::{approval_note, make as make_token};
 
 #[cfg(test)]

@@ -52,6 +52,7 @@ impl Founded {
         let server = Server {
             identity: Arc::new(IdentityCell::new(shown.to_tls()).unwrap()),
             history: History::default(),
+            audit_rate: Default::default(),
             spiffe: SpiffeId::new(fleet.id.as_str(), Role::Server, "1").unwrap().to_string(),
             anchors: CurrentAnchors::new(keyring::anchors(&fleet).unwrap()),
             fleet: fleet.id,

@@ -8,7 +8,8 @@ mod known;
 mod maintain;
 mod remove_waiting;
 
-pub(crate) use known::{Fingerprints, Known, known};
+use known::Fingerprints;
+pub(crate) use known::{Known, known};
 
 use muster_proto::admin::v1::{ListNodesRequest, Node, NodeRequest, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;

@@ -8,7 +8,7 @@ use super::board::Records;
 use super::gate::Role;
 use super::machines::called;
 use super::racks::natural;
-use crate::command::{self, Fingerprints, Known, NodeAction};
+use crate::command::{self, Known, NodeAction};
 use crate::console::plain;
 use crate::show;
 
@@ -120,7 +120,8 @@ pub(super) fn operations(node: &Node, role: Role) -> Vec<NodeAction> {
         operations.push(NodeAction::Lock);
     }
     operations.retain(|operation| {
-        role >= if *operation == NodeAction::Unlock { role_to_admit(&node.role) } else { Role::Approve }
+        let is_about_lock = matches!(operation, NodeAction::Lock | NodeAction::Unlock);
+        role >= if is_about_lock { role_to_admit(&node.role) } else { Role::Approve }
     });
     operations
 }
@@ -129,7 +130,7 @@ pub(super) fn operations(node: &Node, role: Role) -> Vec<NodeAction> {
 /// out.
 pub(super) fn known(records: &Records, role: Role) -> Vec<Known<'_>> {
     let specs: Vec<ClusterSpec> = records.clusters.values().map(show::spec).collect();
-    let mut all = command::known(records.nodes.values(), &specs, &Fingerprints::new());
+    let mut all = command::known(records.nodes.values(), &specs, None);
     for known in all.iter_mut().filter(|known| !may_approve(known.machine, role)) {
         known.left_out.get_or_insert_with(|| "your role may not let it in".to_owned());
     }
@@ -200,6 +201,7 @@ mod tests {
         for (role, may) in [(Role::Approve, false), (Role::Administer, true)] {
             assert_eq!((may_approve(&waits, role), may_approve(&unplaced, role)), (may, true));
             assert_eq!(operations(&locked, role).contains(&NodeAction::Unlock), may);
+            assert_eq!(operations(&Node { locked: false, ..locked.clone() }, role).contains(&NodeAction::Lock), may);
             board.change(|records| {
                 assert_eq!(meanings(places(records, &unplaced, role)).contains(&"prod/cp".to_owned()), may);
                 assert_eq!(known(records, role)[0].left_out.is_none(), may);

@@ -138,6 +138,19 @@ fn identify<T: Changing>(caller: String, body: &T) -> Result<StateRequest, Opera
     Ok(StateRequest { caller, id: id.to_owned(), digest: Digest(Sha256::digest(encoded.as_slice()).into()) })
 }
 
+/// Counts an audited call that every role may make against the caller's rate limit. Administrators
+/// have no limit.
+pub(super) fn limit_rate<T>(server: &Server, request: &tonic::Request<T>) -> Result<(), Status> {
+    if !workers_only(server, request) {
+        return Ok(());
+    }
+    let name = caller::operator(request)?.name;
+    server.audit_rate.take(&name, std::time::Instant::now()).map_err(|wait| {
+        let message = format!("operator {name} has requested too many certificates: retry in {} s", wait.as_secs() + 1);
+        crate::api::status::with_reason(tonic::Code::ResourceExhausted, message, "RateLimited")
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

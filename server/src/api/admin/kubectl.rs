@@ -34,6 +34,7 @@ pub(super) async fn issue(
 ) -> RpcResult<ClusterCertificate> {
     let OperatorCaller { spiffe: caller, name: operator } = caller::operator(&request)?;
     let operator_key = Digest(*caller::operators_peer(&request)?.spki_fingerprint.as_bytes());
+    call::limit_rate(server, &request)?;
     let role = call::role(server, &request);
     let body = reading(request)?;
     let cluster = server.ledger.read(|state| resolve::cluster(state, "cluster", &body.cluster).cloned());

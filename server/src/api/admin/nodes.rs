@@ -50,6 +50,10 @@ pub(super) async fn decide(server: &Server, request: Request<NodeRequest>, decis
         Decision::Retry => ledger.propose_for(request, RetryNode { node, automatic: false }).await,
         Decision::Remove => ledger.propose_for(request, RemoveNode { node, reason, force }).await,
         Decision::Adopt => ledger.propose_for(request, muster_state::command::AdoptNode { node }).await,
+        Decision::Lock if workers_only && !is_sure_to_be_worker(server, &id).await => {
+            Err(Refusal::NeedsAdministrator("a locked control plane takes no snapshots and serves no joins".into())
+                .into())
+        }
         Decision::Lock => ledger.propose_for(request, LockNode { node, reason }).await,
         // It may be locked because its key was copied.
         Decision::Unlock if workers_only && !is_sure_to_be_worker(server, &id).await => {

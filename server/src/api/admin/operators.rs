@@ -55,6 +55,7 @@ pub(super) async fn add(server: &Server, request: Request<AddOperatorRequest>) -
 
 pub(super) async fn renew(server: &Server, request: Request<RenewOperatorRequest>) -> RpcResult<OperatorCertificate> {
     let name = caller::operator(&request)?.name;
+    super::call::limit_rate(server, &request)?;
     let (request, RenewOperatorRequest { request_id: _, csr_der }) = changing(server, request)?;
     certify_operator::renew(server, request, name, &csr_der).await.map(certificate).map_err(of_operation)
 }

@@ -5,6 +5,7 @@ mod changes;
 mod deleting;
 mod etcd;
 mod harness;
+mod roles;
 mod secrets;
 mod servers;
 mod watch;

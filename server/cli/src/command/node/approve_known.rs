@@ -32,7 +32,7 @@ pub(super) async fn run(
     let is_meant = |name: &str| cluster.is_none() || name.is_empty() || specs.iter().any(|spec| spec.name == name);
     nodes.retain(|node| is_meant(&node.cluster));
     let fingerprints = args.fingerprints.as_deref().map(|file| read_fingerprints(file, console)).transpose()?;
-    let mut known = known(nodes.iter(), &specs, &fingerprints.unwrap_or_default());
+    let mut known = known(nodes.iter(), &specs, fingerprints.as_ref());
     known.retain(|known| known.replaces == args.returned);
     let mut almost = if args.matching { almost_known(&nodes, &specs) } else { Vec::new() };
     almost.iter().for_each(|(id, why)| console.warn(&plain(&format!("LEFT OUT: {id}: {why}"))));

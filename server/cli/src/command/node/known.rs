@@ -32,7 +32,7 @@ pub(crate) struct Known<'a> {
 pub(crate) fn known<'a>(
     nodes: impl Iterator<Item = &'a Node> + Clone,
     specs: &[ClusterSpec],
-    fingerprints: &Fingerprints,
+    fingerprints: Option<&Fingerprints>,
 ) -> Vec<Known<'a>> {
     let placed = nodes.clone().filter(|node| !node.name.is_empty());
     let placed: BTreeMap<_, _> = placed.map(|node| ((node.cluster.as_str(), node.name.as_str()), node)).collect();
@@ -44,11 +44,15 @@ pub(crate) fn known<'a>(
             Some(former) => former.facts.as_ref().zip(machine.facts.as_ref()).map(|(was, is)| from_former(was, is)),
             None => from_file(machine, specs),
         };
-        let is_listed = fingerprints.get(name).map(|key| key.to_string() == machine.key_fingerprint);
+        let is_listed =
+            fingerprints.and_then(|all| all.get(name)).map(|key| key.to_string() == machine.key_fingerprint);
         let has_token = machine.has_own_token && machine.suggested_name == name;
         let proof = if is_listed == Some(true) { Some("fingerprint") } else { has_token.then_some("own token") };
         let mut known = Known { machine, name, replaces, differs: differs.unwrap_or_default(), proof, left_out: None };
-        known.left_out = known.obstacle(is_listed, placed.contains_key(&(machine.cluster.as_str(), name)));
+        let is_unlisted = fingerprints.is_some() && proof.is_none();
+        known.left_out = known
+            .obstacle(is_listed, placed.contains_key(&(machine.cluster.as_str(), name)))
+            .or_else(|| is_unlisted.then(|| "the file of fingerprints does not list it".to_owned()));
         by_place.entry((&machine.cluster, name)).or_default().push(known);
     }
     by_place.values_mut().filter(|rivals| rivals.len() > 1).for_each(|rivals| leave_out_rivals(rivals));

@@ -77,3 +77,14 @@ async fn workers_that_lost_their_keys_take_their_own_places_by_one_command() {
     assert_eq!(names, [("bb01", "w1"), ("bb02", "w2")]);
     assert!(approvals.iter().all(|approval| approval.replace));
 }
+
+#[tokio::test]
+async fn with_a_file_of_fingerprints_a_matching_worker_that_it_does_not_list_is_left_out() {
+    let (folder, mut world, key) = (tempfile::tempdir().unwrap(), mk_rack(), format!("sha256:{}", "ab".repeat(32)));
+    world.nodes[0].key_fingerprint.clone_from(&key);
+    let path = folder.path().join("keys");
+    std::fs::write(&path, format!("w1 {key}\n")).unwrap();
+    let ran = run(&format!("node approve --matching --yes --fingerprints {}", path.display()), world).await;
+    assert!(ran.failure().exit == Exit::Conflict && ran.err.contains("does not list it"), "{}", ran.err);
+    assert_eq!(ran.fake.world().approvals.iter().map(|it| it.name.as_str()).collect::<Vec<_>>(), ["w1"]);
+}

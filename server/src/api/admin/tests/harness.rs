@@ -89,9 +89,14 @@ impl Served {
 
     /// A call by a new operator who may only look.
     pub(super) async fn ask_as_looker<T>(&self, body: T) -> Request<T> {
+        self.ask_as(OperatorRole::Look, body).await
+    }
+
+    /// Makes a call by a new operator `ann` of that role.
+    pub(super) async fn ask_as<T>(&self, role: OperatorRole, body: T) -> Request<T> {
         let identity = self.server().keys().unwrap().pki.issue(&LeafTerms::operator("ann"), now_ms()).unwrap();
         let ann = Peer::of_certificate(&identity.certified.chain[0]).unwrap();
-        let (key, role) = (Digest(*ann.spki_fingerprint.as_bytes()), OperatorRole::Look);
+        let key = Digest(*ann.spki_fingerprint.as_bytes());
         self.server().ledger.propose(AddOperator { name: "ann".into(), key, role, server: None }).await.unwrap();
         let mut request = Request::new(body);
         request.extensions_mut().insert(Connection::new(SocketAddr::from(([192, 0, 2, 9], 40_001)), Some(ann)));

@@ -1,0 +1,48 @@
+//! Limits on operators who are not administrators.
+
+use muster_proto::admin::v1::{
+    IssueClusterCertificateRequest, RenewOperatorRequest, admin_service_server::AdminService as _,
+};
+use muster_state::record::OperatorRole;
+use tonic::{Code, Request};
+
+use super::harness::{Served, apply, node_request, spec, word};
+use crate::operations::audit_rate::BURST;
+
+/// Makes another call by the caller of `first`.
+fn again<T>(first: &Request<()>, body: T) -> Request<T> {
+    Request::from_parts(first.metadata().clone(), first.extensions().clone(), body)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_an_administrator_locks_a_control_plane() {
+    let served = Served::start().await;
+    served.admin.apply_cluster(served.ask(apply("r1", spec(), false))).await.unwrap();
+    let (plane, other) = ("6e0f3a51-0000-4000-8000-000000000001", "6e0f7777-0000-4000-8000-000000000002");
+    served.enrol(plane).await;
+    served.enrol(other).await;
+    served.approve(plane, "cp1").await;
+    let ann = served.ask_as(OperatorRole::Approve, ()).await;
+    let refused = served.admin.lock_node(again(&ann, node_request("r2", plane))).await.unwrap_err();
+    assert_eq!(refused.code(), Code::PermissionDenied, "{refused}");
+    assert!(served.admin.lock_node(again(&ann, node_request("r3", other))).await.unwrap().get_ref().locked);
+    assert!(served.admin.lock_node(served.ask(node_request("r4", plane))).await.unwrap().get_ref().locked);
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn certificate_requests_are_rate_limited_except_for_administrators() {
+    let served = Served::start().await;
+    let (ann, administrator) = (served.ask_as_looker(()).await, served.ask(()));
+    let is_limited = async |caller: &Request<()>| {
+        let request = again(caller, IssueClusterCertificateRequest::default());
+        word(&served.admin.issue_cluster_certificate(request).await.unwrap_err()) == "RateLimited"
+    };
+    for _ in 0..BURST {
+        assert!(!is_limited(&ann).await && !is_limited(&administrator).await);
+    }
+    assert!(is_limited(&ann).await && !is_limited(&administrator).await);
+    let renewal = served.admin.renew_operator(again(&ann, RenewOperatorRequest::default())).await;
+    assert_eq!(renewal.unwrap_err().code(), Code::ResourceExhausted);
+    served.stop().await;
+}
