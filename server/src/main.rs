@@ -3,7 +3,7 @@
 use std::io::Write as _;
 use std::process::ExitCode;
 
-use clap::{CommandFactory as _, FromArgMatches as _};
+use clap::CommandFactory as _;
 use muster_cli::{Runners, args, exit::Exit};
 use muster_server::{app, foreground, host, joining, offline, rehearse};
 
@@ -24,7 +24,7 @@ fn main() -> ExitCode {
         agent: muster_agent::cli::Cli::command,
     };
     let changed = muster_common::text::changed_argument(std::env::args_os());
-    let code = match args::definition().try_get_matches().and_then(|matches| args::Cli::from_arg_matches(&matches)) {
+    let code = match args::parse(std::env::args_os()) {
         Ok(cli) => muster_cli::run(cli, runners),
         Err(error) if error.use_stderr() && changed.is_some() => Exit::Usage.into(),
         Err(error) => error.exit(),

@@ -151,6 +151,9 @@ pub(super) fn configured(place: &Folders) -> ExitCode {
 }
 
 pub(super) async fn plan(args: RunArgs) -> ExitCode {
+    if args.once || args.give_up_after.is_some() || args.tpm.is_some() || args.told.token_file.is_some() {
+        return end(2, "--once, --give-up-after, --tpm and --token-file have no effect on `plan`: remove them");
+    }
     let settings = match read(&args) {
         Ok(settings) => settings,
         Err(code) => return code,

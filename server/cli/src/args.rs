@@ -11,6 +11,7 @@ mod kubeconfig;
 mod local;
 mod maintenance;
 mod node;
+mod options;
 mod read;
 mod server;
 mod token;
@@ -41,6 +42,7 @@ pub use local::{
 };
 pub use maintenance::{DrainArgs, MaintainedNodes, UpgradeArgs};
 pub use node::{ApproveArgs, ImportNodesArgs, NodeArgs, NodeCommand, RemoveNodeArgs};
+pub use options::parse;
 pub use read::{DescribeArgs, EventsArgs, GetArgs, Kind, LogsArgs, WaitArgs};
 pub use server::{
     AddOperatorArgs, ApproveServerArgs, AuthorityCommand, CreateServerTokenArgs, FinishRotationArgs, FinishUpgradeArgs,
@@ -62,7 +64,7 @@ pub struct Cli {
     pub command: Command,
 }
 
-/// Options of every command.
+/// Options that many commands share. `options.rs` lists which command accepts which.
 #[derive(Debug, Clone, Default, Args)]
 pub struct Globals {
     /// Context of the configuration file to use, instead of its current one
@@ -219,29 +221,4 @@ pub enum Command {
     Version(VersionArgs),
     /// Help on a command, on `options` or on `exit-codes`
     Help(HelpArgs),
-}
-
-impl Command {
-    /// Whether the command accepts `--stale`. It must send no secret, change nothing in the fleet,
-    /// and print nothing that is pasted on machines.
-    pub(crate) fn may_ask_a_relay(&self) -> bool {
-        matches!(
-            self,
-            Self::Get(_)
-                | Self::Nodes(_)
-                | Self::Describe(_)
-                | Self::Status
-                | Self::Events(_)
-                | Self::Logs(_)
-                | Self::Version(_)
-                | Self::Cluster(ClusterCommand::List | ClusterCommand::Describe { .. })
-                | Self::Etcd(EtcdCommand::List(_))
-                | Self::Job(JobCommand::List { .. })
-                | Self::Node(NodeCommand::List(_) | NodeCommand::Describe { .. })
-                | Self::Permit(PermitCommand::List)
-                | Self::Operator(OperatorCommand::List)
-                | Self::Server(ServerCommand::List(_) | ServerCommand::Snapshot)
-                | Self::Token(TokenCommand::List)
-        )
-    }
 }

@@ -82,13 +82,6 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
         time_limit::end_process_after(limit);
     }
     let outcome = match cli.command {
-        command if cli.globals.stale && !command.may_ask_a_relay() => {
-            let why = "--stale goes with lists, describe, status, events and logs; this command asks no relay";
-            Err(Failure::new(Exit::Usage, why))
-        }
-        Command::Serve(_) if limit.is_some() => {
-            Err(Failure::new(Exit::Usage, "a server runs until it is stopped").with_next("leave out --timeout"))
-        }
         Command::Serve(args) => {
             // This thread serves the log and the peers. The server starts more threads for the
             // rest.

@@ -85,6 +85,8 @@ fn a_server_that_cannot_run_ends_with_the_reason_and_what_helps() -> Result<()> 
         ensure!(ended.code == 3 && ended.stderr.contains("/no/such.toml"), "{command:?}: {ended:?}");
     }
     ensure!(host.muster(&["serve", "--timeout", "1s"])?.code == 2);
+    let scoped = host.muster(&["operator", "add", "team", "--role=administer", "--to=team", "--cluster=dev"])?;
+    ensure!(scoped.code == 2 && scoped.stderr.contains("--cluster"), "{scoped:?}");
     Ok(())
 }
 

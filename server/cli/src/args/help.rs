@@ -27,7 +27,7 @@ const EXAMPLES: &str = include_str!("examples.txt");
 const EXAMPLES_MAX: usize = 4;
 
 const MORE: &str = "Help on a command:        muster help COMMAND
-Options of all commands:  muster help options
+Global options:           muster help options
 Exit codes:               muster help exit-codes";
 
 /// The command line as people get it. `muster -h` fits a screen of 24 lines; `muster --help` also
@@ -70,7 +70,7 @@ fn add_examples(command: Command, parent: &str) -> Command {
 
 fn point_to_options(command: Command) -> Command {
     let examples = command.get_after_help().map(|examples| format!("{examples}\n\n")).unwrap_or_default();
-    command.after_help(examples + "Options of all commands: muster help options").mut_subcommands(point_to_options)
+    command.after_help(examples + "Global options: muster help options").mut_subcommands(point_to_options)
 }
 
 /// Commands with what each does, in clap's own columns.
@@ -84,8 +84,6 @@ fn described(all: &Command, names: &[&'static str]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use clap::FromArgMatches as _;
-
     use super::*;
 
     /// Every command below `command` that is not hidden, with the words that lead to it.
@@ -125,8 +123,7 @@ mod tests {
         }
         for example in EXAMPLES.lines() {
             let words = example.split_whitespace().take_while(|word| !["|", ">", "#"].contains(word));
-            let parsed = definition().try_get_matches_from(words).and_then(|found| Cli::from_arg_matches(&found));
-            parsed.unwrap_or_else(|error| panic!("{example}: {error}"));
+            crate::args::parse(words).unwrap_or_else(|error| panic!("{example}: {error}"));
         }
     }
 

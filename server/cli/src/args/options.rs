@@ -1,0 +1,254 @@
+//! Which global options each command uses. clap accepts them everywhere, so [`parse`] refuses those
+//! that the command would ignore: `--cluster` must never look like a restriction when it is none.
+
+use std::ffi::OsString;
+
+use clap::{ArgMatches, FromArgMatches as _, ValueEnum as _, error::ErrorKind, parser::ValueSource};
+
+use super::{
+    AuditCommand, BackupCommand, Cli, ClusterCommand, Command, DescribeArgs, EtcdCommand, Format, GetArgs, JobCommand,
+    Kind, NodeCommand, OperatorCommand, PermitCommand, ServerCommand, SnapshotCommand, StorageCommand, Subject,
+    TokenCommand, definition,
+};
+
+#[cfg(test)]
+mod tests;
+
+/// The options of a command that prints through the console.
+const LOCAL: &[&str] = &["timeout", "quiet", "no_color"];
+/// The same, with a configuration file.
+const CONFIGURED: &[&str] = &["timeout", "quiet", "no_color", "config"];
+/// The options of a command that calls the servers, and does not print which one.
+const CONNECTED: &[&str] = &["timeout", "quiet", "no_color", "config", "context", "server"];
+/// The options of an ordinary API client.
+const CLIENT: &[&str] = &["timeout", "quiet", "no_color", "config", "context", "server", "verbose"];
+/// The options of a command that works on this host's server and prints by itself.
+const HOST: &[&str] = &["timeout", "config"];
+
+/// The values of `--output` that a command supports besides the default.
+const TEXT: &[Format] = &[];
+const DOCUMENT: &[Format] = &[Format::Json, Format::Yaml];
+const NAMED: &[Format] = &[Format::Json, Format::Yaml, Format::Name];
+const TABLE: &[Format] = &[Format::Json, Format::Yaml, Format::Name, Format::Wide];
+
+/// The options that one command uses.
+struct Accepted {
+    /// Ids of global options.
+    globals: &'static [&'static str],
+    formats: &'static [Format],
+    cluster: bool,
+    stale: bool,
+    /// Ids of the command's own options that have no effect with its other arguments.
+    ignored: &'static [&'static str],
+}
+
+const fn accepts(globals: &'static [&'static str], formats: &'static [Format]) -> Accepted {
+    Accepted { globals, formats, cluster: false, stale: false, ignored: &[] }
+}
+
+impl Accepted {
+    /// Accepts `--cluster` if `is_used`.
+    const fn cluster(self, is_used: bool) -> Self {
+        Self { cluster: is_used, ..self }
+    }
+
+    /// Accepts `--stale`. The command must send no secret, change nothing in the fleet, and print
+    /// nothing that is pasted on machines.
+    const fn stale(self) -> Self {
+        Self { stale: true, ..self }
+    }
+
+    const fn ignoring(self, ignored: &'static [&'static str]) -> Self {
+        Self { ignored, ..self }
+    }
+}
+
+/// Parses a command line, beginning with the program's name.
+///
+/// # Errors
+/// clap's errors, and a usage error for an option that the command would ignore. Environment
+/// variables apply to all commands, and are never refused.
+pub fn parse(line: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Result<Cli, clap::Error> {
+    let mut definition = definition();
+    let matches = definition.try_get_matches_from_mut(line)?;
+    let cli = Cli::from_arg_matches(&matches)?;
+    let (mut name, mut leaf) = ("muster".to_owned(), &matches);
+    while let Some((word, below)) = leaf.subcommand() {
+        (name, leaf) = (format!("{name} {word}"), below);
+    }
+    let accepted = accepted(&cli.command, cli.globals.cluster.as_deref());
+    let is_used = |id: &str| match id {
+        "output" => cli.globals.output == Format::Table || accepted.formats.contains(&cli.globals.output),
+        "cluster" => accepted.cluster,
+        "stale" => accepted.stale,
+        id => accepted.globals.contains(&id),
+    };
+    let globals = definition.get_arguments().filter(|arg| arg.is_global_set()).map(|arg| arg.get_id().as_str());
+    let unused = globals.filter(|id| !is_used(id) && is_given(&matches, id));
+    let Some(id) = unused.chain(accepted.ignored.iter().copied().filter(|id| is_given(leaf, id))).next() else {
+        return Ok(cli);
+    };
+    let why = match id {
+        "output" => {
+            let formats = accepted.formats.iter().filter_map(Format::to_possible_value);
+            let names: String = formats.map(|format| format!(", {}", format.get_name())).collect();
+            format!("it supports only table{names}")
+        }
+        "stale" => "it asks no relay; remove the option".to_owned(),
+        _ => "the option would have no effect here; remove it".to_owned(),
+    };
+    let message = format!("`{name}` does not accept this --{}: {why}\n", id.replace('_', "-"));
+    Err(clap::Error::raw(ErrorKind::ArgumentConflict, message))
+}
+
+fn is_given(matches: &ArgMatches, id: &str) -> bool {
+    matches.value_source(id) == Some(ValueSource::CommandLine)
+}
+
+/// Checks that `--cluster` does not contradict a cluster that an argument names.
+fn agrees(name: Option<&str>, chosen: Option<&str>) -> bool {
+    name.is_none() || name == chosen
+}
+
+/// Looks up what a command accepts. `chosen` is the value of `--cluster`. The matches have no
+/// wildcard, so that a new command needs a decision.
+fn accepted(command: &Command, chosen: Option<&str>) -> Accepted {
+    let client = |formats| accepts(CLIENT, formats);
+    match command {
+        Command::Serve(_) => accepts(&["config"], TEXT),
+        Command::Rehearse(args) if args.on_fleet => accepts(&["timeout", "config", "context", "server"], TEXT),
+        Command::Rehearse(_) | Command::Manual(_) => accepts(&["timeout"], TEXT),
+        Command::Storage(StorageCommand::Backup(_)) => accepts(CONFIGURED, DOCUMENT),
+        Command::Storage(StorageCommand::LeadAlone(_)) => accepts(HOST, TEXT),
+        Command::Restore(_) => accepts(CONFIGURED, TEXT),
+        Command::Backup(args) => match args.command {
+            Some(BackupCommand::Verify(_)) => accepts(LOCAL, DOCUMENT),
+            None => client(DOCUMENT),
+        },
+        Command::Audit(AuditCommand::Export) => client(&[Format::Json]),
+        Command::Audit(AuditCommand::Verify(args)) if args.ca.is_some() => accepts(LOCAL, DOCUMENT),
+        Command::Audit(AuditCommand::Verify(_)) => {
+            accepts(&["timeout", "quiet", "no_color", "config", "context"], DOCUMENT)
+        }
+        Command::Audit(AuditCommand::List(_)) | Command::Seal(_) | Command::Authority(_) | Command::Snippet(_) => {
+            client(DOCUMENT)
+        }
+        Command::Cluster(command) => for_cluster(command, chosen),
+        Command::Kubeconfig(args) => {
+            let formats = match (args.credential, args.print) {
+                (true, _) => &[Format::Json],
+                (false, true) => DOCUMENT,
+                (false, false) => NAMED,
+            };
+            client(formats).cluster(agrees(args.name.as_deref(), chosen))
+        }
+        Command::Etcd(EtcdCommand::List(args)) => client(NAMED).stale().cluster(agrees(args.name.as_deref(), chosen)),
+        Command::Etcd(EtcdCommand::Remove(args)) => client(NAMED).cluster(agrees(Some(&args.name), chosen)),
+        Command::Operator(OperatorCommand::List) => client(DOCUMENT).stale(),
+        Command::Operator(OperatorCommand::Add(_) | OperatorCommand::Revoke(_)) => client(NAMED),
+        Command::Operator(OperatorCommand::Renew) => client(DOCUMENT),
+        Command::Context(_) => accepts(CONFIGURED, NAMED),
+        Command::Server(command) => for_server(command),
+        Command::JoinCommand(_) | Command::Token(TokenCommand::Create(_)) => client(DOCUMENT).cluster(true),
+        Command::Pin(_) => accepts(LOCAL, DOCUMENT),
+        Command::Token(TokenCommand::Revoke(_) | TokenCommand::Renew(_)) => client(NAMED),
+        Command::Get(args) | Command::Nodes(args) => for_get(args, chosen),
+        Command::Describe(args) => client(NAMED).stale().cluster(describes_in_cluster(args, chosen)),
+        Command::Dashboard(args) if args.link => client(DOCUMENT),
+        Command::Dashboard(_) => accepts(CONNECTED, TEXT),
+        Command::Status => client(NAMED).stale(),
+        Command::Doctor(_) | Command::Support(_) => accepts(CONNECTED, DOCUMENT),
+        Command::Wait(args) => client(NAMED).cluster(match &args.subject {
+            Subject::Node(_) => true,
+            Subject::Cluster(name) => agrees(Some(name), chosen),
+        }),
+        Command::Events(_)
+        | Command::Logs(_)
+        | Command::Token(TokenCommand::List)
+        | Command::Job(JobCommand::List { .. })
+        | Command::Permit(PermitCommand::List) => client(TABLE).stale().cluster(true),
+        Command::Node(command) => for_node(command, chosen),
+        Command::Job(JobCommand::Order { .. }) => client(TABLE).cluster(true),
+        Command::Job(JobCommand::Cancel { .. }) => client(TABLE),
+        Command::Permit(PermitCommand::Free(_)) => client(NAMED).cluster(true),
+        Command::Completion(_) | Command::Help(_) => accepts(LOCAL, TEXT),
+        Command::Version(args) if args.client => accepts(LOCAL, DOCUMENT),
+        Command::Version(_) => client(DOCUMENT).stale(),
+    }
+}
+
+fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> Accepted {
+    let named = |name: &str, formats| accepts(CLIENT, formats).cluster(agrees(Some(name), chosen));
+    let optional = |name: &Option<String>| accepts(CLIENT, NAMED).cluster(agrees(name.as_deref(), chosen));
+    match command {
+        ClusterCommand::Import(args) if args.kubeadm.is_some() => {
+            accepts(LOCAL, &[Format::Yaml]).ignoring(&["pod_subnet", "service_subnet", "dns_domain", "csr_approval"])
+        }
+        ClusterCommand::Create(_) | ClusterCommand::Import(_) | ClusterCommand::Apply(_) => accepts(CLIENT, NAMED),
+        ClusterCommand::Credentials(args) => named(&args.name, NAMED),
+        ClusterCommand::Rbac { name, .. } => named(name, &[Format::Yaml]),
+        ClusterCommand::List => accepts(CLIENT, TABLE).stale(),
+        ClusterCommand::Describe { name } => named(name, NAMED).stale(),
+        ClusterCommand::Renew { name, .. } | ClusterCommand::Pause { name } | ClusterCommand::Resume { name } => {
+            optional(name)
+        }
+        ClusterCommand::Upgrade(args) => optional(&args.name),
+        ClusterCommand::Delete(args) => named(&args.name, NAMED),
+        ClusterCommand::Snapshot(SnapshotCommand::Take { name } | SnapshotCommand::List { name }) => named(name, TABLE),
+        ClusterCommand::Snapshot(SnapshotCommand::Export { name, .. }) => named(name, NAMED),
+    }
+}
+
+fn for_server(command: &ServerCommand) -> Accepted {
+    match command {
+        ServerCommand::Join(_) => accepts(HOST, TEXT),
+        ServerCommand::List(_) => accepts(CLIENT, TABLE).stale(),
+        ServerCommand::Token(_) | ServerCommand::Ca | ServerCommand::FinishUpgrade(_) => accepts(CLIENT, DOCUMENT),
+        ServerCommand::Snapshot => accepts(CLIENT, NAMED).stale(),
+        ServerCommand::Approve(_)
+        | ServerCommand::Promote(_)
+        | ServerCommand::Remove(_)
+        | ServerCommand::TransferLeader(_) => accepts(CLIENT, NAMED),
+    }
+}
+
+fn for_node(command: &NodeCommand, chosen: Option<&str>) -> Accepted {
+    let in_cluster = accepts(CLIENT, NAMED).cluster(true);
+    match command {
+        NodeCommand::List(args) => for_get(args, chosen),
+        NodeCommand::Describe { .. } => in_cluster.stale(),
+        NodeCommand::Import(_) => accepts(CLIENT, DOCUMENT).cluster(true),
+        NodeCommand::Remove(args) if args.waiting => accepts(CLIENT, DOCUMENT),
+        NodeCommand::Retry(_) | NodeCommand::Unlock(_) => in_cluster.ignoring(&["reason"]),
+        NodeCommand::Approve(_)
+        | NodeCommand::Deny(_)
+        | NodeCommand::Drain(_)
+        | NodeCommand::Reboot(_)
+        | NodeCommand::Uncordon(_)
+        | NodeCommand::Skip(_)
+        | NodeCommand::Remove(_)
+        | NodeCommand::Lock(_)
+        | NodeCommand::Adopt { .. } => in_cluster,
+    }
+}
+
+fn for_get(args: &GetArgs, chosen: Option<&str>) -> Accepted {
+    let list = accepts(CLIENT, TABLE).stale();
+    match args.kind {
+        Kind::Nodes if args.id.is_some() => list.cluster(true).ignoring(&["pool", "role", "phase"]),
+        Kind::Events if args.id.is_some() => list.cluster(true).ignoring(&["watch"]),
+        Kind::Nodes | Kind::Pools | Kind::Permits | Kind::Events => list.cluster(true),
+        Kind::Clusters => list.cluster(agrees(args.id.as_deref(), chosen)),
+        Kind::Tokens => list.cluster(args.id.is_none()),
+        Kind::Servers => list,
+    }
+}
+
+/// Checks whether `--cluster` narrows or repeats what `describe` is given.
+fn describes_in_cluster(args: &DescribeArgs, chosen: Option<&str>) -> bool {
+    match args.id.as_deref().map(|id| (args.kind.as_str(), id)).or_else(|| args.kind.split_once('/')) {
+        Some(("server" | "servers", _)) => false,
+        Some(("cluster" | "clusters", name)) => agrees(Some(name), chosen),
+        Some(_) | None => true,
+    }
+}

@@ -1,0 +1,108 @@
+//! Every command, with every global option.
+
+use std::collections::BTreeSet;
+
+use super::*;
+
+fn parse_line(line: &str) -> Result<Cli, clap::Error> {
+    parse(line.split_whitespace())
+}
+
+/// Lists the examples of the help as pairs of command name and command line. Each command has one.
+fn examples() -> Vec<(String, String)> {
+    let example = |line: &str| {
+        let words: Vec<&str> = line.split_whitespace().take_while(|word| !["|", ">", "#"].contains(word)).collect();
+        let matches = definition().get_matches_from(&words);
+        let path = std::iter::successors(matches.subcommand(), |(_, below)| below.subcommand());
+        (path.map(|(name, _)| name).collect::<Vec<_>>().join(" "), words.join(" "))
+    };
+    include_str!("../examples.txt").lines().map(example).collect()
+}
+
+/// Checks that, with `option` added, exactly the `expected` commands have an example with that
+/// outcome.
+#[track_caller]
+fn check(option: &str, is_accepted: bool, expected: &str) {
+    let flag = option.split(' ').next().unwrap();
+    let has_outcome = |line: &str| match parse_line(&format!("{line} {option}")) {
+        Ok(_) => is_accepted,
+        Err(error) => {
+            assert!(error.exit_code() == 2 && error.to_string().contains(flag), "{line}: {error}");
+            !is_accepted
+        }
+    };
+    let repeats = |line: &str| line.contains(flag) || (flag == "--output" && line.contains(" -o "));
+    let all = examples();
+    let found = all.iter().filter(|(_, line)| !repeats(line) && has_outcome(line)).map(|(name, _)| name.as_str());
+    let expected: BTreeSet<&str> = expected.split(',').map(str::trim).collect();
+    assert_eq!(found.collect::<BTreeSet<_>>(), expected, "{option}");
+}
+
+#[test]
+fn only_commands_that_select_by_cluster_accept_it() {
+    let selecting = "describe, events, get, job list, job order, join-command, logs, node adopt, node approve, \
+        node deny, node describe, node drain, node import, node list, node lock, node reboot, node remove, \
+        node retry, node skip, node uncordon, node unlock, permit free, permit list, token create, token list, wait";
+    check("--cluster other", true, selecting);
+}
+
+#[test]
+fn only_commands_that_read_accept_stale() {
+    let reading = "cluster describe, cluster list, describe, etcd list, events, get, job list, logs, node describe, \
+        node list, operator list, permit list, server list, server snapshot, status, token list, version";
+    check("--stale", true, reading);
+}
+
+#[test]
+fn commands_that_call_no_server_refuse_the_options_of_a_client() {
+    let without_config = "backup verify, cluster import, completion, help, manual, pin, rehearse";
+    let without_context = format!(
+        "{without_config}, context add, context list, context use, restore, serve, server join, storage backup, \
+         storage lead-alone"
+    );
+    let without_server = format!("{without_context}, audit verify");
+    check("--config c.toml", false, without_config);
+    check("--context lab", false, &without_context);
+    check("--server https://192.0.2.1:9445", false, &without_server);
+    check("--verbose", false, &format!("{without_server}, dashboard, doctor, support"));
+    check("--timeout 1s", false, "serve");
+}
+
+#[test]
+fn commands_refuse_output_options_that_they_do_not_implement() {
+    let without_console = "manual, rehearse, serve, server join, storage lead-alone";
+    check("--quiet", false, without_console);
+    check("--no-color", false, without_console);
+    let text = format!("{without_console}, completion, dashboard, help, restore");
+    check("--output json", false, &format!("{text}, cluster import, cluster rbac"));
+    check("--output yaml", false, &format!("{text}, audit export"));
+    let tables = "cluster list, cluster snapshot list, cluster snapshot take, events, get, job cancel, job list, \
+        job order, logs, node list, permit list, server list, token list";
+    check("--output wide", true, tables);
+}
+
+#[test]
+fn an_option_is_refused_if_the_other_arguments_leave_it_without_effect() {
+    for (line, option) in [
+        ("operator add team --role administer --to team", "--cluster dev"),
+        ("cluster delete prod", "--cluster dev"),
+        ("cluster upgrade prod --to v1.34.3", "--cluster dev"),
+        ("wait cluster/prod --for workers=1", "--cluster dev"),
+        ("describe server 2", "--cluster dev"),
+        ("get tokens k3x9", "--cluster dev"),
+        ("node remove --waiting", "--cluster dev"),
+        ("node retry n1", "--reason fixed"),
+        ("node unlock n1", "--reason found"),
+        ("get nodes n1", "--phase Ready"),
+        ("get events 7", "--watch"),
+        ("cluster import --kubeadm k.yaml", "--pod-subnet 10.0.0.0/16"),
+        ("version --client", "--context lab"),
+        ("operator list", "--output name"),
+    ] {
+        parse_line(&format!("muster {line}")).unwrap();
+        let error = parse_line(&format!("muster {line} {option}")).unwrap_err().to_string();
+        assert!(error.contains(&format!("does not accept this {}", option.split(' ').next().unwrap())), "{error}");
+    }
+    assert!(parse_line("muster --cluster dev operator list").is_err(), "before the command too");
+    parse_line("muster --cluster prod cluster delete prod").unwrap();
+}
