@@ -200,6 +200,14 @@ impl Executor {
         }
     }
 
+    /// Returns the names of this machine's etcd and API server if they fail their readiness checks.
+    pub async fn unready_pods(&self) -> Vec<String> {
+        match self {
+            Self::Kubeadm(kubeadm) => kubeadm.unready_pods().await,
+            Self::Rehearsal(rehearsal) => Vec::from_iter(rehearsal.has_fault("EtcdNoQuorum").then(|| "etcd".into())),
+        }
+    }
+
     /// A number that changes when something is written that the preflight report tells of. Cheap
     /// enough for every few seconds. 0: there is nothing to look at.
     pub fn stamp(&self) -> u64 {

@@ -10,6 +10,7 @@
 //! [`Options::faults`] give the machine that fault, for as long as they stand there.
 //! `Runs=v1.37.0` there is an upgrade by hand. As a custodian the machine finds a binding that is
 //! back with `Approves`, and a member of etcd without a Node with `NoNode=NAME`.
+//! With `EtcdNoQuorum` its etcd fails the readiness check.
 //! The faults of upgrades, drains and reboots are in `maintenance`.
 
 mod certificates;

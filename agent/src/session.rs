@@ -8,6 +8,7 @@ mod kubelet;
 mod learn;
 mod life;
 mod link;
+mod readiness;
 mod renew;
 mod stop;
 mod tick;
@@ -49,6 +50,8 @@ enum Event {
     Preflight(Preflight),
     /// Whether the kubelet of this member is down.
     KubeletDown(bool),
+    /// The static Pods that have failed a readiness check.
+    Unready(Vec<String>),
     Renewed(Result<Identity, String>),
 }
 
@@ -81,6 +84,7 @@ struct Session {
     lines: link::Lines,
     clocks: Clocks,
     kubelet: kubelet::KubeletWatch,
+    readiness: readiness::Readiness,
     /// The last instruction has asked for a lasting key in the firmware.
     wants_firmware_key: bool,
 }
@@ -118,6 +122,7 @@ impl Session {
             opened: None,
             lines: link::Lines::default(),
             kubelet: kubelet::KubeletWatch::default(),
+            readiness: readiness::Readiness::default(),
             wants_firmware_key: false,
             clocks: Clocks {
                 unreachable_since: Some(Instant::now()),
@@ -311,12 +316,11 @@ impl Session {
         match event {
             Event::Preflight(report) => {
                 let report = self.without_half_upgrade(report);
-                if report.differs_from(&self.preflight)
-                    && let Some(link) = &self.link
-                    && link.tell_preflight(&report)
-                {
-                    self.preflight = report;
-                }
+                self.send_preflight(report);
+                Ok(())
+            }
+            Event::Unready(failed) => {
+                self.on_readiness(failed);
                 Ok(())
             }
             Event::KubeletDown(is_down) => {

@@ -1,11 +1,13 @@
-//! A look at a control plane that has joined: its certificates, and which of its programs run. It
-//! starts no program, so it is cheap enough for every few seconds.
+//! A look at a control plane that has joined: its certificates, and which of its programs run. Only
+//! the readiness check starts a program; the rest is cheap enough for every few seconds.
 
 use muster_cluster::certificates::{CertificateEnd, CertificateKind, DAY_MS, DEFAULT_LIFE_MS};
 
 use super::certificates::{self, API_SERVER, CA};
 use super::{Kubeadm, kubelet_certificate};
+use crate::etcd::EtcdError;
 use crate::host::{Host, PodProcess};
+use crate::kubectl;
 use crate::preflight::ControlPlane;
 
 /// One of kubeadm's static Pods.
@@ -22,6 +24,9 @@ pub(super) const API: Pod = Pod { name: "kube-apiserver", port: 6443 };
 pub(super) const CONTROLLER_MANAGER: Pod = Pod { name: "kube-controller-manager", port: 10257 };
 pub(super) const SCHEDULER: Pod = Pod { name: "kube-scheduler", port: 10259 };
 pub(super) const PODS: [Pod; 4] = [ETCD, API, CONTROLLER_MANAGER, SCHEDULER];
+
+/// Only a control plane with a local etcd member has this file.
+const ETCD_PEER_CERTIFICATE: &str = "/etc/kubernetes/pki/etcd/peer.crt";
 
 /// What the API server's certificate for calls to itself is called in a report.
 const LOOPBACK: &str = "kube-apiserver:loopback";
@@ -54,13 +59,36 @@ impl Kubeadm {
         certificates.extend(of_kubelet.map(|it| it.end("kubelet.conf", CertificateKind::Renewable)));
         // A cluster may do without the others, and etcd may be elsewhere.
         let is_expected = |pod: Pod| {
-            pod == API
-                || host.exists(&pod.manifest())
-                || (pod == ETCD && host.exists("/etc/kubernetes/pki/etcd/peer.crt"))
+            pod == API || host.exists(&pod.manifest()) || (pod == ETCD && host.exists(ETCD_PEER_CERTIFICATE))
         };
         let is_stopped = |pod: &Pod| is_expected(*pod) && process(*pod).is_none() && !host.port_in_use(pod.port);
         let stopped_pods = PODS.into_iter().filter(is_stopped).map(|pod| pod.name.to_owned()).collect();
         ControlPlane { certificates, stopped_pods }
+    }
+
+    /// Checks whether this machine's API server and etcd serve requests, and returns the names of
+    /// those that do not. Empty on a worker. Takes up to 20 seconds.
+    pub async fn unready_pods(&self) -> Vec<String> {
+        let host = self.host.as_ref();
+        let has_etcd = host.exists(&ETCD.manifest());
+        // A joining API server cannot start before its local etcd member is added.
+        let awaits_etcd = !has_etcd && host.exists(ETCD_PEER_CERTIFICATE);
+        if awaits_etcd || !host.exists(&API.manifest()) {
+            return Vec::new();
+        }
+        let mut unready = Vec::new();
+        if host.has_program("kubectl") {
+            // The API server's readiness includes that of its etcd.
+            if kubectl::own_api_ready(host).await {
+                return unready;
+            }
+            unready.push(API.name.to_owned());
+        }
+        // A linearizable read needs a quorum.
+        if has_etcd && matches!(host.etcd_members(true).await, Err(EtcdError::Unreachable(_))) {
+            unready.insert(0, ETCD.name.to_owned());
+        }
+        unready
     }
 }
 

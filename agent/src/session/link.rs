@@ -242,6 +242,7 @@ impl Dialler {
             identity: session.identity.clone(),
             standing: session.phase.journal().standing(),
             kubernetes_version: session.phase.instruction().map(|instruction| instruction.kubernetes_version.clone()),
+            unready_pods: session.readiness.unready.clone(),
             agent,
         };
         Box::pin(call.dial().in_current_span())
@@ -259,6 +260,7 @@ struct Dial {
     identity: Identity,
     standing: Standing,
     kubernetes_version: Option<String>,
+    unready_pods: Vec<String>,
 }
 
 impl Dial {
@@ -284,6 +286,7 @@ impl Dial {
             return Ok(Dialled { link, identity });
         };
         let preflight = self.agent.executor.preflight(self.standing, self.kubernetes_version.as_deref()).await;
+        let preflight = Preflight { unready_pods: self.unready_pods, ..preflight };
         let Agent { facts, executor, instance, streams, keyring, .. } = &self.agent;
         let config = tls(&self.identity, keyring)?;
         let mut hello = hello(facts, &preflight, self.identity.generation, executor.is_rehearsal(), *instance);

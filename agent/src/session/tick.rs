@@ -48,6 +48,7 @@ impl Session {
             self.look_over();
         }
         self.look_at_kubelet(now);
+        self.check_readiness(now);
         if self.clocks.renew.is_due()
             && let Some(link) = &self.link
         {

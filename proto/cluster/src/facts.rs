@@ -124,6 +124,9 @@ fields! {
         /// Of a control plane that has joined: kubeadm's static Pods that do not run, such as
         /// `kube-apiserver`.
         stopped_pods: Vec<String> = ("Not running", No),
+        /// Of a control plane, also before it has joined: `etcd` and `kube-apiserver` if they fail
+        /// their readiness checks, as when etcd has no quorum.
+        unready_pods: Vec<String> = ("Not ready", No),
         /// Checks that did not pass.
         findings: Vec<Finding> = ("Finding", No),
     }

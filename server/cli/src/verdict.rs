@@ -11,6 +11,7 @@ mod control_planes;
 mod machines;
 mod maintenance;
 mod servers;
+mod static_pods;
 
 use std::collections::BTreeMap;
 
@@ -70,6 +71,8 @@ pub(crate) enum Kind {
     CertificatesEnd,
     /// A member of a cluster's etcd does not answer, or has no Node.
     EtcdMemberDown,
+    /// A control plane's agent reports a static Pod as stopped or not ready.
+    ControlPlaneDown,
     /// The leader can't use the API of a linked cluster.
     LinkDown,
     /// A cluster's manifests could not be applied.
@@ -198,7 +201,8 @@ impl Verdict {
         // Without a majority the other records may be old, and nothing can be done about them.
         let mut problems = match servers::outage(known) {
             Some(outage) => vec![outage],
-            None => [servers::problems(known), clusters::problems(known), of_machines].concat(),
+            None => [servers::problems(known), clusters::problems(known), static_pods::problems(known), of_machines]
+                .concat(),
         };
         problems.sort_by_key(|problem| (problem.severity, problem.kind));
         let sentence = sentence(known, &problems, &states);

@@ -22,6 +22,7 @@ const YAML: &str = "kind: JoinConfiguration\nskipPhases: [control-plane-join/mar
 mod endpoint;
 mod jobs;
 mod leftovers;
+mod readiness;
 mod reboot;
 mod requests;
 mod verdict;

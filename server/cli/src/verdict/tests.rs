@@ -11,6 +11,7 @@ use crate::console::testing::noon;
 
 mod certificates;
 mod maintenance;
+mod static_pods;
 
 fn ago(seconds: i64) -> Option<At> {
     Some(At { seconds: noon().as_second() - seconds, nanos: 0 })

@@ -1,0 +1,80 @@
+//! Checks the readiness of a control plane's etcd and API server. The check also runs during a
+//! join and during other jobs, which are exactly what hangs when etcd loses its quorum.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::{Event, Session};
+use crate::clock::unix_ms;
+use crate::preflight::Preflight;
+
+/// The least time between checks while they pass. Each check runs kubectl.
+const INTERVAL: Duration = Duration::from_secs(9);
+/// The least time between checks after one has failed.
+const RETRY_INTERVAL: Duration = Duration::from_secs(4);
+
+/// The results of the latest checks.
+#[derive(Default)]
+pub(super) struct Readiness {
+    started: Option<Instant>,
+    /// Not a tracked task, so that a check which hangs does not delay the agent's shutdown.
+    check: Option<AbortOnDropHandle<()>>,
+    failed_last: Vec<String>,
+    /// The Pods that failed two checks in a row. One failure may be a restart or an election.
+    pub(super) unready: Vec<String>,
+}
+
+impl Readiness {
+    fn record(&mut self, failed: Vec<String>) {
+        self.unready = failed.iter().filter(|pod| self.failed_last.contains(pod)).cloned().collect();
+        self.failed_last = failed;
+    }
+}
+
+impl Session {
+    /// Starts a check if one is due and none is running.
+    pub(super) fn check_readiness(&mut self, now: Instant) {
+        let Readiness { started, check, failed_last, .. } = &mut self.readiness;
+        let interval = if failed_last.is_empty() { INTERVAL } else { RETRY_INTERVAL };
+        if started.is_some_and(|at| now < at + interval) || check.as_ref().is_some_and(|task| !task.is_finished()) {
+            return;
+        }
+        let (executor, events) = (self.agent.executor.clone(), self.events.0.clone());
+        let task = async move { drop(events.send(Event::Unready(Box::pin(executor.unready_pods()).await)).await) };
+        (*started, *check) = (Some(now), Some(AbortOnDropHandle::new(tokio::spawn(task))));
+    }
+
+    /// Records the result of a check, and reports it if the server has a different one.
+    pub(super) fn on_readiness(&mut self, failed: Vec<String>) {
+        self.readiness.record(failed);
+        if self.readiness.unready != self.preflight.unready_pods {
+            // The other checks are not repeated, because a job may be changing the machine.
+            self.send_preflight(Preflight { agent_unix_ms: unix_ms(), ..self.preflight.clone() });
+        }
+    }
+
+    /// Adds the readiness result to `report`, and sends it if it differs from the last one.
+    pub(super) fn send_preflight(&mut self, report: Preflight) {
+        let report = Preflight { unready_pods: self.readiness.unready.clone(), ..report };
+        if report.differs_from(&self.preflight) && self.link.as_ref().is_some_and(|link| link.tell_preflight(&report)) {
+            self.preflight = report;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pod_is_unready_after_two_failures_in_a_row_and_ready_after_one_success() {
+        let mut readiness = Readiness::default();
+        let unready = [true, false, true, true, true, false].map(|fails| {
+            readiness.record(Vec::from_iter(fails.then(|| "etcd".to_owned())));
+            !readiness.unready.is_empty()
+        });
+        assert_eq!(unready, [false, false, false, true, true, false]);
+    }
+}
