@@ -35,6 +35,7 @@ pub mod operator_rbac;
 pub mod pin;
 pub mod rbac;
 pub mod redacted;
+pub mod rollout;
 pub mod spec_secrets;
 pub mod subnets;
 pub mod suggestion;

@@ -2,6 +2,7 @@
 //! differs.
 
 mod left_behind;
+mod running;
 
 use muster_kubeadm::{existing, subnets};
 use muster_state::{
@@ -54,11 +55,14 @@ pub struct ApplyOrder {
     pub force: bool,
     /// The running cluster has confirmed the spec's endpoint as its own.
     pub endpoint_confirmed: bool,
+    /// The operator has changed the running cluster by hand, so settings that Muster cannot roll
+    /// out are recorded instead of refused.
+    pub already_applied: bool,
 }
 
 /// Applies a spec.
 pub async fn run(server: &Server, request: Request, order: ApplyOrder) -> Result<Applied, OperationError> {
-    let ApplyOrder { mut spec, tokens, dry_run, force, endpoint_confirmed } = order;
+    let ApplyOrder { mut spec, tokens, dry_run, force, endpoint_confirmed, already_applied } = order;
     let known = server.ledger.read(|state| state.cluster_named(&spec.name).cloned());
     let lags = known.as_ref().and_then(|cluster| cluster_version::keep(cluster, &mut spec));
     match &known {
@@ -81,7 +85,7 @@ pub async fn run(server: &Server, request: Request, order: ApplyOrder) -> Result
         notes.extend(server.ledger.read(|state| cluster_version::lag(state, &cluster)));
         return Ok(Applied { cluster: Some(cluster.id), outcome, changes, notes });
     }
-    notes.extend(server.ledger.read(|state| cluster_version::change(state, &cluster, &spec.kubernetes.version))?);
+    notes.extend(server.ledger.read(|state| running::check(state, &cluster, &spec, already_applied))?);
     if cluster.spec.kubernetes.endpoint != spec.kubernetes.endpoint {
         notes.extend(server.ledger.read(|state| lines_that_are_out(state, &cluster.id)));
     }

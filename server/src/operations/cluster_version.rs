@@ -14,9 +14,6 @@ use super::OperationError;
 
 /// The field of the cluster file.
 pub const FIELD: &str = "spec.kubernetes.version";
-/// What an operator is told whenever that field changes.
-const MEANING: &str = "a change of the file upgrades no machine: the new version is what machines that join from now on are measured by. \
-                       `muster cluster upgrade` upgrades them: docs/upgrade-kubernetes.md";
 /// Names in a sentence: enough to see where to look.
 const NAMES_SHOWN: usize = 5;
 
@@ -89,41 +86,67 @@ fn control_planes<'a>(state: &'a State, cluster: &'a Cluster) -> impl Iterator<I
     running(state, cluster).filter(|one| one.role == Role::ControlPlane)
 }
 
-/// Checks that the cluster's version may change to `to`, and returns notes for the operator. Only
-/// minor versions count, as in Kubernetes' own policy.
+/// Returns the version of the oldest API server among Muster's control planes; `None` if there is
+/// none, or if the version of one is unknown.
+fn reported(state: &State, cluster: &Cluster) -> Option<KubernetesVersion> {
+    let of_node = |node: &Node| match (api_server_of(node), version_of(node)) {
+        // A rehearsed machine that was never upgraded has the version that it was given.
+        (None, _) if node.rehearsed => release(&cluster.spec.kubernetes.version),
+        // A kubelet may have a newer patch version than its API server.
+        (Some(api_server), Some(newest)) if api_server.minor() == newest.minor() => Some(api_server),
+        (_, newest) => newest,
+    };
+    state.control_planes(&cluster.id).filter(|node| node.has_joined()).map(of_node).min()?
+}
+
+/// Returns the version that the cluster runs, which is that of its oldest API server; `None` if it
+/// does not run yet, or if neither an agent nor a link has reported a version.
+pub fn observed(state: &State, cluster: &Cluster) -> Option<KubernetesVersion> {
+    // Import reads this version from the cluster, and the link keeps it current for the control
+    // planes that have no agent.
+    let linked = release(&cluster.spec.kubernetes.version).filter(|_| cluster.is_linked_from_outside());
+    reported(state, cluster).into_iter().chain(linked).min()
+}
+
+/// Checks that the version of a running cluster may change to `to`, and returns notes for the
+/// operator. `already_applied` counts only if no control plane reports its version.
 ///
 /// # Errors
-/// [`OperationError::Invalid`] if machines could then join with an unsupported version skew.
-pub fn change(state: &State, cluster: &Cluster, to: &str) -> Result<Vec<String>, OperationError> {
+/// [`OperationError::Invalid`] unless the cluster already runs `to`.
+pub fn change(
+    state: &State,
+    cluster: &Cluster,
+    to: &str,
+    already_applied: bool,
+) -> Result<Vec<String>, OperationError> {
     let from = &cluster.spec.kubernetes.version;
-    if from == to || !cluster.initialised {
+    if from == to {
         return Ok(Vec::new());
     }
     let parse = |text: &str| KubernetesVersion::parse(text).map_err(|err| OperationError::invalid(FIELD, err));
     let (was, is) = (parse(from)?, parse(to)?);
-    let oldest = control_planes(state, cluster).min_by(|one, other| one.version.cmp(&other.version));
-    let problem = match &oldest {
-        Some(oldest) if is.minor() > oldest.version.minor() => Some(format!(
-            "control plane {} runs {}: a kubelet must not be newer than the API server. Upgrade the control planes first, with `muster \
-             cluster upgrade` or `kubeadm upgrade` (docs/upgrade-kubernetes.md). Muster then follows by itself",
-            oldest.node.label(),
-            oldest.version,
+    let problem = match reported(state, cluster) {
+        Some(oldest) if Some(&oldest) == release(to).as_ref() => None,
+        Some(oldest) if is > oldest => Some(format!(
+            "the cluster runs {oldest}, and applying a file upgrades nothing. Run `muster cluster upgrade {} --to {is}` \
+             or `kubeadm upgrade` first (docs/upgrade-kubernetes.md). Muster then follows by itself",
+            cluster.spec.name,
         )),
-        Some(oldest) if is.minor() < oldest.version.minor() => {
-            Some(format!("its control planes run {}, and Kubernetes is not downgraded", oldest.version))
-        }
-        // The version that the control planes run is always allowed.
-        Some(_) => None,
+        Some(oldest) => Some(format!("the cluster runs {oldest}, and Kubernetes is not downgraded")),
         None if is.minor() > was.minor() + 1 => Some(format!(
             "is {was}, and Kubernetes is upgraded one minor version at a time: v1.{}.x is next",
             was.minor() + 1
         )),
         None if is.minor() < was.minor() => Some(format!("is {was}, and Kubernetes is not downgraded")),
-        None => None,
+        None if already_applied => None,
+        None => Some(format!(
+            "is {was}, applying a file upgrades nothing, and no agent reports the version of the control planes. If \
+             they already run {is}, record that with --already-applied"
+        )),
     };
     match problem {
         Some(problem) => Err(OperationError::invalid(FIELD, problem)),
-        None => Ok([MEANING.to_owned()].into_iter().chain(others(state, cluster, &is)).collect()),
+        None => Ok(others(state, cluster, &is).into_iter().collect()),
     }
 }
 
@@ -181,14 +204,33 @@ mod tests {
     }
 
     fn changed(state: &State, to: &str) -> Result<Vec<String>, String> {
-        change(state, &state.clusters[&CLUSTER.into()], to).map_err(|err| err.to_string())
+        change(state, &state.clusters[&CLUSTER.into()], to, true).map_err(|err| err.to_string())
+    }
+
+    #[test]
+    fn the_file_cannot_name_a_patch_version_that_does_not_run() {
+        let mut state = mk_running(&["v1.36.3"], &[]);
+        state
+            .nodes
+            .values_mut()
+            .for_each(|node| node.preflight.as_mut().unwrap().api_server_version = "v1.36.2".into());
+        assert!(changed(&state, "v1.36.3").unwrap_err().contains("muster cluster upgrade prod --to v1.36.3"));
+        assert!(changed(&state, "v1.36.1").unwrap_err().contains("not downgraded"));
+    }
+
+    #[test]
+    fn the_observed_version_is_that_of_the_oldest_control_plane_and_never_the_desired_one() {
+        let version = |state: State| observed(&state, &state.clusters[&CLUSTER.into()]).map(|it| it.to_string());
+        assert_eq!(version(mk_running(&["v1.36.1", "v1.36.0"], &["v1.35.0"])).unwrap(), "v1.36.0");
+        assert_eq!(version(mk_running(&["v1.36.1", "?"], &[])), None);
+        assert_eq!(version(mk_running(&[], &["v1.36.2"])), None);
     }
 
     #[test]
     fn the_file_follows_the_control_planes_and_never_goes_ahead_of_them() {
         let before = mk_running(&["v1.36.2", "v1.37.0"], &["v1.36.2"]);
         let refused = changed(&before, "v1.37.0").unwrap_err();
-        assert!(refused.starts_with("spec.kubernetes.version: control plane cp0 runs v1.36.2"), "{refused}");
+        assert!(refused.starts_with("spec.kubernetes.version: the cluster runs v1.36.2"), "{refused}");
         assert!(refused.contains("kubeadm upgrade") && refused.contains("follows by itself"), "{refused}");
         assert_eq!(lag(&before, &before.clusters[&CLUSTER.into()]), None, "one is still to be upgraded");
 
@@ -196,8 +238,7 @@ mod tests {
         let lags = lag(&after, &after.clusters[&CLUSTER.into()]).unwrap();
         assert!(lags.contains("run v1.37.0, its file says v1.36.2"), "{lags}");
         let said = changed(&after, "v1.37.0").unwrap();
-        assert!(said[0].contains("upgrades no machine"), "{said:?}");
-        assert!(said[1].starts_with("still to be upgraded: worker-") && said[1].ends_with("(v1.36.2)"), "{said:?}");
+        assert!(said[0].starts_with("still to be upgraded: worker-") && said[0].ends_with("(v1.36.2)"), "{said:?}");
         assert!(changed(&after, "v1.35.0").unwrap_err().contains("not downgraded"));
     }
 
@@ -238,14 +279,9 @@ mod tests {
     fn where_no_machine_says_what_runs_the_file_goes_up_one_minor_version_at_a_time() {
         let state = mk_running(&[], &[]);
         assert!(changed(&state, "v1.37.1").is_ok() && changed(&state, "v1.36.9").is_ok());
+        let unconfirmed = change(&state, &state.clusters[&CLUSTER.into()], "v1.36.9", false).unwrap_err();
+        assert!(unconfirmed.to_string().contains("--already-applied"), "{unconfirmed}");
         assert!(changed(&state, "v1.38.0").unwrap_err().contains("v1.37.x is next"));
         assert!(changed(&state, "v1.35.0").unwrap_err().contains("not downgraded"));
-    }
-
-    #[test]
-    fn before_there_is_a_control_plane_any_version_goes() {
-        let mut state = mk_running(&[], &[]);
-        state.clusters.get_mut(&CLUSTER.into()).unwrap().initialised = false;
-        assert_eq!(changed(&state, "v1.30.0"), Ok(Vec::new()));
     }
 }

@@ -105,7 +105,7 @@ fn skew(spec: &ClusterSpec, report: &Preflight) -> Result<(), String> {
     }
     check_skew(&cluster, &kubeadm, &kubelet).map(|_| ()).map_err(|err| match err {
         SkewError::KubeletNewer { .. } | SkewError::ClusterTooOld { .. } => format!(
-            "{err}; install kubeadm and the kubelet in {cluster}, or it joins once all control planes are upgraded. If they are, set {FIELD} of the cluster file and `muster cluster apply` it"
+            "{err}; install kubeadm and the kubelet in {cluster}, or it joins once all control planes are upgraded. If they are, set {FIELD} of the cluster file and `muster cluster apply --already-applied` it"
         ),
         SkewError::KubeletTooOld { .. } => format!("{err}: install both in the cluster's version, {cluster}"),
     })

@@ -13,6 +13,7 @@ mod discovery;
 mod diskless;
 mod doctor;
 mod exit_codes;
+mod false_success;
 mod fleet;
 mod free_text;
 mod identities;

@@ -204,6 +204,10 @@ pub struct ApplyArgs {
     /// Replace tokens that were made earlier for named nodes and have not been used
     #[arg(long, conflicts_with = "dry_run")]
     pub new_tokens: bool,
+    /// Record settings that you have already changed by hand in the running cluster; Muster neither
+    /// applies nor checks them
+    #[arg(long)]
+    pub already_applied: bool,
     /// Do not ask before a pool goes that has live tokens, or a new taint evicts Pods
     #[arg(short, long)]
     pub yes: bool,

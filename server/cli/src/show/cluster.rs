@@ -12,6 +12,20 @@ const COLUMNS: Columns = Columns {
     narrow: 6,
 };
 
+/// Returns the version that the cluster runs, or `-` if none is known to run.
+pub(crate) fn running_version(cluster: &Cluster) -> &str {
+    if cluster.running_version.is_empty() { "-" } else { &cluster.running_version }
+}
+
+/// Formats the running version, followed by the desired one if that differs.
+fn versions(cluster: &Cluster, desired: &str) -> String {
+    match cluster.running_version.as_str() {
+        running if running == desired => desired.to_owned(),
+        "" => format!("none reported (desired: {desired})"),
+        running => format!("{running} (desired: {desired})"),
+    }
+}
+
 /// The table of `get clusters`.
 pub(crate) fn cluster_table(clusters: &[Cluster], wide: bool, now: Timestamp) -> Table {
     let mut table = COLUMNS.table(wide);
@@ -19,7 +33,7 @@ pub(crate) fn cluster_table(clusters: &[Cluster], wide: bool, now: Timestamp) ->
         let spec = spec(cluster);
         let cells = [
             spec.name,
-            spec.kubernetes.version,
+            running_version(cluster).to_owned(),
             spec.kubernetes.endpoint,
             ready(cluster.control_planes_ready, cluster.control_planes_wanted) + &away(cluster.control_planes_away),
             ready(cluster.workers_ready, cluster.workers_wanted) + &away(cluster.workers_away),
@@ -127,7 +141,7 @@ pub(crate) fn cluster_fields(cluster: &Cluster, now: Timestamp) -> Fields {
         .add("CSR approval", word(spec.kubernetes.csr_approval))
         .add("cluster-info", cluster_info(cluster, &spec))
         .add("Custodian", cluster.custodian.clone())
-        .add("Kubernetes", spec.kubernetes.version.clone())
+        .add("Kubernetes", versions(cluster, &spec.kubernetes.version))
         .add("Endpoint", spec.kubernetes.endpoint.clone())
         .add("Pod subnet", spec.kubernetes.pod_subnet.clone())
         .add("Service subnet", spec.kubernetes.service_subnet.clone())

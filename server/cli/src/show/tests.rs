@@ -36,6 +36,7 @@ fn mk_cluster() -> Cluster {
     Cluster {
         id: "c1".into(),
         spec: Some((&spec).into()),
+        running_version: "v1.36.2".into(),
         revision: 4,
         origin: "created".into(),
         mode: "Detached".into(),

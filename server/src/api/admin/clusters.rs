@@ -73,7 +73,8 @@ pub(super) async fn apply(
     let spec = wire::cluster::parse_spec(body.spec).map_err(of_operation)?;
     let made = (&spec).into();
     let endpoint_confirmed = has_moved(server, &spec).await.map_err(of_operation)?;
-    let order = ApplyOrder { spec, tokens, dry_run: body.dry_run, force: body.force, endpoint_confirmed };
+    let (dry_run, force, already_applied) = (body.dry_run, body.force, body.already_applied);
+    let order = ApplyOrder { spec, tokens, dry_run, force, endpoint_confirmed, already_applied };
     let manifests = checked(server, files).await.map_err(of_operation)?;
     let mut applied = apply_cluster::run(server, request.clone(), order).await.map_err(of_operation)?;
     if let Some(manifests) = manifests {

@@ -61,6 +61,7 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
     Wire {
         id: cluster.id.to_string(),
         spec: Some((&cluster.spec).into()),
+        running_version: cluster_version::observed(state, cluster).map(|it| it.to_string()).unwrap_or_default(),
         revision: cluster.revision,
         origin: cluster.origin.to_string(),
         ca_pins: ca.map(|ca| ca.pins.clone()).unwrap_or_default(),

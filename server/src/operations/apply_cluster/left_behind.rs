@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use muster_cluster::ProviderId;
 use muster_state::{
     NodeName, State,
-    record::{Cluster, ClusterSpec, NamedNode, Pool, TokenStanding},
+    record::{Cluster, ClusterSpec, NamedNode, Placement, Pool, TokenStanding},
 };
 
 /// Names in one sentence.
 const NAMES_SHOWN: usize = 10;
 
-fn listed(mut names: Vec<String>) -> String {
+pub(super) fn listed(mut names: Vec<String>) -> String {
     names.sort();
     let more = names.split_off(names.len().min(NAMES_SHOWN)).len();
     if more == 0 { names.join(", ") } else { format!("{} and {more} more", names.join(", ")) }
@@ -56,6 +57,9 @@ pub(super) fn nodes(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Vec<
             }
             Some((_, named)) if !node.facts.fit(&named.selector) => "other hardware than the file names".to_owned(),
             None if was_named.contains_key(&place.name) => "no longer in the file, and stay in the cluster".to_owned(),
+            _ if node.has_joined() && registration(&cluster.spec, place) != registration(new, place) => {
+                "another address or providerID, which takes effect only when they join again".to_owned()
+            }
             _ if was != is && node.has_joined() => {
                 format!("labels or taints of pool {} differ; Muster now changes them on the Nodes", place.pool)
             }
@@ -67,6 +71,13 @@ pub(super) fn nodes(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Vec<
         .into_iter()
         .map(|(why, names)| format!("nodes that do not match the file ({why}): {}", listed(names)))
         .collect()
+}
+
+/// Returns the address and the `providerID` settings with which a node would register.
+fn registration<'a>(spec: &'a ClusterSpec, place: &Placement) -> (&'a str, &'a str, Option<ProviderId>) {
+    let named = spec.named_node(&place.name).map(|(_, node)| (node.address.as_str(), node.provider_id.as_str()));
+    let (address, provider_id) = named.unwrap_or_default();
+    (address, provider_id, spec.pool(&place.pool).and_then(|pool| pool.provider_id))
 }
 
 fn named(spec: &ClusterSpec) -> BTreeMap<&NodeName, (&Pool, &NamedNode)> {

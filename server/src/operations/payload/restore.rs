@@ -9,7 +9,7 @@ use muster_state::{
 use zeroize::Zeroizing;
 
 use super::{File, NodeSettings, Payload, init, pki_files};
-use crate::operations::Server;
+use crate::operations::{Server, cluster_version};
 
 /// What these phases of `kubeadm init` make is in the snapshot, and may have been changed since the
 /// cluster was made.
@@ -26,6 +26,8 @@ pub(in crate::operations) fn render(
     let pool = spec.named_node(name).map(|(pool, _)| pool);
     let pool = pool.or_else(|| spec.pools.iter().find(|pool| pool.role == Role::ControlPlane));
     let inputs = init::inputs(&NodeSettings { spec, pool, name, machine: None })?;
+    let running = server.ledger.read(|state| cluster_version::observed(state, cluster));
+    let inputs = InitInputs { version: running.unwrap_or(inputs.version), ..inputs };
     let rendered = render_init(&InitInputs { skip_phases: SKIPPED.map(str::to_owned).to_vec(), ..inputs })?;
     Ok((pki_files::render(server, cluster)?, Zeroizing::new(rendered.file.expose().to_owned())))
 }

@@ -42,6 +42,7 @@ pub(super) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
         token_ttl_seconds: args.ttl.as_secs(),
         replace_tokens: args.new_tokens,
         force: args.yes,
+        already_applied: args.already_applied,
         manifests,
     };
     let response = loop {

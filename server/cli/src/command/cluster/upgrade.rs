@@ -164,7 +164,8 @@ pub(in crate::command) async fn wait(
                 }
                 let lines: Vec<String> = show::maintenance_lines(&cluster).iter().map(|line| plain(line)).collect();
                 lines.iter().filter(|line| !said.contains(*line)).for_each(|line| console.say(line));
-                seen.replace(if lines.is_empty() { "no upgrade runs".to_owned() } else { lines.join("; ") });
+                let idle = || format!("version {}, and no upgrade runs", plain(show::running_version(&cluster)));
+                seen.replace(if lines.is_empty() { idle() } else { lines.join("; ") });
                 said = lines;
             }
         }
@@ -174,7 +175,7 @@ pub(in crate::command) async fn wait(
 /// How the wait ends, with the rest of its sentence; `None` if it goes on.
 fn end_of(cluster: &Cluster, version: &str) -> Option<Result<String, Failure>> {
     let maintenance = cluster.maintenance.clone().unwrap_or_default();
-    let has_it = show::spec(cluster).kubernetes.version == version;
+    let has_it = cluster.running_version == version;
     let Some(upgrade) = maintenance.upgrade else { return has_it.then(|| Ok(String::new())) };
     let Some(ended) = &upgrade.ended else {
         let stopped = format!("the upgrade has stopped: {}", plain(&maintenance.stopped));
@@ -184,14 +185,32 @@ fn end_of(cluster: &Cluster, version: &str) -> Option<Result<String, Failure>> {
     let seconds = ended.seconds - upgrade.began.as_ref().map_or(ended.seconds, |began| began.seconds);
     match (upgrade.to == version, upgrade.cancelled) {
         (true, true) => Some(Err(Failure::new(Exit::Failed, "the upgrade was cancelled"))),
-        (true, false) => Some(Ok(format!(", after {}", span(seconds.unsigned_abs())))),
+        (true, false) => has_it.then(|| Ok(format!(", after {}", span(seconds.unsigned_abs())))),
         (false, _) => has_it.then(|| Ok(String::new())),
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use muster_cluster::ClusterSpec;
+    use muster_proto::admin::v1::{ClusterMaintenance, ClusterUpgrade};
+
     use super::*;
+
+    #[test]
+    fn a_wait_ends_only_when_the_version_runs() {
+        let mut spec = ClusterSpec::default();
+        spec.kubernetes.version = "v1.34.4".into();
+        let ended = ClusterUpgrade { to: "v1.34.4".into(), ended: Some(Default::default()), ..Default::default() };
+        for upgrade in [None, Some(ended)] {
+            let maintenance = Some(ClusterMaintenance { upgrade, ..Default::default() });
+            let cluster = Cluster { spec: Some((&spec).into()), maintenance, ..Cluster::default() };
+            for (running, ends) in [("", false), ("v1.34.3", false), ("v1.34.4", true)] {
+                let cluster = Cluster { running_version: running.into(), ..cluster.clone() };
+                assert_eq!(end_of(&cluster, "v1.34.4").is_some(), ends, "{running}");
+            }
+        }
+    }
 
     #[test]
     fn the_files_name_the_versions_between_and_must_have_each() {

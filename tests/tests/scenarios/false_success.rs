@@ -1,0 +1,72 @@
+//! Commands report success only for what the cluster shows.
+
+use anyhow::{Result, ensure};
+use muster_tests::{ClusterFile, Server, WHILE, eventually};
+
+const MAX_PODS: &str = "  kubeadm: { kubelet: { maxPods: 200 } }\n";
+
+fn apply(server: &Server, file: &str, options: &[&str]) -> Result<(i32, String)> {
+    let ran = server.muster_with(&[&["cluster", "apply", "-f", "-"], options].concat(), file)?;
+    Ok((ran.code, ran.stdout + &ran.stderr))
+}
+
+fn wait_for_status(server: &Server, text: &str) -> Result<i32> {
+    eventually(&format!("status says {text:?}"), WHILE, || {
+        let status = server.muster(&["status"]).map_err(|error| format!("{error:#}"))?;
+        if status.stdout.contains(text) { Ok(status.code) } else { Err(status.stdout) }
+    })
+}
+
+#[test]
+fn apply_refuses_what_would_not_reach_a_running_cluster() -> Result<()> {
+    let server = Server::founded()?;
+    let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]);
+    let (lines, text) = (file.apply(&server)?, file.text());
+    let wait_for = |version: &str| {
+        let condition = format!("version={version}");
+        server.muster(&["wait", "cluster/prod", "--for", &condition, "--timeout", "1s"]).map(|ran| ran.code)
+    };
+    let (tuned, bumped) = (text.clone() + MAX_PODS, text.replace("v1.36.2", "v1.36.3"));
+    // Before the first control plane starts, everything can change, and no version runs.
+    for file in [&tuned, &bumped, &text] {
+        assert_eq!(apply(&server, file, &[])?.0, 0);
+    }
+    assert_eq!(wait_for("v1.36.2")?, 7);
+    ensure!(!server.done(&["get", "clusters"])?.contains("v1.36.2"));
+
+    let mut machine = server.machine("cp1")?;
+    machine.paste(&lines[0].line, "")?;
+    server.done(&["wait", "cluster/prod", "--for", "version=v1.36.2", "--timeout", "2m"])?;
+    for (file, option, says) in [
+        (&tuned, "--yes", "spec.kubeadm.kubelet.maxPods"),
+        (&tuned, "--dry-run", "spec.kubeadm.kubelet.maxPods"),
+        (&bumped, "--yes", "muster cluster upgrade prod --to v1.36.3"),
+        (&bumped, "--already-applied", "the cluster runs v1.36.2"),
+    ] {
+        let (code, said) = apply(&server, file, &[option])?;
+        ensure!(code == 3 && said.contains(says), "{option}: {code}: {said}");
+    }
+    ensure!(apply(&server, &text, &[])?.1.contains("unchanged"));
+    ensure!(server.done(&["get", "clusters"])?.contains("v1.36.2"));
+
+    let join = text + "  kubeadm: { join: { nodeRegistration: { ignorePreflightErrors: [Mem] } } }\n";
+    for (file, option, says) in [(&join, "--yes", "only later joins"), (&tuned, "--already-applied", "recorded as")] {
+        let (code, said) = apply(&server, file, &[option])?;
+        ensure!(code == 0 && said.contains(says), "{option}: {code}: {said}");
+    }
+    Ok(())
+}
+
+#[test]
+fn a_stopped_api_server_or_an_etcd_without_quorum_ends_all_is_well() -> Result<()> {
+    let server = Server::founded()?;
+    let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).apply(&server)?;
+    let mut machine = server.machine("cp1")?;
+    machine.paste(&lines[0].line, "")?;
+    wait_for_status(&server, "All is well: 1 machine Ready")?;
+    machine.set_fault("ApiServerDown EtcdNoQuorum")?;
+    assert_eq!(wait_for_status(&server, "on cp1, kube-apiserver is stopped, etcd is not ready")?, 9);
+    machine.set_fault("")?;
+    assert_eq!(wait_for_status(&server, "All is well")?, 0);
+    Ok(())
+}
