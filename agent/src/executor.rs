@@ -229,6 +229,11 @@ impl Executor {
         matches!(self, Self::Kubeadm(kubeadm) if kubeadm.is_at_work())
     }
 
+    /// Returns whether a kubeadm or package manager that this agent started is still running.
+    pub fn has_critical_child(&self) -> bool {
+        matches!(self, Self::Kubeadm(kubeadm) if kubeadm.has_critical_child())
+    }
+
     /// Ends the processes that an earlier run left behind, and repairs what a power cut left half
     /// written.
     pub async fn take_over(&self) {

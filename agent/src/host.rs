@@ -45,6 +45,16 @@ pub struct Call {
     pub stop: CancellationToken,
 }
 
+impl Call {
+    /// Returns whether this runs kubeadm or a package manager, directly or through `env`. Killing
+    /// one leaves the machine half changed.
+    fn is_critical(&self) -> bool {
+        let behind_env = self.arguments.iter().find(|word| self.program == "env" && !word.contains('='));
+        let name = behind_env.map_or(self.program, String::as_str).rsplit('/').next();
+        matches!(name, Some("kubeadm" | "apt-get" | "apt-mark" | "dpkg" | "dnf" | "yum" | "zypper"))
+    }
+}
+
 /// How a program ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Exit {
@@ -52,7 +62,7 @@ pub enum Exit {
     Code(Option<i32>),
     /// It reached its time limit.
     TimedOut,
-    /// By [`Call::stop`].
+    /// By [`Call::stop`], or it was interrupted while the agent was stopping.
     Stopped,
 }
 
@@ -318,6 +328,11 @@ pub trait Host: Send + Sync + 'static {
 
     /// Runs a program to its end. If it is cut short, its whole process group is killed.
     async fn run(&self, call: Call, on_line: OnLine<'_>) -> io::Result<Output>;
+
+    /// Returns whether a call of [`Self::run`] is running kubeadm or a package manager.
+    fn has_critical_child(&self) -> bool {
+        false
+    }
 
     /// Ends the kubeadm and kubectl processes that an earlier run of this agent left behind, and
     /// waits until they are gone.

@@ -87,6 +87,7 @@ struct Session {
     readiness: readiness::Readiness,
     /// The last instruction has asked for a lasting key in the firmware.
     wants_firmware_key: bool,
+    stopping: Option<stop::Stopping>,
 }
 
 /// Moments that the session waits for or counts from.
@@ -124,6 +125,7 @@ impl Session {
             kubelet: kubelet::KubeletWatch::default(),
             readiness: readiness::Readiness::default(),
             wants_firmware_key: false,
+            stopping: None,
             clocks: Clocks {
                 unreachable_since: Some(Instant::now()),
                 last_error: String::new(),
@@ -142,7 +144,7 @@ impl Session {
         loop {
             let tick = self.next_tick(ticked);
             tokio::select! {
-                () = shutdown.cancelled() => return self.stop().await.map(End::Of),
+                () = shutdown.cancelled(), if self.stopping.is_none() => self.begin_stop()?,
                 Some(news) = self.news.1.recv() => self.on_news(news)?,
                 Some(event) = self.events.1.recv() => self.on_event(event)?,
                 heard = next_heard(&mut self.link) => match heard {
@@ -169,6 +171,11 @@ impl Session {
                     ticked = Instant::now();
                     self.on_tick()?;
                 }
+            }
+            if self.may_exit() {
+                self.end_tasks().await;
+                self.say_goodbye(false).await;
+                return Ok(End::Of(Outcome::Stopped));
             }
             if self.link.is_none() && dialling.is_none() {
                 dialling = Some(dialler.dial(&self));
@@ -295,6 +302,7 @@ impl Session {
             News::Probed(evidence) => self.step(Input::Probed(evidence)),
             News::Ended(key, ended, elapsed_ms) => {
                 self.stops.remove(&key);
+                let ended = self.unless_interrupted(&key, ended);
                 // Send the step's output before its result.
                 if let Some(link) = &self.link {
                     self.lines.send(link);

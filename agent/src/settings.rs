@@ -114,7 +114,8 @@ pub struct Settings {
     pub facts: FactSource,
     /// What it asks for.
     pub wanted: Wanted,
-    /// When the agent is to stop: how long a running call may still take.
+    /// How long a running job may continue after a stop is requested, or after its last kubeadm or
+    /// package manager call has exited.
     pub grace: Duration,
     /// Lock the state directory against other agents, which costs a file descriptor. Without it the
     /// caller must ensure that, as a rehearsal of ten thousand machines in one process does.

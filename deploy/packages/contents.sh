@@ -44,6 +44,7 @@ lay_out() { # FOLDER: the files of both packages as they will lie on a machine
   unit muster-agent-console.service
   put 644 deploy/tmpfiles/muster-agent.conf usr/lib/tmpfiles.d/muster-agent.conf
   put 644 deploy/config/agent.toml etc/muster/agent.toml
+  put 644 deploy/packages/needrestart-agent.conf etc/needrestart/conf.d/muster-agent.conf
   completions muster-agent
   documents muster-agent
   mkdir -p "$root/usr/share/man/man1"

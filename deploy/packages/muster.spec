@@ -73,12 +73,13 @@ fi
 
 %preun -n muster-agent
 if [ $1 -eq 0 ] && [ -d /run/systemd/system ]; then
-  systemctl --no-reload disable --now muster-agent.service muster-agent-console.service || :
+  systemctl --no-reload --no-block disable --now muster-agent.service muster-agent-console.service || :
 fi
 
 %postun -n muster-agent
 if [ $1 -ge 1 ] && [ -d /run/systemd/system ]; then
-  systemctl try-restart muster-agent.service || :
+  # Do not wait: a stopping agent waits for its own dnf, which waits for the lock that this transaction holds.
+  systemctl --no-block try-restart muster-agent.service || :
 fi
 
 %changelog

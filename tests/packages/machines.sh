@@ -146,7 +146,11 @@ while read -r token; do
 done <<<"$acknowledged"
 on first 'grep -c refused /srv/tokens' || true
 echo "$(wc -l <<<"$acknowledged") tokens were acknowledged, and all are there"
-on node 'apt-get install --yes -qq --reinstall /next/muster-agent_*.deb; systemctl is-active muster-agent'
+agent_pid() { run node 'systemctl show --value -p MainPID muster-agent'; }
+before=$(agent_pid)
+on node 'apt-get install --yes -qq --reinstall /next/muster-agent_*.deb'
+restarted() { [ "$(agent_pid)" != "$before" ] && run node 'systemctl is-active muster-agent'; }
+until_true 600 restarted
 
 say "the end"
 on restored 'apt-get purge --yes -qq muster; ls /var/lib/muster'

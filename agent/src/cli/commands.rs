@@ -38,11 +38,11 @@ pub(super) async fn run(args: RunArgs) -> ExitCode {
         Ok(settings) => settings,
         Err(code) => return code,
     };
-    let executor = executor(&args);
     // With a handler installed, SIGHUP does not end the process. So the agent outlives the terminal
     // session in which it was started.
     drop(signal(SignalKind::hangup()));
     let (shutdown, at_once) = (CancellationToken::new(), CancellationToken::new());
+    let executor = executor(&args, shutdown.clone());
     tokio::spawn(cancel_on_signals(shutdown.clone(), at_once.clone()));
     // Tell systemd that the start succeeded: the settings are valid. A fleet that does not answer
     // yet is not a failure to start. Without systemd this does nothing.
@@ -65,7 +65,7 @@ fn read(args: &RunArgs) -> Result<Settings, ExitCode> {
     read.map_err(|error| end(error.exit_code(), &error.to_string()))
 }
 
-fn executor(args: &RunArgs) -> Executor {
+fn executor(args: &RunArgs, shutdown: CancellationToken) -> Executor {
     if args.rehearse {
         let seed = args.rehearse_as.clone().unwrap_or_default();
         let faults = Some(args.place.state_dir.join("rehearsal.faults"));
@@ -77,7 +77,7 @@ fn executor(args: &RunArgs) -> Executor {
     // The agent tags its child processes with its state directory, which no other agent uses. So
     // after a restart it can find those that it left running.
     let dir = std::path::absolute(&args.place.state_dir).unwrap_or_else(|_| args.place.state_dir.clone());
-    Executor::kubeadm(Arc::new(mk_machine(&args.place, dir.display().to_string())))
+    Executor::kubeadm(Arc::new(mk_machine(&args.place, dir.display().to_string()).with_shutdown(shutdown)))
 }
 
 /// For a command that a person types: it goes by what the fleet said last.
@@ -175,7 +175,7 @@ async fn planned(args: &RunArgs, settings: &Settings) -> Result<Option<String>, 
     };
     let standing = JournalFile::in_dir(&settings.state_dir).load()?.standing();
     // Without requirements: a report that passed by old ones could release secrets.
-    let preflight = executor(args).preflight(standing, None).await;
+    let preflight = executor(args, CancellationToken::new()).preflight(standing, None).await;
     let message = first_instruction(settings, &keyring, &identity, &preflight).await?;
     let instruction = wire::instruction(message).map_err(|error| Error::Failed { message: error.to_string() })?;
     let sealing = keyring.sealing()?;

@@ -5,14 +5,18 @@ use std::io;
 use std::net::{IpAddr, UdpSocket};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use tokio::net::UnixStream;
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
 
 use crate::etcd::{self, EtcdError};
 use crate::host::{
-    Call, Entry, EntryKind, Host, OnLine, Output, PodProcess, Proxy, Tail, Volume, disk, process, sockets, stamp_of,
-    static_pods,
+    Call, Entry, EntryKind, Exit, Host, OnLine, Output, PodProcess, Proxy, Tail, Volume, disk, process, sockets,
+    stamp_of, static_pods,
 };
 use crate::report::EtcdMembers;
 use muster_common::files;
@@ -30,6 +34,9 @@ const USUAL_DIRS: &[&str] = &[
     "/snap/bin",
 ];
 
+/// How long after a child's death by a signal the agent may still receive the same signal.
+const SIGNAL_DELAY: Duration = Duration::from_millis(500);
+
 /// The real machine.
 #[derive(Debug, Clone)]
 pub struct Machine {
@@ -38,6 +45,10 @@ pub struct Machine {
     /// Marks the programs that this agent started, in their environment.
     tag: String,
     proxy: Option<Proxy>,
+    /// Cancelled when the agent is asked to stop.
+    shutdown: CancellationToken,
+    /// Counts the running kubeadm and package manager calls.
+    critical: TaskTracker,
 }
 
 impl Machine {
@@ -46,7 +57,23 @@ impl Machine {
     pub fn new(root: PathBuf, search: &str, tag: String) -> Self {
         let named = search.split(':').filter(|dir| dir.starts_with('/'));
         let dirs = named.chain(USUAL_DIRS.iter().copied()).map(PathBuf::from).collect();
-        Self { root, dirs, tag, proxy: None }
+        Self { root, dirs, tag, proxy: None, shutdown: CancellationToken::new(), critical: TaskTracker::new() }
+    }
+
+    /// Sets the token that is cancelled when the agent is asked to stop.
+    #[must_use]
+    pub fn with_shutdown(self, shutdown: CancellationToken) -> Self {
+        Self { shutdown, ..self }
+    }
+
+    /// Returns whether the agent's stop may have caused this exit. apt turns a signal into an exit
+    /// code, and kubeadm fails when a shutdown stops the kubelet, so any failure of theirs counts.
+    async fn is_interrupted(&self, exit: &Exit, is_critical: bool) -> bool {
+        match exit {
+            Exit::Code(None) => timeout(SIGNAL_DELAY, self.shutdown.cancelled()).await.is_ok(),
+            Exit::Code(Some(code)) => *code != 0 && is_critical && self.shutdown.is_cancelled(),
+            Exit::TimedOut | Exit::Stopped => false,
+        }
     }
 
     /// The same, with the proxy of this process' environment.
@@ -309,7 +336,18 @@ impl Host for Machine {
         // kubeadm looks for the kubelet and its tools in PATH. That of a service lacks /opt/bin,
         // and that of `su` lacks /usr/sbin.
         let search = std::env::join_paths(&self.dirs).map_err(io::Error::other)?;
-        process::run(&path, &arguments, (&self.tag, &search), call, on_line).await
+        let (critical, stop) = (call.is_critical().then(|| self.critical.token()), call.stop.clone());
+        let mut output = process::run(&path, &arguments, (&self.tag, &search), call, on_line).await?;
+        if self.is_interrupted(&output.exit, critical.is_some()).await {
+            // The whole job ends here, so that it neither cleans up nor reports a failure.
+            stop.cancel();
+            output.exit = Exit::Stopped;
+        }
+        Ok(output)
+    }
+
+    fn has_critical_child(&self) -> bool {
+        !self.critical.is_empty()
     }
 
     async fn end_orphans(&self) {

@@ -39,6 +39,9 @@ pub(super) async fn run(
     mut call: Call,
     on_line: OnLine<'_>,
 ) -> io::Result<Output> {
+    if call.stop.is_cancelled() {
+        return Ok(Output { exit: Exit::Stopped, stdout: Vec::new(), lines: Vec::new() });
+    }
     let mut child = Command::new(path)
         .args(arguments)
         .env(TAG, tag)

@@ -66,4 +66,9 @@ impl Kubeadm {
     pub fn is_at_work(&self) -> bool {
         self.host.is_running("kubeadm")
     }
+
+    /// Returns whether a kubeadm or package manager that this agent started is still running.
+    pub fn has_critical_child(&self) -> bool {
+        self.host.has_critical_child()
+    }
 }

@@ -2,38 +2,69 @@
 
 use std::time::Duration;
 
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout};
 
-use crate::error::{Error, Outcome};
-use crate::instruction::JobKind;
+use crate::error::Error;
+use crate::instruction::{JobKind, Key};
 use crate::phase::Input;
+use crate::report::Ended;
 use crate::session::Session;
 
+/// The longest that a stop waits for a job. It exceeds the timeout of any one kubeadm or package
+/// manager call. `TimeoutStopSec` in `muster-agent.service` must exceed it in turn.
+const STOP_LIMIT: Duration = Duration::from_secs(45 * 60);
 /// How long tasks may take to end once they were told to.
 const TASKS_LIMIT: Duration = Duration::from_secs(15);
 /// How long the server may take to end the stream after a goodbye.
 const GOODBYE_LIMIT: Duration = Duration::from_secs(1);
 
+/// A stop that is in progress. The session keeps running meanwhile, and starts no new job.
+pub(super) struct Stopping {
+    began: Instant,
+    /// When the running job is cancelled. Its journal entry makes the next run resume it.
+    cancel_at: Instant,
+}
+
 impl Session {
-    /// Gives a running call the grace period to finish, then cancels it. Its journal entry makes
-    /// the next run probe it.
-    pub(super) async fn stop(mut self) -> Result<Outcome, Error> {
-        tracing::info!("stopping; a running call may take {} s more", self.agent.settings.grace.as_secs());
+    /// Starts the grace period of the running job.
+    pub(super) fn begin_stop(&mut self) -> Result<(), Error> {
+        tracing::info!("stopping; a running kubeadm or package manager finishes first. A second signal exits at once");
+        let began = Instant::now();
+        self.stopping = Some(Stopping { began, cancel_at: began + self.agent.settings.grace });
         self.step(Input::Stopping)?;
         // This job waits for the very end that has begun, and would only delay it.
         let entries = &self.phase.journal().entries;
         let reboots = |key| entries.get(key).is_some_and(|entry| entry.kind == JobKind::Reboot);
         self.stops.iter().filter(|(key, _)| reboots(*key)).for_each(|(_, stop)| stop.cancel());
-        let deadline = Instant::now() + self.agent.settings.grace;
-        while !self.phase.is_idle() {
-            match timeout_at(deadline, self.news.1.recv()).await {
-                Ok(Some(news)) => self.on_news(news)?,
-                Ok(None) | Err(_) => break,
-            }
+        Ok(())
+    }
+
+    /// Returns whether a stop was requested and has nothing left to wait for. The grace period
+    /// restarts while kubeadm or a package manager runs, so that the job can also report its result.
+    pub(super) fn may_exit(&mut self) -> bool {
+        let Some(Stopping { began, cancel_at }) = &mut self.stopping else { return false };
+        let now = Instant::now();
+        if now >= *began + STOP_LIMIT || self.phase.is_idle() {
+            return true;
         }
-        self.end_tasks().await;
-        self.say_goodbye(false).await;
-        Ok(Outcome::Stopped)
+        if self.agent.executor.has_critical_child() {
+            *cancel_at = now + self.agent.settings.grace;
+            return false;
+        }
+        now >= *cancel_at
+    }
+
+    /// Treats the failure of a repeatable job during a stop as an interruption. The stop may be its
+    /// cause: systemd starts no kubelet during a shutdown. A real fault recurs in the next run.
+    pub(super) fn unless_interrupted(&self, key: &Key, ended: Ended) -> Ended {
+        let is_repeatable = self.phase.journal().entries.get(key).is_some_and(|entry| !entry.kind.is_join_call());
+        match ended {
+            Ended::Failed(failure) if self.stopping.is_some() && is_repeatable => {
+                tracing::warn!(step = %key, "job failed during the stop, and runs again later: {}", failure.message);
+                Ended::Stopped
+            }
+            ended => ended,
+        }
     }
 
     /// Tells the server that this end is meant, and waits until it has ended the stream.
@@ -63,5 +94,21 @@ impl Drop for Session {
         for stop in self.stops.values() {
             stop.cancel();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_unit_signals_only_the_agent_and_outwaits_its_stop() {
+        let unit = include_str!("../../../deploy/systemd/muster-agent.service");
+        let value = |key| unit.lines().find_map(|line| line.strip_prefix(key)).unwrap();
+        assert_eq!(value("KillMode="), "mixed");
+        assert!(
+            humantime::parse_duration(value("TimeoutStopSec=")).unwrap() > STOP_LIMIT + TASKS_LIMIT + GOODBYE_LIMIT
+        );
+        assert!(!value("After=").contains("kubelet"), "kubeadm's restart of the kubelet would wait for the stop");
     }
 }

@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Mutex;
 
 use muster_agent::etcd::EtcdError;
-use muster_agent::host::{Call, Exit, Host, OnLine, Output};
+use muster_agent::host::{Call, Exit, Host, Machine, OnLine, Output};
 use muster_agent::report::EtcdMembers;
 
 const KUBELET_CONF: &str = "/etc/kubernetes/kubelet.conf";
@@ -17,9 +17,16 @@ const NODE: &str =
 pub(crate) struct MachineInMemory {
     files: Mutex<BTreeMap<String, Vec<u8>>>,
     joins: Mutex<u32>,
+    /// Runs `kubeadm join` as a real process.
+    real: Option<Machine>,
 }
 
 impl MachineInMemory {
+    /// Creates a machine whose `kubeadm join` runs on `real`.
+    pub(crate) fn joining_on(real: Machine) -> Self {
+        Self { real: Some(real), ..Self::default() }
+    }
+
     /// How often `kubeadm join` ran.
     pub(crate) fn joins(&self) -> u32 {
         *self.joins.lock().unwrap()
@@ -68,13 +75,16 @@ impl Host for MachineInMemory {
     fn unix_ms(&self) -> u64 {
         muster_agent::clock::unix_ms()
     }
-    async fn run(&self, call: Call, _: OnLine<'_>) -> io::Result<Output> {
+    async fn run(&self, call: Call, on_line: OnLine<'_>) -> io::Result<Output> {
         let argument = call.arguments.first().map(String::as_str);
         let line = match (call.program, argument) {
             ("kubeadm", _) if call.arguments.iter().any(|word| word == "--help") => "",
             ("kubeadm", Some("join")) => {
                 *self.joins.lock().unwrap() += 1;
                 self.lay(KUBELET_CONF, 0o600, b"")?;
+                if let Some(real) = &self.real {
+                    return real.run(call, on_line).await;
+                }
                 ""
             }
             ("kubeadm", Some("reset")) => {
@@ -87,6 +97,9 @@ impl Host for MachineInMemory {
         };
         let stdout = vec![line.to_owned()];
         Ok(Output { exit: Exit::Code(Some(0)), lines: stdout.clone(), stdout })
+    }
+    fn has_critical_child(&self) -> bool {
+        self.real.as_ref().is_some_and(Host::has_critical_child)
     }
     async fn end_orphans(&self) {}
     async fn etcd_members(&self, _: bool) -> Result<EtcdMembers, EtcdError> {

@@ -2,6 +2,7 @@
 
 mod fake;
 mod machine;
+mod stopping;
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,11 +1,8 @@
 use std::net::TcpListener;
-use std::time::Duration;
 
-use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
 use super::*;
-use crate::host::Exit;
 
 fn mk_machine() -> Machine {
     Machine::new(PathBuf::from("/"), "", format!("test-{}", std::process::id()))
@@ -63,10 +60,37 @@ async fn a_program_over_its_limit_is_ended_with_all_that_it_started() {
 
 #[tokio::test]
 async fn stopping_ends_a_program() {
-    let call = mk_call("exec sleep 1000", Duration::from_secs(600));
-    call.stop.cancel();
-    let output = mk_machine().run(call, &mut |_| {}).await.unwrap();
+    let call = mk_call("echo begun; exec sleep 1000", Duration::from_secs(600));
+    let stop = call.stop.clone();
+    let output = mk_machine().run(call, &mut |_| stop.cancel()).await.unwrap();
     assert_eq!(output.exit, Exit::Stopped);
+}
+
+#[tokio::test]
+async fn a_child_that_a_signal_ends_is_interrupted_only_while_the_agent_stops() {
+    for (script, stops, expected) in [
+        ("echo; kill -TERM $$", true, Exit::Stopped),
+        ("echo; kill -TERM $$", false, Exit::Code(None)),
+        ("echo; exit 1", true, Exit::Code(Some(1))),
+    ] {
+        let (call, shutdown) = (mk_call(script, Duration::from_secs(60)), CancellationToken::new());
+        let (job, machine) = (call.stop.clone(), mk_machine().with_shutdown(shutdown.clone()));
+        let output = machine.run(call, &mut |_| stops.then(|| shutdown.cancel()).unwrap_or_default()).await.unwrap();
+        assert_eq!((job.is_cancelled(), output.exit), (expected == Exit::Stopped, expected), "{script} {stops}");
+    }
+}
+
+#[test]
+fn kubeadm_and_package_managers_are_critical_however_they_are_called() {
+    for (program, arguments, expected) in [
+        ("/var/lib/muster-upgrade/usr/bin/kubeadm", "config images list", true),
+        ("env", "LC_ALL=C apt-get install", true),
+        ("env", "LC_ALL=C dpkg --configure", true),
+        ("curl", "kubeadm", false),
+    ] {
+        let arguments = arguments.split(' ').map(str::to_owned).collect();
+        assert_eq!(Call { program, arguments, ..mk_call("", Duration::ZERO) }.is_critical(), expected, "{program}");
+    }
 }
 
 #[tokio::test]
