@@ -224,7 +224,7 @@ impl Executor {
         }
     }
 
-    /// Whether a kubeadm runs on the machine, whoever started it.
+    /// Whether root runs a kubeadm on the machine, outside of containers.
     pub fn is_kubeadm_at_work(&self) -> bool {
         matches!(self, Self::Kubeadm(kubeadm) if kubeadm.is_at_work())
     }

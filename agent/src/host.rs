@@ -310,12 +310,12 @@ pub trait Host: Send + Sync + 'static {
         u64::from(self.has_program(program))
     }
 
-    /// Whether a process of this program runs, whoever started it. It reads the list of processes.
+    /// Whether root runs this program in the host's PID namespace. It reads the list of processes.
     fn is_running(&self, _program: &str) -> bool {
         false
     }
 
-    /// Whether another process holds a lock of `fcntl` on that file.
+    /// Whether another process holds a write lock of `fcntl` on that file.
     fn is_locked(&self, _path: &str) -> bool {
         false
     }

@@ -294,11 +294,12 @@ impl Host for Machine {
     }
 
     fn is_running(&self, program: &str) -> bool {
-        !process::named(&[program]).is_empty()
+        process::is_running_on_host(program)
     }
 
     fn is_locked(&self, path: &str) -> bool {
-        let wanted = rustix::process::FlockType::WriteLock.into();
+        // Only a write lock conflicts with this. Any user who can read the file can take a read lock.
+        let wanted = rustix::process::FlockType::ReadLock.into();
         fs::File::open(self.at(path))
             .is_ok_and(|file| matches!(rustix::process::fcntl_getlk(file, &wanted), Ok(Some(_))))
     }

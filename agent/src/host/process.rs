@@ -187,6 +187,18 @@ pub(super) fn tagged(wanted: &str, names: &[&str]) -> Vec<Pid> {
     found
 }
 
+/// Returns whether root runs a process of this name in the host's PID namespace. Any user and any
+/// Pod can give a process any name, so theirs must not hold up the agent's work.
+pub(super) fn is_running_on_host(name: &str) -> bool {
+    named(&[name]).into_iter().any(|pid| {
+        let status = fs::read_to_string(format!("/proc/{}/status", pid.as_raw_nonzero())).unwrap_or_default();
+        let values = |key| status.lines().find_map(|line| line.strip_prefix(key)).unwrap_or_default();
+        // The real user, because anybody can run a setuid program through a link of any name.
+        // NSpid has one id for each nested PID namespace.
+        values("Uid:").split_whitespace().next() == Some("0") && values("NSpid:").split_whitespace().count() <= 1
+    })
+}
+
 /// Processes with one of these names that have not ended.
 pub(super) fn named(names: &[&str]) -> Vec<Pid> {
     let Ok(entries) = fs::read_dir("/proc") else {

@@ -75,7 +75,14 @@ async fn a_child_that_a_signal_ends_is_interrupted_only_while_the_agent_stops() 
     ] {
         let (call, shutdown) = (mk_call(script, Duration::from_secs(60)), CancellationToken::new());
         let (job, machine) = (call.stop.clone(), mk_machine().with_shutdown(shutdown.clone()));
-        let output = machine.run(call, &mut |_| stops.then(|| shutdown.cancel()).unwrap_or_default()).await.unwrap();
+        let output = machine
+            .run(call, &mut |_| {
+                if stops {
+                    shutdown.cancel();
+                }
+            })
+            .await
+            .unwrap();
         assert_eq!((job.is_cancelled(), output.exit), (expected == Exit::Stopped, expected), "{script} {stops}");
     }
 }
@@ -114,6 +121,30 @@ async fn a_daemon_that_a_call_started_is_no_orphan() {
     assert!(daemon.try_wait().unwrap().is_none());
     daemon.kill().unwrap();
     daemon.wait().unwrap();
+}
+
+#[test]
+fn only_roots_processes_in_the_hosts_pid_namespace_count_as_running() {
+    if !rustix::process::geteuid().is_root() {
+        return eprintln!("skipped: it needs root");
+    }
+    let dir = tempfile::tempdir().unwrap();
+    fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o755)).unwrap();
+    let cases = [("env", true), ("setpriv --reuid=65534", false), ("unshare --pid --kill-child", false)];
+    for (number, (wrapper, counts)) in cases.into_iter().enumerate() {
+        let name = format!("sleep{number}-{}", std::process::id());
+        std::os::unix::fs::symlink("/bin/sleep", dir.path().join(&name)).unwrap();
+        let mut command = std::process::Command::new("env");
+        let mut child = command.args(wrapper.split(' ')).arg(dir.path().join(&name)).arg("1000").spawn().unwrap();
+        while process::named(&[&name]).is_empty() {
+            assert!(child.try_wait().unwrap().is_none(), "{wrapper} failed");
+            std::thread::yield_now();
+        }
+        let is_running = mk_machine().is_running(&name);
+        child.kill().unwrap();
+        child.wait().unwrap();
+        assert_eq!(is_running, counts, "{wrapper}");
+    }
 }
 
 #[tokio::test]
