@@ -125,6 +125,8 @@ pub struct Volume {
     pub free_space_percent: Option<u64>,
     /// The same for its inodes.
     pub free_inodes_percent: Option<u64>,
+    /// Its free and its total bytes. `None` if it reports no size.
+    pub free_and_total_bytes: Option<(u64, u64)>,
 }
 
 /// The process of one of kubeadm's static Pods.
@@ -188,6 +190,11 @@ pub trait Host: Send + Sync + 'static {
     fn tail(&self, path: &str) -> io::Result<Tail> {
         let lines = String::from_utf8_lossy(&self.read(path)?).lines().map(str::to_owned).collect();
         Ok(Tail { lines, written_ms: self.unix_ms() })
+    }
+
+    /// Returns the size of a file in bytes; 0 if there is none.
+    fn size(&self, path: &str) -> u64 {
+        self.read(path).map_or(0, |content| content.len() as u64)
     }
 
     /// The file system on which `path` lies, or would be made.

@@ -110,6 +110,8 @@ pub(crate) fn volume(path: &Path) -> Volume {
         no_exec: found.f_flag.contains(StatVfsMountFlags::NOEXEC),
         free_space_percent: percent(found.f_bavail, found.f_blocks),
         free_inodes_percent: percent(found.f_favail, found.f_files),
+        free_and_total_bytes: (found.f_blocks > 0)
+            .then(|| (found.f_bavail.saturating_mul(found.f_frsize), found.f_blocks.saturating_mul(found.f_frsize))),
     }
 }
 

@@ -205,6 +205,10 @@ impl Host for Machine {
         disk::tail(&self.at(path))
     }
 
+    fn size(&self, path: &str) -> u64 {
+        fs::metadata(self.at(path)).map_or(0, |file| file.len())
+    }
+
     fn volume(&self, path: &str) -> Volume {
         disk::volume(&self.at(path))
     }

@@ -5,6 +5,7 @@
 //! [`kubelet`] (the jobs), [`restart`] and [`notes`] (what makes them safe to interrupt).
 
 mod control_plane;
+mod download_limit;
 mod images;
 mod kubelet;
 mod notes;
@@ -109,6 +110,11 @@ fn parse(argument: &str) -> Result<Target, String> {
 pub(super) async fn take_over(host: &dyn Host) {
     if let Err(error) = notes::put_back_kubelet_files(host) {
         tracing::error!(%error, "the files that an interrupted upgrade was writing could not be put back");
+    }
+    if host.exists(programs::PARTIAL)
+        && let Err(error) = host.remove(programs::PARTIAL)
+    {
+        tracing::error!(%error, "an interrupted download could not be removed");
     }
     if let Err(error) = restart::take_over(host).await {
         tracing::error!(%error, "an upgrade had stopped the kubelet, and it could not be started");

@@ -3,6 +3,7 @@
 
 use muster_cluster::upgrade::NamedFile;
 
+use super::download_limit::{ARCHIVE_BYTES_MAX, PROGRAM_BYTES_MAX, limited};
 use super::notes::STAGE;
 use super::{Upgrade, failed, unwritten};
 use crate::host::EntryKind;
@@ -31,6 +32,9 @@ pub(super) const KUBELET: Program =
 pub(super) const KUBECTL: Program =
     Program { name: "kubectl", staged: "/var/lib/muster-upgrade/usr/bin/kubectl", version: &["version", "--client"] };
 pub(super) const ALL: [Program; 3] = [KUBEADM, KUBELET, KUBECTL];
+
+/// A download whose digest is not verified yet.
+pub(super) const PARTIAL: &str = "/var/lib/muster-upgrade/download";
 
 /// curl gives up on a server that sends less than a byte a second for a minute.
 const CURL: [&str; 8] = ["-fsSL", "--retry", "5", "--connect-timeout", "20", "--speed-time", "60", "-o"];
@@ -128,36 +132,40 @@ impl Upgrade<'_> {
 
     /// Makes `path` a file with the named digest. Nothing else is ever at that path.
     pub(super) async fn download(&self, file: &NamedFile, path: &str) -> Result<(), Ended> {
-        let (NamedFile { name, url, sha256, .. }, part) = (file, format!("{STAGE}/download"));
-        if self.host.sha256(path).await.is_ok_and(|found| found.eq_ignore_ascii_case(sha256)) {
+        if self.host.sha256(path).await.is_ok_and(|found| found.eq_ignore_ascii_case(&file.sha256)) {
             return Ok(());
         }
         // The second may be a link to a file that was installed from it.
-        [path, &part].into_iter().try_for_each(|path| self.host.remove(path)).map_err(unwritten(STAGE))?;
-        self.feed.line(format!("[fetch] {name}"));
-        let got = if url.starts_with('/') {
-            self.run("cp", &[url, &part]).await
-        } else if self.host.has_program("curl") {
-            self.run("curl", &[&CURL[..], &[&part, "--globoff", url]].concat()).await
-        } else if self.host.has_program("wget") {
-            self.run("wget", &[&WGET[..], &[&part, url]].concat()).await
-        } else {
-            Err(failed(Cause::PreflightFailed, "this machine has neither curl nor wget: install one"))
+        [path, PARTIAL].into_iter().try_for_each(|path| self.host.remove(path)).map_err(unwritten(STAGE))?;
+        self.feed.line(format!("[fetch] {}", file.name));
+        let result = self.download_and_verify(file).await;
+        let result = result.and_then(|()| self.host.copy(PARTIAL, path, EntryKind::File).map_err(unwritten(path)));
+        result.and(self.host.remove(PARTIAL).map_err(unwritten(PARTIAL)))
+    }
+
+    async fn download_and_verify(&self, NamedFile { name, url, sha256, .. }: &NamedFile) -> Result<(), Ended> {
+        let download = async {
+            if url.starts_with('/') {
+                self.run("cp", &[url, PARTIAL]).await
+            } else if self.host.has_program("curl") {
+                self.run("curl", &[&CURL[..], &[PARTIAL, "--globoff", url]].concat()).await
+            } else if self.host.has_program("wget") {
+                self.run("wget", &[&WGET[..], &[PARTIAL, url]].concat()).await
+            } else {
+                Err(failed(Cause::PreflightFailed, "this machine has neither curl nor wget: install one"))
+            }
         };
+        let bytes_max = if name.ends_with(".tar") { ARCHIVE_BYTES_MAX } else { PROGRAM_BYTES_MAX };
+        let got = limited(self.host, PARTIAL, bytes_max, Box::pin(download)).await;
         // The causes that are read off such an error speak of the cluster's API.
         if let Err(Ended::Failed(failure)) = got {
             let cause = if failure.cause == Cause::DiskFull { Cause::DiskFull } else { Cause::FilesNotWritten };
             return Err(failed(cause, format!("the file {name} could not be fetched: {}", failure.message)));
         }
         got?;
-        let found = self.host.sha256(&part).await.map_err(unwritten(&part))?;
-        let is_right = found.eq_ignore_ascii_case(sha256);
-        if is_right {
-            self.host.copy(&part, path, EntryKind::File).map_err(unwritten(path))?;
-        }
-        self.host.remove(&part).map_err(unwritten(&part))?;
+        let found = self.host.sha256(PARTIAL).await.map_err(unwritten(PARTIAL))?;
         let message = format!("the file {name} has the SHA-256 {found}, not {sha256}: correct its URL or its digest");
-        if is_right { Ok(()) } else { Err(failed(Cause::PreflightFailed, message)) }
+        if found.eq_ignore_ascii_case(sha256) { Ok(()) } else { Err(failed(Cause::PreflightFailed, message)) }
     }
 
     /// Installs programs that [`Self::get`] has just staged.

@@ -1,6 +1,7 @@
 //! Order, ways back and interruptions, on a scripted machine. What the real programs make of it is
 //! tried by tests/lab/upgrade.sh.
 
+mod downloads;
 mod scripted;
 
 use std::sync::{Arc, Mutex};

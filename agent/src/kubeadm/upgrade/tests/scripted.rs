@@ -9,8 +9,9 @@ use async_trait::async_trait;
 use serde_json::json;
 
 use crate::etcd::EtcdError;
-use crate::host::{Call, Entry, EntryKind, Exit, Host, OnLine, Output, PodProcess};
+use crate::host::{Call, Entry, EntryKind, Exit, Host, OnLine, Output, PodProcess, Volume};
 use crate::kubeadm::control_plane::PODS;
+use crate::kubeadm::upgrade::programs::PARTIAL;
 use crate::kubeadm::upgrade::render::CONFIG;
 use crate::report::EtcdMembers;
 
@@ -53,6 +54,10 @@ pub(super) struct World {
     pub(super) is_before_1_32: bool,
     /// How many more changes the agent makes before it is dead.
     pub(super) life: Option<usize>,
+    /// The size of the disk, on which only a download takes space.
+    pub(super) disk_bytes: Option<u64>,
+    /// The size of the download, which grows while curl fetches a URL that ends in `endless`.
+    pub(super) download_bytes: u64,
 }
 
 impl World {
@@ -226,6 +231,14 @@ impl Host for Scripted {
         let entry = |path: &str| Entry { name: path.split('/').next().unwrap().to_owned(), kind: kind(path) };
         Ok(self.world().files.keys().filter_map(|path| path.strip_prefix(dir)?.strip_prefix('/')).map(entry).collect())
     }
+    fn size(&self, path: &str) -> u64 {
+        if self.exists(path) { self.world().download_bytes } else { 0 }
+    }
+    fn volume(&self, _: &str) -> Volume {
+        let used = self.size(PARTIAL);
+        let free_and_total_bytes = self.world().disk_bytes.map(|total| (total.saturating_sub(used), total));
+        Volume { free_and_total_bytes, ..Volume::default() }
+    }
     async fn answers(&self, path: &str) -> bool {
         !path.contains("kubelet") || self.world().kubelet.is_some()
     }
@@ -275,6 +288,13 @@ impl Host for Scripted {
         1_000_000
     }
     async fn run(&self, call: Call, _: OnLine<'_>) -> io::Result<Output> {
+        if call.arguments.last().is_some_and(|url| url.ends_with("endless")) {
+            self.world().write(PARTIAL, "");
+            for _ in 0..1000 {
+                self.world().download_bytes += 16 << 20;
+                tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+            }
+        }
         let mut world = self.alive()?;
         let words: Vec<&str> = call.arguments.iter().map(String::as_str).collect();
         let line = format!("{} {}", call.program, words.join(" "));

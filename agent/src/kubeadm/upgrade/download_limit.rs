@@ -1,0 +1,84 @@
+//! Limits a download. Its digest is known only at its end, and until then the file server could
+//! fill the disks of all machines, etcd's included. The file is polled because wget and cp have no
+//! size limit, and that of curl before 8.4 trusts the announced size.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::failed;
+use crate::host::Host;
+use crate::kubeadm::Cause;
+use crate::report::Ended;
+
+const MIB: u64 = 1024 * 1024;
+/// The largest program. A kubelet has about 100 MiB.
+pub(super) const PROGRAM_BYTES_MAX: u64 = 512 * MIB;
+/// The largest image archive. All images of a release have less than 1 GiB together.
+pub(super) const ARCHIVE_BYTES_MAX: u64 = 4096 * MIB;
+/// A download leaves a tenth of the disk free, below which the kubelet evicts Pods by default. On
+/// a large disk it leaves this much, which is twice etcd's default quota.
+const KEEP_FREE_BYTES_MAX: u64 = 4096 * MIB;
+/// A fast network delivers some tens of MiB in this time.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Runs `download`, which writes the file `path`, and drops it when the file exceeds `bytes_max`
+/// or its disk runs low. The caller removes the file.
+pub(super) async fn limited<T>(
+    host: &dyn Host,
+    path: &str,
+    bytes_max: u64,
+    download: impl Future<Output = Result<T, Ended>>,
+) -> Result<T, Ended> {
+    tokio::select! {
+        biased;
+        ended = until_exceeded(host, path, bytes_max) => Err(ended),
+        result = download => result,
+    }
+}
+
+async fn until_exceeded(host: &dyn Host, path: &str, bytes_max: u64) -> Ended {
+    loop {
+        if host.size(path) > bytes_max {
+            return failed(Cause::FilesNotWritten, format!("it is larger than {} MiB: check its URL", bytes_max / MIB));
+        }
+        let (free, total) = host.volume(path).free_and_total_bytes.unwrap_or_default();
+        let keep_free = (total / 10).min(KEEP_FREE_BYTES_MAX);
+        if free < keep_free {
+            let message = format!("it would leave less than {} MiB free on the disk of {path}", keep_free / MIB);
+            return failed(Cause::DiskFull, message + ": free some space, or check its URL");
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::AsyncWriteExt as _;
+    use tokio_util::sync::CancellationToken;
+
+    use super::*;
+    use crate::host::{Call, Machine};
+
+    #[tokio::test]
+    async fn a_real_curl_is_killed_when_a_server_sends_without_end() {
+        let (host, dir) = (Machine::new("/".into(), "", String::new()), tempfile::tempdir().unwrap());
+        if !host.has_program("curl") {
+            return eprintln!("skipped: it needs curl");
+        }
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}/", listener.local_addr().unwrap());
+        let server = tokio::spawn(async move {
+            let mut stream = listener.accept().await.unwrap().0;
+            stream.write_all(b"HTTP/1.0 200 OK\r\n\r\n").await.unwrap();
+            while stream.write_all(&[0; 4096]).await.is_ok() {}
+        });
+        let path = dir.path().join("download").display().to_string();
+        let arguments = ["-s", "--noproxy", "*", "--limit-rate", "20M", "-o", &path, &url].map(str::to_owned).into();
+        let limit = Duration::from_secs(60);
+        let call = Call { program: "curl", arguments, stdin: None, limit, stop: CancellationToken::new() };
+        let result = limited(&host, &path, MIB, async { Ok(host.run(call, &mut |_| {}).await) }).await;
+        assert!(matches!(result, Err(Ended::Failed(it)) if it.message.contains("larger than 1 MiB")));
+        server.await.unwrap();
+    }
+}

@@ -1,0 +1,27 @@
+//! Files and images that are not what they should be.
+
+use super::*;
+
+#[tokio::test(start_paused = true)]
+async fn an_endless_download_stops_at_its_limit_or_before_the_disk_is_full_and_is_removed() {
+    for (name, disk_mib, words, mib_max) in [
+        ("kubeadm", 100_000, "larger than 512 MiB", 528),
+        ("a.tar", 100_000, "larger than 4096 MiB", 4112),
+        ("a.tar", 1000, "less than 100 MiB free", 916),
+    ] {
+        let (host, mut target) = mk_machine(false);
+        host.world().disk_bytes = Some(disk_mib << 20);
+        target.files = vec![mk_file(name, "endless")];
+        let failure = execute(&host, FetchPrograms, &target).await.unwrap_err();
+        assert!(failure.message.contains(words), "{failure:?}");
+        assert!(host.world().download_bytes <= mib_max << 20 && !host.exists(programs::PARTIAL));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_download_that_a_crash_left_is_removed_at_the_next_start() {
+    let (host, _) = mk_machine(false);
+    host.world().write(programs::PARTIAL, "half");
+    take_over(host.as_ref()).await;
+    assert!(!host.exists(programs::PARTIAL));
+}
