@@ -129,6 +129,17 @@ pub struct Volume {
     pub free_and_total_bytes: Option<(u64, u64)>,
 }
 
+/// What a container runtime has under an image's name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ImageState {
+    /// No image.
+    Absent,
+    /// An image for this machine's architecture, or one whose architecture the runtime does not say.
+    Present,
+    /// An image for this other architecture, such as `arm64`.
+    WrongArchitecture(String),
+}
+
 /// The process of one of kubeadm's static Pods.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PodProcess {
@@ -281,8 +292,8 @@ pub trait Host: Send + Sync + 'static {
         disk::sha256(self.read(path)?.as_slice())
     }
 
-    /// Whether the container runtime at this socket has an image.
-    async fn has_image(&self, _socket: &str, _image: &str) -> io::Result<bool> {
+    /// Asks the container runtime at this socket whether it has an image that this machine can run.
+    async fn image_state(&self, _socket: &str, _image: &str) -> io::Result<ImageState> {
         Err(io::ErrorKind::Unsupported.into())
     }
 

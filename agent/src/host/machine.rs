@@ -15,8 +15,8 @@ use tokio_util::task::TaskTracker;
 
 use crate::etcd::{self, EtcdError};
 use crate::host::{
-    Call, Entry, EntryKind, Exit, Host, OnLine, Output, PodProcess, Proxy, Tail, Volume, disk, process, sockets,
-    stamp_of, static_pods,
+    Call, Entry, EntryKind, Exit, Host, ImageState, OnLine, Output, PodProcess, Proxy, Tail, Volume, disk, process,
+    sockets, stamp_of, static_pods,
 };
 use crate::report::EtcdMembers;
 use muster_common::files;
@@ -264,8 +264,8 @@ impl Host for Machine {
         tokio::task::spawn_blocking(|| disk::sha256(file)).await?
     }
 
-    async fn has_image(&self, socket: &str, image: &str) -> io::Result<bool> {
-        sockets::has_image(&self.at(socket), image).await
+    async fn image_state(&self, socket: &str, image: &str) -> io::Result<ImageState> {
+        sockets::image_state(&self.at(socket), image).await
     }
 
     async fn pull_image(&self, socket: &str, image: &str) -> io::Result<()> {

@@ -1,5 +1,6 @@
 //! Who listens on the real machine, and the calls to its container runtime.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::path::Path;
@@ -11,6 +12,8 @@ use tokio::net::UnixStream;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::Endpoint;
 use tonic::{Code, Request, Status};
+
+use super::ImageState;
 
 /// The first call that a kubelet makes (k8s.io/cri-api, `api.proto`).
 const CRI_VERSION: &str = "/runtime.v1.RuntimeService/Version";
@@ -79,6 +82,9 @@ struct Image {
 struct AboutImage {
     #[prost(message, tag = "1")]
     image: Option<Image>,
+    /// Only in `ImageStatusRequest`: asks for [`Answer::info`].
+    #[prost(bool, tag = "2")]
+    verbose: bool,
 }
 
 /// The first field of an answer. `ImageStatusResponse` has none if the image is not there.
@@ -86,6 +92,9 @@ struct AboutImage {
 struct Answer {
     #[prost(bytes = "vec", optional, tag = "1")]
     first: Option<Vec<u8>>,
+    /// containerd and CRI-O put JSON with the image's OCI configuration here.
+    #[prost(btree_map = "string, string", tag = "2")]
+    info: BTreeMap<String, String>,
 }
 
 /// `ListImagesResponse`, as far as it is read.
@@ -107,16 +116,39 @@ pub(super) async fn images(socket: &Path) -> Vec<String> {
     listed.images.into_iter().flat_map(|image| image.repo_tags).collect()
 }
 
-pub(super) async fn has_image(socket: &Path, name: &str) -> io::Result<bool> {
-    Ok(about_image(socket, "/runtime.v1.ImageService/ImageStatus", name, STATUS_LIMIT).await?.first.is_some())
+pub(super) async fn image_state(socket: &Path, name: &str) -> io::Result<ImageState> {
+    let answer = about_image(socket, "/runtime.v1.ImageService/ImageStatus", (name, true), STATUS_LIMIT).await?;
+    let info: serde_json::Value = answer.info.get("info").and_then(|it| it.parse().ok()).unwrap_or_default();
+    Ok(match info["imageSpec"]["architecture"].as_str() {
+        _ if answer.first.is_none() => ImageState::Absent,
+        Some(other) if !other.is_empty() && other != oci_architecture() => {
+            ImageState::WrongArchitecture(muster_cluster::claim::word(other))
+        }
+        _ => ImageState::Present,
+    })
+}
+
+/// Returns this machine's architecture as OCI images name it.
+fn oci_architecture() -> &'static str {
+    match std::env::consts::ARCH {
+        "x86_64" => "amd64",
+        "aarch64" => "arm64",
+        "powerpc64" => "ppc64le",
+        same => same,
+    }
 }
 
 pub(super) async fn pull_image(socket: &Path, name: &str) -> io::Result<()> {
-    about_image(socket, "/runtime.v1.ImageService/PullImage", name, PULL_LIMIT).await.map(drop)
+    about_image(socket, "/runtime.v1.ImageService/PullImage", (name, false), PULL_LIMIT).await.map(drop)
 }
 
-async fn about_image(socket: &Path, call: &'static str, name: &str, limit: Duration) -> io::Result<Answer> {
-    let request = AboutImage { image: Some(Image { name: name.to_owned() }) };
+async fn about_image(
+    socket: &Path,
+    call: &'static str,
+    (name, verbose): (&str, bool),
+    limit: Duration,
+) -> io::Result<Answer> {
+    let request = AboutImage { image: Some(Image { name: name.to_owned() }), verbose };
     ask(socket, call, request, limit).await.map_err(|status| io::Error::other(status.message()))
 }
 
@@ -136,3 +168,6 @@ where
     let late = |_| Status::deadline_exceeded(format!("no answer within {} s", limit.as_secs()));
     tokio::time::timeout(limit, Box::pin(ask)).await.map_err(late)?
 }
+
+#[cfg(test)]
+mod tests;

@@ -9,6 +9,7 @@ use super::notes::STAGE;
 use super::programs::KUBEADM;
 use super::render::{self, CONFIG};
 use super::{TRIES, TRY_AGAIN, Upgrade, failed, reworded, unwritten};
+use crate::host::ImageState;
 use crate::kubeadm::Cause;
 use crate::kubeadm::control_plane::ETCD;
 use crate::kubeadm::preflight::answering;
@@ -78,16 +79,28 @@ impl Upgrade<'_> {
             missing = self.missing(&socket, &missing).await?;
         }
         for image in missing {
-            self.pull(&socket, &image).await?;
+            let pulled = self.pull(&socket, &image).await;
+            if pulled != Err(Ended::Stopped)
+                && let ImageState::WrongArchitecture(other) = self.image_state(&socket, &image).await?
+            {
+                let own = std::env::consts::ARCH;
+                let message = format!("{image} is for {other}: put an image for {own} into the registry or an archive");
+                return Err(failed(Cause::ImagePull, message));
+            }
+            pulled?;
         }
         Ok(())
+    }
+
+    async fn image_state(&self, socket: &str, image: &str) -> Result<ImageState, Ended> {
+        let silent = |error| failed(Cause::ContainerRuntime, format!("the container runtime is away: {error}"));
+        self.host.image_state(socket, image).await.map_err(silent)
     }
 
     async fn missing(&self, socket: &str, images: &[String]) -> Result<Vec<String>, Ended> {
         let mut missing = Vec::new();
         for image in images {
-            let silent = |error| failed(Cause::ContainerRuntime, format!("the container runtime is away: {error}"));
-            if !self.host.has_image(socket, image).await.map_err(silent)? {
+            if self.image_state(socket, image).await? != ImageState::Present {
                 missing.push(image.clone());
             }
         }

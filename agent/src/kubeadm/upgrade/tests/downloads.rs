@@ -25,3 +25,13 @@ async fn a_download_that_a_crash_left_is_removed_at_the_next_start() {
     take_over(host.as_ref()).await;
     assert!(!host.exists(programs::PARTIAL));
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_image_for_another_architecture_fails_the_fetch_and_a_corrected_archive_replaces_it() {
+    let (host, mut target) = mk_machine(false);
+    host.world().foreign_images.insert("r/pause:3".to_owned());
+    let failure = execute(&host, FetchPrograms, &target).await.unwrap_err();
+    assert!(failure.message.contains("r/pause:3 is for s390x"), "{failure:?}");
+    target.files = vec![mk_file("a.tar", "pause:3")];
+    execute(&host, FetchPrograms, &target).await.unwrap();
+}

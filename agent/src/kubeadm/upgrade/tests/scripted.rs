@@ -9,7 +9,7 @@ use async_trait::async_trait;
 use serde_json::json;
 
 use crate::etcd::EtcdError;
-use crate::host::{Call, Entry, EntryKind, Exit, Host, OnLine, Output, PodProcess, Volume};
+use crate::host::{Call, Entry, EntryKind, Exit, Host, ImageState, OnLine, Output, PodProcess, Volume};
 use crate::kubeadm::control_plane::PODS;
 use crate::kubeadm::upgrade::programs::PARTIAL;
 use crate::kubeadm::upgrade::render::CONFIG;
@@ -39,6 +39,8 @@ pub(super) struct World {
     /// The images of the static Pods that run.
     pub(super) running: BTreeMap<&'static str, String>,
     pub(super) images: BTreeSet<String>,
+    /// Images that are for s390x, also after a pull. An import replaces them.
+    pub(super) foreign_images: BTreeSet<String>,
     pub(super) held: BTreeSet<String>,
     pub(super) bindings: BTreeSet<String>,
     pub(super) cluster_version: String,
@@ -185,6 +187,7 @@ impl World {
             ("curl", [.., to, _, url]) => self.write(to, url.rsplit('/').next().unwrap()),
             ("ctr", [.., archive]) => {
                 let image = format!("r/{}", self.file(archive));
+                self.foreign_images.remove(&image);
                 self.images.insert(image);
             }
             ("dpkg-query", _) => return Ok("1".to_owned()),
@@ -269,8 +272,12 @@ impl Host for Scripted {
     fn has_program(&self, _: &str) -> bool {
         true
     }
-    async fn has_image(&self, _: &str, image: &str) -> io::Result<bool> {
-        Ok(self.world().images.contains(image))
+    async fn image_state(&self, _: &str, image: &str) -> io::Result<ImageState> {
+        Ok(match self.world() {
+            world if world.foreign_images.contains(image) => ImageState::WrongArchitecture("s390x".to_owned()),
+            world if world.images.contains(image) => ImageState::Present,
+            _ => ImageState::Absent,
+        })
     }
     async fn pull_image(&self, _: &str, image: &str) -> io::Result<()> {
         let mut world = self.alive()?;
