@@ -58,7 +58,8 @@ const BY_WORDS: &[(&[&str], &str)] = &[
     (&["overlay", "invalid argument"], "put /var/lib/containerd on ext4 or XFS, or choose another snapshotter in containerd's settings"),
     (&["sandbox image"], "the runtime pulls this image by its own setting, not by imageRepository: set sandbox_image in /etc/containerd/config.toml \
         (pause_image for CRI-O) to one that it can pull, and restart it"),
-    (&["pull", "HTTP response to HTTPS"], "that registry has no TLS: name it with http:// in /etc/containerd/certs.d/HOST/hosts.toml"),
+    (&["pull", "HTTP response to HTTPS"], "that registry has no TLS: name it with http:// in /etc/containerd/certs.d/HOST/hosts.toml, \
+        and set the registry's config_path in /etc/containerd/config.toml to /etc/containerd/certs.d"),
     (&["pull", "x509:"], "add the authority of the registry, or of a proxy that inspects TLS, to the machine's trusted ones, and restart the runtime"),
     (&["pull", "429 Too Many"], "the registry limits pulls: wait, or give the runtime a mirror"),
     (&["pull", "authoriz"], "give the container runtime credentials for that registry; kubeadm uses no imagePullSecrets"),

@@ -238,6 +238,25 @@ async fn a_machine_that_is_set_up_well_for_its_site_has_no_finding() {
 }
 
 #[tokio::test]
+async fn a_hosts_file_is_a_mirror_only_for_its_registry_and_if_containerd_is_told_its_directory() {
+    for (config_path, file, expected) in [
+        ("", "certs.d/127.0.0.1:1", Some("config_path")),
+        ("/etc/containerd/certs.d", "certs.d/docker.io", Some("HTTPS_PROXY")),
+        ("/etc/containerd/certs.d", "certs.d/127.0.0.1:1", None),
+        ("/etc/containerd/mirrors", "mirrors/_default", None),
+    ] {
+        let (bench, needs) = (Bench::new(), Requirements { image_repository: CLOSED.into(), ..in_cluster() });
+        bench.write(CONFIG, &format!("sandbox_image = 'local/pause:1'\n  config_path = \"{config_path}\""));
+        bench.write(&format!("/etc/containerd/{file}/hosts.toml"), "");
+        let report = bench.preflight(&needs).await;
+        match expected {
+            Some(fix) => assert!(!found(&report, "Registry", &[fix]).fatal),
+            None => assert_eq!(report.finding("Registry"), None, "{file}"),
+        }
+    }
+}
+
+#[tokio::test]
 async fn an_endpoint_that_the_resolver_does_not_know_holds_the_machine_back() {
     let (bench, mut needs) = (Bench::new(), in_cluster());
     // The resolver refuses a name with an empty label without asking anybody.

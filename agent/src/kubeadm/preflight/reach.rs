@@ -19,9 +19,19 @@ const OF_NAT: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 2, 15));
 const MANIFESTS: &str = "/etc/kubernetes/manifests";
 /// The registry of the sandbox image that containerd and CRI-O have built in.
 const USUAL_REGISTRY: &str = "registry.k8s.io";
+/// Where containerd's documentation puts `HOST/hosts.toml`.
+const USUAL_HOSTS_DIR: &str = "/etc/containerd/certs.d";
+const UNUSED_MIRROR: &str = "containerd ignores its hosts.toml until the registry's config_path in /etc/containerd/config.toml \
+                             is \"/etc/containerd/certs.d\": set that, and restart containerd";
 
 /// `HOST:PORT` that is needed, with the check, what it is, and what to do if it does not answer.
 type Target = (String, &'static str, String, String);
+
+/// Returns the directories in which containerd looks for `HOST/hosts.toml`. A list with colons
+/// names none, because containerd 2.1 ignores it.
+fn hosts_dirs(settings: &str) -> impl Iterator<Item = &str> {
+    settings.lines().filter_map(|line| super::system::value_of(line, "config_path"))
+}
 
 impl Checks<'_> {
     pub(super) async fn reach(&mut self) {
@@ -136,8 +146,7 @@ impl Checks<'_> {
         }
         let there = self.host.images(&self.report.cri_socket).await;
         let has = |image: &str| there.iter().any(|name| name.starts_with(image));
-        let has_mirrors = self.host.is_filled_dir("/etc/containerd/certs.d")
-            || settings.contains("registry.mirrors.")
+        let has_mirrors = settings.contains("registry.mirrors.")
             || self.with_drop_ins("/etc/containers/registries.conf").contains("location");
         let is_direct = !has_mirrors && self.proxy_of(&self.runtime()).is_none();
         let named =
@@ -154,6 +163,12 @@ impl Checks<'_> {
             // Without a dot or a port, the first part is no host.
             let Some(host) = image.split('/').next().filter(|host| host.contains(['.', ':'])) else { continue };
             let authority = if split(host).is_some() { host.to_owned() } else { format!("{host}:443") };
+            let has_mirror =
+                |dir: &str| [host, "_default"].iter().any(|name| self.host.exists(&format!("{dir}/{name}/hosts.toml")));
+            if hosts_dirs(&settings).any(has_mirror) {
+                continue;
+            }
+            let fix = if has_mirror(USUAL_HOSTS_DIR) { UNUSED_MIRROR } else { fix };
             if is_direct && !has(&image) && targets.iter().all(|(known, ..)| *known != authority) {
                 targets.push((
                     authority,
