@@ -11,7 +11,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 use std::time::Duration;
 
-use muster_trust::snapshot::{EncryptionConfiguration, preamble};
+use muster_trust::snapshot::{PUBLIC_KEY_FILES, Preamble, public_keys_digest};
 use tokio::io::AsyncReadExt as _;
 use tokio::time::timeout;
 
@@ -41,9 +41,9 @@ async fn copy_and_send(host: Option<&dyn Host>, job: &Job, feed: &Feed) -> Resul
     let unsent = |why: String| Failure::untouched(Cause::Interrupted, why);
     let upload = feed.upload().ok_or_else(|| unsent("the agent has lost its server".to_owned()))?;
     let (mut file, room) = unnamed_file(&job.state_dir).map_err(unwritten)?;
-    let configuration = match host {
+    let preamble = match host {
         Some(host) => copy(host, file.try_clone().map_err(unwritten)?, room).await?,
-        None => file.write_all(&made_up::database(1)).map(|()| None).map_err(unwritten)?,
+        None => file.write_all(&made_up::database(1)).map(|()| Preamble::default()).map_err(unwritten)?,
     };
     let check = tokio::task::spawn_blocking(move || {
         let revision = bolt::check(&file)?;
@@ -52,15 +52,16 @@ async fn copy_and_send(host: Option<&dyn Host>, job: &Job, feed: &Feed) -> Resul
     });
     let damaged = |error: io::Error| Failure::untouched(Cause::EtcdUnhealthy, format!("etcd's snapshot: {error}"));
     let (bytes, revision, file) = check.await.unwrap_or_else(|error| Err(io::Error::other(error))).map_err(damaged)?;
-    let first = preamble(configuration.as_ref());
+    let first = preamble.encode();
     let first = first.map_err(|error| Failure::untouched(Cause::InvalidConfiguration, error.to_string()))?;
     let described = Described { bytes: first.len() as u64 + bytes, revision, rehearsed: host.is_none() };
     let plain = first.as_slice().chain(tokio::fs::File::from_std(file));
     upload.send(&job.argument, described, plain).await.map_err(unsent)
 }
 
-/// Copies etcd's database into `file`, and returns the keys that its Secrets are encrypted with.
-async fn copy(host: &dyn Host, file: File, room: u64) -> Result<Option<EncryptionConfiguration>, Failure> {
+/// Copies etcd's database into `file`, and returns the keys that its Secrets are encrypted with,
+/// and the digests of the cluster's public keys.
+async fn copy(host: &dyn Host, file: File, room: u64) -> Result<Preamble, Failure> {
     let unhealthy = |why: String| Failure::untouched(Cause::EtcdUnhealthy, why);
     let keys = || encryption::read(host).map_err(|why| Failure::untouched(Cause::InvalidConfiguration, why));
     // A member that is cut off from the others would give old data without a word.
@@ -70,7 +71,9 @@ async fn copy(host: &dyn Host, file: File, room: u64) -> Result<Option<Encryptio
     if keys()? != before {
         return Err(Failure::untouched(Cause::Interrupted, "the encryption configuration changed meanwhile"));
     }
-    Ok(before)
+    // A file that cannot be read matches no stored key, so the server warns of it.
+    let digest = |name| public_keys_digest(&host.read(&format!("/etc/kubernetes/pki/{name}")).unwrap_or_default());
+    Ok(Preamble { encryption_configuration: before, key_digests: PUBLIC_KEY_FILES.map(digest).into() })
 }
 
 /// A file that is gone when it is closed, and how large it may become: half of the free space, for

@@ -37,7 +37,12 @@ kubectl run stays --image "$(node exec n3 ctr -n k8s.io images list -q | grep -m
 kubectl wait pod/stays --for condition=Ready --timeout 2m
 POD=$(pod_of_worker)
 kubectl create secret generic before --from-literal word=written-before
-muster cluster snapshot take prod
+stale_keys() { muster cluster snapshot take prod 2>&1 | sed -n 's/.*outdated keys for \([^ ]*\)\. .*/\1/p'; }
+node exec n1 cp /etc/kubernetes/pki/sa.pub /root/sa.pub
+openssl ecparam -genkey -name prime256v1 | openssl pkey -pubout | node exec n1 sh -c 'cat >>/etc/kubernetes/pki/sa.pub'
+holds "a key that Muster does not have is noticed" "$(stale_keys)" sa.pub
+node exec n1 cp /root/sa.pub /etc/kubernetes/pki/sa.pub
+holds "the stored keys are those in use" "$(stale_keys)" ""
 kubectl create configmap after
 REVISION=$(kubectl get configmap after -o jsonpath='{.metadata.resourceVersion}')
 node exec n1 cat /etc/kubernetes/admin.conf >"$WORK/old.conf"

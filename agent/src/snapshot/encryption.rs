@@ -3,7 +3,6 @@
 
 use std::path::Path;
 
-use muster_trust::snapshot::EncryptionConfiguration;
 use serde::Deserialize;
 use zeroize::Zeroizing;
 
@@ -52,14 +51,14 @@ struct HostPath {
     path: String,
 }
 
-/// The file, if the API server of this machine has one.
+/// Reads the file; empty if the API server of this machine has none.
 ///
 /// # Errors
 /// A sentence, if that can't be told or the file can't be read.
-pub(super) fn read(host: &dyn Host) -> Result<Option<EncryptionConfiguration>, String> {
+pub(super) fn read(host: &dyn Host) -> Result<Zeroizing<Vec<u8>>, String> {
     let read = |path: &str| host.read(path).map_err(|error| format!("cannot read {path}: {error}"));
-    let Some(path) = path_on_machine(&String::from_utf8_lossy(&read(MANIFEST)?))? else { return Ok(None) };
-    Ok(Some(EncryptionConfiguration { content: Zeroizing::new(read(&path)?), path }))
+    let path = path_on_machine(&String::from_utf8_lossy(&read(MANIFEST)?))?;
+    Ok(Zeroizing::new(path.map(|path| read(&path)).transpose()?.unwrap_or_default()))
 }
 
 /// The flag names a path in the container. The mount that is closest to it leads to the machine's.

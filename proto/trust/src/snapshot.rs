@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! encrypted = enc:32 content-key:48 chunk…
-//! plaintext = length:u16be path length:u16be encryption-configuration database
+//! plaintext = length:u16be encryption-configuration length:u16be key-digests database
 //! ```
 //!
 //! Each snapshot has an X25519 key pair of its own, made by a voter. A random content key is sealed
@@ -13,8 +13,11 @@
 //! Whoever knows the public key can encrypt. So the machine also signs a [`statement`].
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use rustls_pki_types::{CertificateDer, SubjectPublicKeyInfoDer, pem::PemObject as _};
+use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
+use crate::pin::Pin;
 use crate::sealing::{self, SealedToNode, SealingPrivateKey, SealingPublicKey};
 
 const CONTEXT: &[u8] = b"muster/etcd-snapshot/v1";
@@ -33,58 +36,66 @@ pub enum SnapshotError {
     /// The encrypted bytes were changed or cut off, or the key is that of another snapshot.
     #[error("the snapshot is damaged, cut off, or was encrypted for another key")]
     Altered,
-    /// The file does not fit the first chunk, or its path is not a plain absolute one.
-    #[error("the API server's encryption configuration needs a plain absolute path, and less than 63 KiB")]
+    /// The preamble does not fit the first chunk.
+    #[error("the API server's encryption configuration must be smaller than 63 KiB")]
     Configuration,
 }
 
-/// The file that the API server's `--encryption-provider-config` names.
-#[derive(Clone, PartialEq, Eq)]
-pub struct EncryptionConfiguration {
-    /// Its absolute path on the machine.
-    pub path: String,
-    /// Its content, with the keys.
-    pub content: Zeroizing<Vec<u8>>,
-}
+/// The files in `/etc/kubernetes/pki` whose keys must be the same after a restore.
+pub const PUBLIC_KEY_FILES: [&str; 4] = ["ca.crt", "front-proxy-ca.crt", "etcd/ca.crt", "sa.pub"];
 
-impl EncryptionConfiguration {
-    fn has_plain_path(&self) -> bool {
-        let is_plain = |part: &str| !matches!(part, "" | "." | "..") && !part.contains(char::is_control);
-        self.path.strip_prefix('/').is_some_and(|rest| rest.split('/').all(is_plain))
-    }
+/// Hashes the set of public keys in a PEM file of certificates or keys. Their order and a renewal
+/// with the same key do not change the result. A file in another format is hashed as it is.
+#[must_use]
+pub fn public_keys_digest(pem: &[u8]) -> [u8; 32] {
+    let certified = CertificateDer::pem_slice_iter(pem).flatten().flat_map(|der| Pin::of_certificate(&der));
+    let bare = SubjectPublicKeyInfoDer::pem_slice_iter(pem).flatten().map(|der| Pin::of_spki(&der));
+    let pins: std::collections::BTreeSet<[u8; 32]> = certified.chain(bare).map(|pin| *pin.as_bytes()).collect();
+    let pins = Vec::from_iter(pins).concat();
+    Sha256::digest(if pins.is_empty() { pem.trim_ascii() } else { &pins }).into()
 }
 
 /// The plaintext that comes before the database.
-///
-/// # Errors
-/// [`SnapshotError::Configuration`].
-pub fn preamble(file: Option<&EncryptionConfiguration>) -> Result<Zeroizing<Vec<u8>>, SnapshotError> {
-    let parts = file.map_or([&[][..]; 2], |file| [file.path.as_bytes(), file.content.as_slice()]);
-    let mut plain = Zeroizing::new(Vec::with_capacity(4 + parts[0].len() + parts[1].len()));
-    for part in parts {
-        plain.extend(u16::try_from(part.len()).map_err(|_| SnapshotError::Configuration)?.to_be_bytes());
-        plain.extend_from_slice(part);
-    }
-    let fits = plain.len() <= CHUNK_BYTES && file.is_none_or(EncryptionConfiguration::has_plain_path);
-    if fits { Ok(plain) } else { Err(SnapshotError::Configuration) }
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct Preamble {
+    /// The file that the API server's `--encryption-provider-config` names; empty if there is none.
+    /// Its path is left out, so that a control plane cannot choose where a restore writes.
+    pub encryption_configuration: Zeroizing<Vec<u8>>,
+    /// The [`public_keys_digest`] of each of [`PUBLIC_KEY_FILES`] on the machine, in that order.
+    pub key_digests: Vec<[u8; 32]>,
 }
 
-/// Splits the first chunk's plaintext into the file and the first bytes of the database.
-///
-/// # Errors
-/// [`SnapshotError::Configuration`].
-pub fn split_preamble(plain: &[u8]) -> Result<(Option<EncryptionConfiguration>, &[u8]), SnapshotError> {
-    fn part(bytes: &[u8]) -> Result<(&[u8], &[u8]), SnapshotError> {
-        let (length, rest) = bytes.split_first_chunk().ok_or(SnapshotError::Configuration)?;
-        rest.split_at_checked(u16::from_be_bytes(*length).into()).ok_or(SnapshotError::Configuration)
+impl Preamble {
+    /// Encodes the preamble.
+    ///
+    /// # Errors
+    /// [`SnapshotError::Configuration`].
+    pub fn encode(&self) -> Result<Zeroizing<Vec<u8>>, SnapshotError> {
+        let parts = [self.encryption_configuration.as_slice(), self.key_digests.as_flattened()];
+        let mut plain = Zeroizing::new(Vec::with_capacity(4 + parts[0].len() + parts[1].len()));
+        for part in parts {
+            plain.extend(u16::try_from(part.len()).map_err(|_| SnapshotError::Configuration)?.to_be_bytes());
+            plain.extend_from_slice(part);
+        }
+        if plain.len() <= CHUNK_BYTES { Ok(plain) } else { Err(SnapshotError::Configuration) }
     }
-    let (path, rest) = part(plain)?;
-    let (content, database) = part(rest)?;
-    let (path, content) = (String::from_utf8_lossy(path).into_owned(), Zeroizing::new(content.to_vec()));
-    match (EncryptionConfiguration { path, content }) {
-        file if file.path.is_empty() => Ok((None, database)),
-        file if file.has_plain_path() => Ok((Some(file), database)),
-        _ => Err(SnapshotError::Configuration),
+
+    /// Splits the first plaintext of a snapshot into the preamble and the start of the database.
+    ///
+    /// # Errors
+    /// [`SnapshotError::Configuration`] if the preamble does not end in the first chunk.
+    pub fn split(plain: &[u8]) -> Result<(Self, &[u8]), SnapshotError> {
+        fn part(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+            let (length, rest) = bytes.split_first_chunk()?;
+            rest.split_at_checked(u16::from_be_bytes(*length).into())
+        }
+        let (configuration, rest) = part(plain).ok_or(SnapshotError::Configuration)?;
+        let (digests, database) = part(rest).ok_or(SnapshotError::Configuration)?;
+        if plain.len() - database.len() > CHUNK_BYTES {
+            return Err(SnapshotError::Configuration);
+        }
+        let key_digests = digests.chunks(32).flat_map(<[u8; 32]>::try_from).collect();
+        Ok((Self { encryption_configuration: configuration.to_vec().into(), key_digests }, database))
     }
 }
 
@@ -270,14 +281,28 @@ mod tests {
     }
 
     #[test]
-    fn the_encryption_configuration_of_a_snapshot_has_a_plain_path() {
-        let file = EncryptionConfiguration { path: "/etc/enc.yaml".into(), content: b"keys".to_vec().into() };
-        for given in [None, Some(file)] {
-            let plain = [preamble(given.as_ref()).unwrap().as_slice(), b"db"].concat();
-            assert!(split_preamble(&plain).unwrap() == (given, b"db".as_slice()));
+    fn a_preamble_round_trips_and_must_fit_the_first_chunk() {
+        let full = Preamble { encryption_configuration: b"keys".to_vec().into(), key_digests: vec![[1; 32], [2; 32]] };
+        for given in [Preamble::default(), full.clone()] {
+            let plain = [given.encode().unwrap().as_slice(), b"db"].concat();
+            assert!(Preamble::split(&plain).unwrap() == (given, b"db".as_slice()));
         }
-        for hostile in [b"\0\x05/../x\0\0".as_slice(), b"\0\x01x\0\0", b"\0\x09/x"] {
-            assert!(split_preamble(hostile).is_err());
+        assert!(Preamble { encryption_configuration: vec![0; CHUNK_BYTES - 9].into(), ..full }.encode().is_err());
+        for hostile in [b"\0\x09/x".as_slice(), &vec![0xff; 3 * CHUNK_BYTES]] {
+            assert!(Preamble::split(hostile).is_err());
         }
+    }
+
+    #[test]
+    fn the_digest_of_a_pem_file_changes_only_with_its_set_of_keys() {
+        let [one, other] = [(); 2].map(|()| rcgen::KeyPair::generate().unwrap());
+        let certificate =
+            |name: &str, key| rcgen::CertificateParams::new([name.to_owned()]).unwrap().self_signed(key).unwrap().pem();
+        let digest = |parts: &[String]| public_keys_digest(parts.concat().as_bytes());
+        assert_eq!(digest(&[certificate("old", &one)]), digest(&[certificate("renewed", &one)]));
+        assert_ne!(digest(&[certificate("old", &one)]), digest(&[certificate("old", &other)]));
+        let [one, other] = [one, other].map(|key| key.public_key_pem());
+        assert_eq!(digest(&[one.clone(), other.clone()]), digest(&[other.clone(), one.clone()]));
+        assert_ne!(digest(&[one.clone(), other]), digest(&[one]));
     }
 }

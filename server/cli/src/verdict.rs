@@ -109,6 +109,8 @@ pub(crate) enum Kind {
     MaintenanceWaits,
     /// A cluster has had no snapshot of its etcd for hours.
     SnapshotOld,
+    /// A cluster uses other keys than those that an export of its newest snapshot would have.
+    StalePki,
     /// A machine or a server waits for an operator's approval.
     Approval,
     /// Workers without a disk are coming back by themselves.

@@ -87,7 +87,7 @@ fn put_snapshots(config: &Config, state: &State, enclosed: &[Enclosed]) {
     let store = Store::new(&config.server.data_dir, config.snapshots.ceiling_mib, config.snapshots.keep_free_mib);
     for cluster in state.clusters.values() {
         for snapshot in &cluster.snapshots.kept {
-            let (id, content) = (&snapshot.key.id, snapshot.content);
+            let (id, content) = (&snapshot.key.id, &snapshot.content);
             let Some(found) = enclosed.iter().find(|it| it.sha256 == content.sha256) else { continue };
             if let Err(err) = found.open().and_then(|from| store.disk().put(id, (content.bytes, content.sha256), from))
             {

@@ -1,8 +1,9 @@
 //! Snapshots of clusters' etcd (docs/snapshots.md).
 //!
-//! In reading order: `take` asks a custodian for one, `receive` takes its pieces, `store` is this
-//! server's disk, `keep` fetches copies and deletes what is not wanted, `source` reads one from
-//! here or from another server, `export` decrypts it for an operator. The rules are the state's:
+//! In reading order: `take` asks a custodian for one, `receive` takes its pieces, `verify`
+//! test-decrypts them, `store` is this server's disk, `keep` fetches copies and deletes what is not
+//! wanted, `source` reads one from here or from another server, `export` decrypts it for an
+//! operator. The rules are the state's:
 //! [`muster_state::etcd_snapshots`].
 //!
 //! Absent on purpose: plaintext on a server's disk, and a snapshot's bytes in the log.
@@ -13,6 +14,7 @@ mod receive;
 mod source;
 mod store;
 mod take;
+mod verify;
 
 pub use export::Export;
 pub use keep::keep;

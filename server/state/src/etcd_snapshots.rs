@@ -81,7 +81,8 @@ impl State {
             && self.snapshot_under_way(cluster, now_ms).is_none()
     }
 
-    /// The control plane that takes the next snapshot. After a failure it is the next one in turn.
+    /// Chooses the control plane that takes the next snapshot. They take turns, also after a
+    /// failure, so that one with bad data does not spoil all snapshots.
     ///
     /// # Errors
     /// A sentence on why there is none.
@@ -98,7 +99,9 @@ impl State {
             return Err("no joined control plane's agent is attached");
         }
         able.retain(|node| node.job_kinds.contains(JobKind::TakeSnapshot));
-        let turn = (cluster.snapshots.failures as usize).checked_rem(able.len());
+        let taken = cluster.snapshots.kept.last().map_or(0, |last| last.number);
+        let asked = taken.saturating_add(cluster.snapshots.failures.into());
+        let turn = usize::try_from(asked).unwrap_or_default().checked_rem(able.len());
         turn.map(|turn| able[turn]).ok_or("the agents of its control planes are too old: upgrade one of them")
     }
 

@@ -22,7 +22,8 @@ pub(crate) fn begin(number: u64) -> BeginSnapshot {
 
 /// One of 100 bytes.
 pub(crate) fn record(number: u64, ceiling_bytes: u64) -> RecordSnapshot {
-    let content = SnapshotContent { bytes: 100, sha256: digest(5), revision: 77, rehearsed: true };
+    let content =
+        SnapshotContent { bytes: 100, sha256: digest(5), revision: 77, rehearsed: true, stale_pki: Vec::new() };
     RecordSnapshot { node: "01node".into(), id: id(number), content, server: 1, ceiling_bytes }
 }
 
@@ -72,13 +73,25 @@ fn a_snapshot_is_due_each_hour_and_after_a_failure_another_control_plane_is_aske
     world.done(Report::new("01node".into(), JobId::numbered(world.state.last_job), friendly::failed("no leader")));
     assert!(cluster(&world).snapshots.problem.contains("no leader"));
     assert_eq!([9, 11].map(|minutes| is_due_after(&world, minutes)), [false, true]);
-    assert_eq!(world.state.snapshot_taker(cluster(&world)).unwrap().id.as_str(), "02node");
+    assert_eq!(world.state.snapshot_taker(cluster(&world)).unwrap().id.as_str(), "03node", "it was 02node's turn");
     assert!(world.apply(record(2, 1_000)).is_err(), "its key is gone");
     world.state.version = KUBECTL;
     assert!(
         !is_due_after(&world, 600)
             && matches!(world.state.check_version(&begin(3).into()), Err(Refusal::NotYet { .. }))
     );
+}
+
+#[test]
+fn control_planes_take_turns_with_snapshots() {
+    let mut world = formed();
+    let takers = [1, 2, 3, 4].map(|number| {
+        let node = world.state.snapshot_taker(cluster(&world)).unwrap().id.clone();
+        world.done(BeginSnapshot { custodian: node.clone(), ..begin(number) });
+        world.done(RecordSnapshot { node: node.clone(), ..record(number, 1_000) });
+        node
+    });
+    assert_eq!(takers, ["01node", "02node", "03node", "01node"].map(NodeId::from));
 }
 
 #[test]

@@ -116,7 +116,9 @@ impl Fleet {
             _ if !problem.nodes.is_empty() => "machines",
             Kind::NoMajority | Kind::NoLeader => "quorum",
             Kind::CertificatesEnd | Kind::AuthorityEnds => "certificates",
-            Kind::LinkDown | Kind::EtcdMemberDown | Kind::ManifestsFailed | Kind::SnapshotOld => "clusters",
+            Kind::LinkDown | Kind::EtcdMemberDown | Kind::ManifestsFailed | Kind::SnapshotOld | Kind::StalePki => {
+                "clusters"
+            }
             Kind::MaintenanceStopped | Kind::MaintenanceWaits => "clusters",
             _ => "servers",
         };

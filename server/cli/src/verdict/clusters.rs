@@ -21,6 +21,7 @@ pub(super) fn problems(known: &Known<'_>) -> Vec<Problem> {
         problems.extend(manifests(known, cluster));
         problems.extend(super::certificates::problems(known, cluster));
         problems.extend(snapshot(known, cluster));
+        problems.extend(stale_pki(cluster));
         problems.extend(maintenance::problem(known, cluster));
         let members = cluster.etcd.iter().flat_map(|etcd| &etcd.members);
         let has_node = |member: &&EtcdMember| cluster.lost_members.iter().all(|it| it.has_node || it.id != member.id);
@@ -73,6 +74,17 @@ fn snapshot(known: &Known<'_>, cluster: &Cluster) -> Option<Problem> {
         problem => (Severity::Broken, problem),
     };
     Some(Problem { severity, ..Problem::new(Kind::SnapshotOld, &name, &what, reason, &next) })
+}
+
+fn stale_pki(cluster: &Cluster) -> Option<Problem> {
+    let newest = cluster.snapshots.as_ref()?.items.last().filter(|it| !it.stale_pki.is_empty())?;
+    let name = cluster_name(cluster);
+    let what = format!("an export of a snapshot of {name} is not enough for a restore");
+    let reason =
+        format!("{} has other keys than Muster has stored in {}", newest.node_name, newest.stale_pki.join(", "));
+    let next = "back up /etc/kubernetes/pki of a control plane yourself";
+    // Muster cannot see that backup, so this would never stop needing a person.
+    Some(Problem { severity: Severity::Notice, ..Problem::new(Kind::StalePki, &name, &what, &reason, next) })
 }
 
 fn etcd(known: &Known<'_>, cluster: &Cluster, member: &EtcdMember) -> Problem {

@@ -146,6 +146,21 @@ fn manifests_that_failed_are_shown_at_once_and_need_a_person_after_a_minute() {
 }
 
 #[test]
+fn keys_that_differ_in_the_newest_snapshot_are_shown() {
+    use muster_proto::admin::v1::{EtcdSnapshot, EtcdSnapshots};
+    let stale = EtcdSnapshot { stale_pki: vec!["sa.pub".into()], ..EtcdSnapshot::default() };
+    let said = |items: [&EtcdSnapshot; 2]| {
+        let spec = muster_cluster::ClusterSpec { name: "prod".into(), ..Default::default() };
+        let snapshots = Some(EtcdSnapshots { items: items.map(Clone::clone).into(), ..Default::default() });
+        let (cluster, status) = (Cluster { spec: Some((&spec).into()), snapshots, ..Cluster::default() }, mk_status());
+        let known = Known { status: Some(&status), now: noon(), ..Known::default() };
+        Verdict::of(&Known { clusters: vec![&cluster], ..known }).sentence
+    };
+    assert!(said([&EtcdSnapshot::default(), &stale]).contains("is not enough for a restore"));
+    assert!(said([&stale, &EtcdSnapshot::default()]).starts_with("All is well"));
+}
+
+#[test]
 fn without_a_majority_nothing_else_is_claimed() {
     let verdict = judged(&mk_pool(1, &[(How::Silent, 900)]), &Status { stale: true, ..mk_status() });
     assert_eq!(verdict.sentence, "1 thing needs you: no majority of the servers answers.");

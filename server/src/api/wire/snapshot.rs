@@ -29,6 +29,7 @@ pub fn render(state: &State, snapshot: &Snapshot) -> EtcdSnapshot {
         bytes: snapshot.content.bytes,
         servers: state.holders(snapshot).collect(),
         rehearsed: snapshot.content.rehearsed,
+        stale_pki: snapshot.content.stale_pki.clone(),
     }
 }
 

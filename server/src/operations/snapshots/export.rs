@@ -3,7 +3,7 @@
 //! ```text
 //! kubeadm.yaml                  for `kubeadm init`
 //! files/etc/kubernetes/pki/…    the cluster's CAs and the key of its service accounts
-//! files/…                       the API server's encryption configuration, at its own path
+//! encryption-configuration.yaml the API server's keys for Secrets, if it has any
 //! etcd.db
 //! ```
 
@@ -11,7 +11,7 @@ use anyhow::Context as _;
 use muster_state::{ClusterId, command::ReleaseSnapshot, record::Snapshot};
 use muster_trust::{
     sealing::SealingPrivateKey,
-    snapshot::{Decryptor, plain_bytes, split_preamble},
+    snapshot::{Decryptor, Preamble, plain_bytes},
 };
 use tar::{Builder, Header};
 
@@ -83,9 +83,9 @@ impl Export {
         let mut out = match self.first.take_if(|_| !plain.is_empty()) {
             None => plain.to_vec(),
             Some(mut first) => {
-                let (file, database) = split_preamble(&plain)?;
-                if let Some(file) = file {
-                    add(&mut first, &self.snapshot, (&format!("files{}", file.path), 0o600), &file.content)?;
+                let (Preamble { encryption_configuration: file, .. }, database) = Preamble::split(&plain)?;
+                if !file.is_empty() {
+                    add(&mut first, &self.snapshot, ("encryption-configuration.yaml", 0o600), &file)?;
                 }
                 self.bytes = plain_bytes(self.source.bytes()).saturating_sub((plain.len() - database.len()) as u64);
                 let mut header = header(&self.snapshot, 0o600, self.bytes);

@@ -173,7 +173,13 @@ mod tests {
 
     fn mk_wanted(rank: usize) -> Wanted {
         let secret = SealedSecret { revision: 1, sealed: Sealed { epoch: 1, format: 1, bytes: Bytes::default() } };
-        let content = SnapshotContent { bytes: 10, sha256: Digest([0; 32]), revision: 1, rehearsed: false };
+        let content = SnapshotContent {
+            bytes: 10,
+            sha256: Digest([0; 32]),
+            revision: 1,
+            rehearsed: false,
+            stale_pki: Vec::new(),
+        };
         let (key, node) = (SnapshotKey { id: rank.to_string(), secret }, NodeName::parse("cp1").unwrap());
         Wanted { rank, snapshot: Snapshot { number: 1, key, taken_ms: 0, node, content, servers: BTreeSet::new() } }
     }

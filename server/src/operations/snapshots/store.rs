@@ -17,6 +17,8 @@ use rustix::io::Errno;
 use sha2::{Digest as _, Sha256};
 use tempfile::NamedTempFile;
 
+use super::verify::Verifier;
+
 /// Bytes that are read at once, and sent in one message.
 const PIECE_BYTES: usize = 256 * 1024;
 /// A file is synchronised after so many bytes. An fsync of the log on the same disk then never
@@ -45,12 +47,15 @@ struct Arriving {
     hash: Sha256,
     bytes: u64,
     total_bytes: u64,
+    verifier: Option<Verifier>,
 }
 
 /// A snapshot of which all bytes have come. Its file goes unless it is kept.
 pub(super) struct Whole {
     /// The SHA-256 of what has come.
     pub(super) sha256: Digest,
+    /// The verifier that has accepted all of it, if it had one.
+    pub(super) verifier: Option<Verifier>,
     id: String,
     file: NamedTempFile,
 }
@@ -137,14 +142,25 @@ impl Disk {
 
     /// Adds the piece at `offset` to a snapshot of `total_bytes`. Returns it with the last piece.
     /// After an error, all that had arrived is gone.
-    pub(super) fn append(&self, id: &str, (offset, total_bytes): (u64, u64), data: &[u8]) -> io::Result<Option<Whole>> {
+    pub(super) fn append(&self, id: &str, position: (u64, u64), data: &[u8]) -> io::Result<Option<Whole>> {
+        self.append_verified(id, position, data, None)
+    }
+
+    /// Appends as [`Self::append`] does. A `verifier` given with the first piece checks all pieces.
+    pub(super) fn append_verified(
+        &self,
+        id: &str,
+        (offset, total_bytes): (u64, u64),
+        data: &[u8],
+        verifier: Option<Verifier>,
+    ) -> io::Result<Option<Whole>> {
         let before = self.arriving.lock().remove(id);
         let mut it = match before.filter(|it| offset > 0 && (it.bytes, it.total_bytes) == (offset, total_bytes)) {
             Some(it) => it,
             None if offset == 0 => {
                 files::make_directory(&self.folder, 0o700)?;
                 let file = tempfile::Builder::new().prefix(PARTIAL).tempfile_in(&self.folder)?;
-                Arriving { file, hash: Sha256::new(), bytes: 0, total_bytes }
+                Arriving { file, hash: Sha256::new(), bytes: 0, total_bytes, verifier }
             }
             None => return Err(io::Error::other("the pieces before this one are not here")),
         };
@@ -157,13 +173,17 @@ impl Disk {
             let why = format!("its disk has no room for {total_bytes} bytes beside snapshots.keep_free_mib");
             return Err(io::Error::new(io::ErrorKind::StorageFull, why));
         }
+        if let Some(verifier) = &mut it.verifier {
+            verifier.push(data, it.bytes == total_bytes)?;
+        }
         it.file.write_all(data)?;
         it.hash.update(data);
         if it.bytes == total_bytes || it.bytes / SYNC_BYTES > offset / SYNC_BYTES {
             it.file.as_file().sync_data()?;
         }
         if it.bytes == total_bytes {
-            return Ok(Some(Whole { sha256: Digest(it.hash.finalize().into()), id: id.to_owned(), file: it.file }));
+            let sha256 = Digest(it.hash.finalize().into());
+            return Ok(Some(Whole { sha256, verifier: it.verifier, id: id.to_owned(), file: it.file }));
         }
         self.arriving.lock().insert(id.to_owned(), it);
         Ok(None)

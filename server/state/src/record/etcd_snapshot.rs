@@ -53,7 +53,7 @@ pub struct Snapshot {
 }
 
 /// What a custodian has sent, and signed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SnapshotContent {
     /// The size of the encrypted file.
@@ -64,6 +64,10 @@ pub struct SnapshotContent {
     pub revision: u64,
     /// A rehearsed machine made it up.
     pub rehearsed: bool,
+    /// The cluster's stored PKI files, such as `ca.crt`, whose keys differ from those that the
+    /// custodian had. An export has the stored ones.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stale_pki: Vec<String>,
 }
 
 impl Snapshots {

@@ -22,6 +22,7 @@ pub(super) async fn run(command: SnapshotCommand, session: &Session, console: &m
         SnapshotCommand::List { name } => {
             let snapshots = session.cluster(&name).await?.snapshots.unwrap_or_default();
             show(&snapshots.items, false, console)?;
+            snapshots.items.last().into_iter().for_each(|newest| warn_of_stale_pki(newest, console));
             if !snapshots.problem.is_empty() {
                 console.warn(&format!("no new ones now: {}", plain(&snapshots.problem)));
             }
@@ -45,6 +46,7 @@ async fn take(cluster: String, session: &Session, console: &mut Console) -> Resu
     let _over = session.read(answers, &mut each).await?;
     spinner.finish_and_clear();
     let taken = taken.ok_or_else(|| Failure::new(Exit::Failed, "the server ended before the snapshot was stored"))?;
+    warn_of_stale_pki(&taken, console);
     show(&[taken], true, console)
 }
 
@@ -73,6 +75,7 @@ async fn export(
     let (name, taken, node) = (path.display().to_string(), stamp(snapshot.taken.as_ref()), plain(&snapshot.node_name));
     let words = format!("{name}: written; snapshot {number}, revision {revision}, taken {taken} by {node}");
     console.answer("EtcdSnapshot", &snapshot, &name, &words)?;
+    warn_of_stale_pki(&snapshot, console);
     if snapshot.rehearsed {
         console.warn("warning: a rehearsed machine made this snapshot up, and it restores nothing");
     }
@@ -80,4 +83,14 @@ async fn export(
         "it has the cluster's keys and Secrets, not encrypted: delete it after use. To restore: docs/operations.md",
     );
     Ok(())
+}
+
+fn warn_of_stale_pki(snapshot: &EtcdSnapshot, console: &mut Console) {
+    if !snapshot.stale_pki.is_empty() {
+        let (number, files) = (snapshot.number, plain(&snapshot.stale_pki.join(", ")));
+        console.warn(&format!(
+            "warning: an export of snapshot {number} has outdated keys for {files}. A restore needs these files and \
+             their private keys from your own backup of /etc/kubernetes/pki"
+        ));
+    }
 }

@@ -5,14 +5,45 @@ use muster_state::{
     fixture::{done, mk_approval, mk_enrol},
     record::{JobKind, PermitKind, SnapshotKey},
 };
-use muster_trust::snapshot::statement;
+use muster_trust::snapshot::{Encryptor, Preamble, public_keys_digest, statement};
 use sha2::{Digest as _, Sha256};
 
 use super::*;
 use crate::{
-    operations::{sealed_secret::Secret, snapshots},
+    operations::{
+        sealed_secret::Secret,
+        snapshots::{Export, receive},
+    },
     peers::backend::SnapshotPiece,
 };
+
+/// The private key of the snapshot that is asked for.
+const KEY: [u8; 32] = [7; 32];
+
+/// Encrypts a database of several chunks for `key`. It ends with the SHA-256 of `hashed`.
+fn encrypted(key: [u8; 32], preamble: &Preamble, hashed: &[u8]) -> Vec<u8> {
+    let plain = [preamble.encode().unwrap().as_slice(), &database(), &Sha256::digest(hashed)].concat();
+    Encryptor::new(&SealingPrivateKey::from_bytes(&key).unwrap().public()).unwrap().push(&plain, true).unwrap()
+}
+
+fn database() -> Vec<u8> {
+    vec![1; 200_000]
+}
+
+/// Builds the only piece of a snapshot, signed by `machine`.
+fn signed_piece(server: &Server, machine: &Machine, node: &NodeId, id: &str, data: Vec<u8>) -> SnapshotPiece {
+    SnapshotPiece {
+        key: server.ledger.read(|state| state.nodes[node].identity.key),
+        node: node.clone(),
+        id: id.to_owned(),
+        offset: 0,
+        total_bytes: data.len() as u64,
+        revision: 7,
+        rehearsed: false,
+        signature: machine.sign(Purpose::Snapshot, &statement(id, &Sha256::digest(&data).into(), 7, false)),
+        data: Bytes(data),
+    }
+}
 
 /// Makes the machine a control plane that is attached to the voter, and asks it for that snapshot.
 async fn asked(server: &Server, machine: &Machine, id: &str) -> NodeId {
@@ -30,7 +61,7 @@ async fn asked(server: &Server, machine: &Machine, id: &str) -> NodeId {
         .await
         .unwrap();
     ledger.propose(Report { attempt, ..Report::new(node.clone(), "init".into(), done(None)) }).await.unwrap();
-    let secret = Secret::SnapshotKey(&cluster, id).seal(&server.keys().unwrap().sealer, 1, &[7; 32]).unwrap();
+    let secret = Secret::SnapshotKey(&cluster, id).seal(&server.keys().unwrap().sealer, 1, &KEY).unwrap();
     let key = SnapshotKey { id: id.to_owned(), secret };
     ledger.propose(BeginSnapshot { cluster, custodian: node.clone(), key }).await.unwrap();
     node
@@ -57,23 +88,13 @@ async fn a_snapshot_that_was_changed_or_forged_is_refused() {
     let founded = fleet_with_a_token().await;
     let (server, machine, id) = (&founded.server, Machine::new(), "a".repeat(64));
     let node = asked(server, &machine, &id).await;
-    let signed = |by: &Machine| by.sign(Purpose::Snapshot, &statement(&id, &Sha256::digest(b"real").into(), 7, false));
-    let honest = SnapshotPiece {
-        key: server.ledger.read(|state| state.nodes[&node].identity.key),
-        node,
-        id: id.clone(),
-        offset: 0,
-        total_bytes: 4,
-        data: Bytes(b"real".to_vec()),
-        revision: 7,
-        rehearsed: false,
-        signature: signed(&machine),
-    };
-    let put = |piece| snapshots::receive(server, piece);
+    let data = || encrypted(KEY, &Preamble::default(), &database());
+    let honest = signed_piece(server, &machine, &node, &id, data());
+    let put = |piece| receive(server, piece);
     for forged in [
-        SnapshotPiece { data: Bytes(b"evil".to_vec()), ..honest.clone() },
+        SnapshotPiece { data: Bytes(data()), ..honest.clone() },
         SnapshotPiece { revision: 8, ..honest.clone() },
-        SnapshotPiece { signature: signed(&Machine::new()), ..honest.clone() },
+        signed_piece(server, &Machine::new(), &node, &id, data()),
     ] {
         assert!(matches!(put(forged).await, Err(SignError::Statement(_))));
     }
@@ -81,5 +102,49 @@ async fn a_snapshot_that_was_changed_or_forged_is_refused() {
     put(honest.clone()).await.unwrap();
     assert!(matches!(put(honest).await, Err(SignError::Refused(_))), "twice");
     assert!(server.snapshot(RELAY, SnapshotAsk::Read { id, offset: 0 }).await.is_err(), "it is no keeper");
+    founded.stop().await;
+}
+
+#[tokio::test]
+async fn a_signed_snapshot_that_does_not_decrypt_to_a_whole_database_is_refused() {
+    let founded = fleet_with_a_token().await;
+    let (server, machine, id) = (&founded.server, Machine::new(), "a".repeat(64));
+    let node = asked(server, &machine, &id).await;
+    for (data, words) in [
+        (encrypted([8; 32], &Preamble::default(), &database()), "another key"),
+        (encrypted(KEY, &Preamble::default(), b"other"), "checksum"),
+    ] {
+        let refused = receive(server, signed_piece(server, &machine, &node, &id, data)).await.unwrap_err();
+        assert!(refused.to_string().contains(words), "{refused}");
+    }
+    assert!(!server.snapshots.disk().path(&id).unwrap().exists());
+    founded.stop().await;
+}
+
+#[tokio::test]
+async fn an_export_names_the_keys_that_were_rotated_and_has_no_path_that_the_machine_chose() {
+    let founded = fleet_with_a_token().await;
+    let (server, machine, id) = (&founded.server, Machine::new(), "a".repeat(64));
+    let node = asked(server, &machine, &id).await;
+    let cluster = server.ledger.read(|state| state.cluster_named("prod").unwrap().clone());
+    let stored = |name| cluster.certificates.iter().find(|ca| ca.name == name).unwrap().pem.clone();
+    let in_use = [stored("ca.crt"), stored("front-proxy-ca.crt"), stored("etcd/ca.crt"), machine.key.public_key_pem()];
+    let key_digests = in_use.map(|pem| public_keys_digest(pem.as_bytes())).into();
+    let preamble = Preamble { encryption_configuration: b"keys".to_vec().into(), key_digests };
+    let whole = signed_piece(server, &machine, &node, &id, encrypted(KEY, &preamble, &database()));
+    for (number, data) in whole.data.0.chunks(50_000).enumerate() {
+        let piece = SnapshotPiece { offset: number as u64 * 50_000, data: Bytes(data.to_vec()), ..whole.clone() };
+        receive(server, piece).await.unwrap();
+    }
+    let mut export = Box::pin(Export::begin(server, &cluster.id, 0, "ann".to_owned())).await.unwrap();
+    assert_eq!(export.snapshot.content.stale_pki, ["sa.pub"]);
+    let mut archive = Vec::new();
+    while !export.is_over() {
+        archive.extend(export.next_piece().await.unwrap());
+    }
+    let mut archive = tar::Archive::new(archive.as_slice());
+    let paths = archive.entries().unwrap().map(|entry| entry.unwrap().path().unwrap().display().to_string());
+    let others: Vec<_> = paths.filter(|path| !path.starts_with("files/etc/kubernetes/pki/")).collect();
+    assert_eq!(others, ["kubeadm.yaml", "encryption-configuration.yaml", "etcd.db"]);
     founded.stop().await;
 }
