@@ -53,7 +53,9 @@ node down n1
 PLANE=n2
 node up n2 192.0.2.11
 node exec n2 sh -c 'cat >/usr/bin/muster-agent; chmod +x /usr/bin/muster-agent' <"$BIN/muster-agent"
-node exec n2 sh -c 'cat >/usr/sbin/etcdutl; chmod +x /usr/sbin/etcdutl' <"$K8S_LAB/bin/etcdutl"
+for program in etcd etcdctl etcdutl; do
+  node exec n2 sh -c "cat >/usr/sbin/$program; chmod +x /usr/sbin/$program" <"$K8S_LAB/bin/$program"
+done
 for step in "${steps[@]}"; do echo "$step"; types "$step"; done
 
 say "what Kubernetes says"

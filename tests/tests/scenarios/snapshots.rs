@@ -1,7 +1,7 @@
 //! Snapshots of etcd, from rehearsed machines to real servers and back to an operator.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -138,4 +138,15 @@ fn snapshots_come_each_hour_are_copied_to_a_relay_and_status_says_when_they_do_n
     let off = file.text().replace("spec:\n", "spec:\n  etcdSnapshots: false\n");
     ensure!(voter.muster_with(&["cluster", "apply", "-f", "-"], &off)?.code == 0 && !is_said()?);
     exports(voter, "kept.tar")
+}
+
+#[test]
+fn lab_each_documented_restore_gives_a_writable_etcd_with_a_new_id_and_a_higher_revision() -> Result<()> {
+    if std::env::var_os("K8S_LAB").is_none() || fs::metadata("/proc/self")?.uid() != 0 {
+        eprintln!("skipped: it needs root, and K8S_LAB");
+        return Ok(());
+    }
+    let output = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/lab/restore-etcd.sh")).output()?;
+    ensure!(output.status.success(), "{output:?}");
+    Ok(())
 }
