@@ -67,7 +67,15 @@ pub async fn connect(server: &Server, listener: Listener, identity: Option<TlsId
 /// # Errors
 /// As [`connect`], or if they can't be read.
 pub async fn connect_as_peer(server: &Server, victim: &Server) -> Result<Channel> {
-    connect_to_port(server, 9446, Some(crate::liar::identity_of(victim)?)).await
+    connect_to_peers(server, crate::liar::identity_of(victim)?).await
+}
+
+/// Connects to a server's port for peers with this identity.
+///
+/// # Errors
+/// As [`connect`].
+pub async fn connect_to_peers(server: &Server, identity: TlsIdentity) -> Result<Channel> {
+    connect_to_port(server, 9446, Some(identity)).await
 }
 
 async fn connect_to_port(server: &Server, port: u16, identity: Option<TlsIdentity>) -> Result<Channel> {

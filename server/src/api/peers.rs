@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_proto::internal::raft::v1::peer_service_server::{PeerService, PeerServiceServer};
-use muster_trust::{CallerVerifier, IdentityError, server_config_with};
+use muster_trust::{CallerVerifier, CurrentVerifier, IdentityError, server_config_with};
 use tokio::net::TcpListener;
 use tokio_stream::StreamExt as _;
 use tokio_util::sync::CancellationToken;
@@ -59,13 +59,16 @@ where
 {
     let mut tls = server_config_with(own.identity.clone(), Some(servers))?;
     tls.time_provider = own.clock.clone();
-    let incoming = accept(socket, Arc::new(tls), PEERS, shutdown.clone()).map(move |accepted| {
+    let verifier = own.servers.clone();
+    let incoming = accept(socket, Arc::new(tls), PEERS, shutdown.clone())
+        .filter(move |accepted| accepted.as_ref().map_or(true, |it| has_recorded_key(&it.connect_info(), &verifier)));
+    let incoming = incoming.map(move |accepted| {
         accepted.inspect(|accepted| {
             let (connection, refused) = (accepted.connect_info(), own.until_refused(accepted.certificates().to_vec()));
             let remote = connection.remote;
             connection.ends_with(|| async move {
                 refused.await;
-                tracing::info!(%remote, "closing a server's connection: the CA of its certificate is no longer trusted");
+                tracing::info!(%remote, "closing a server's connection: its CA or key is no longer trusted");
             });
             if let Some(watch) = watch(connection, disconnected.clone()) {
                 tokio::spawn(watch);
@@ -88,6 +91,12 @@ where
             tracing::error!(err = %err, "the peers' listener ended");
         }
     })
+}
+
+/// Returns false, and logs it, if the caller's key is not the one recorded for its id.
+fn has_recorded_key(connection: &Connection, verifier: &CurrentVerifier) -> bool {
+    let checked = connection.peer.as_ref().map_or(Ok(()), |peer| verifier.get().check_key(peer));
+    checked.inspect_err(|err| tracing::error!(remote = %connection.remote, %err, "refused a peer")).is_ok()
 }
 
 /// Calls `ended` with the peer's id once its connection has ended.

@@ -19,15 +19,15 @@ const ALONE_AFTER: Duration = Duration::from_secs(10);
 
 /// Runs until it is dropped, or the server was removed.
 ///
-/// Signals `reverify` at first, and whenever the fleet's CAs change. Start it only after the state
-/// has caught up: the CAs of an older state could refuse the leader's connection.
+/// Signals `reverify` at first, and whenever the fleet's CAs or servers' keys change. Start it only
+/// after the state has caught up: the CAs of an older state could refuse the leader's connection.
 pub(super) async fn run(server: Server, own: Own, id: u64, reverify: watch::Sender<()>, stop_reason: StopReason) {
     let mut watch = server.ledger.watch(|change| matches!(change, Change::Server(_) | Change::Fleet));
     let (mut leaving, mut signalled) = (Leaving::default(), None);
     loop {
         take_keys(&server, &own);
-        let anchors = server.anchors.get();
-        if signalled.replace(anchors.clone()) != Some(anchors) {
+        let trusted = (server.anchors.get(), super::group::identity_keys(&server.ledger));
+        if signalled.replace(trusted.clone()) != Some(trusted) {
             reverify.send_replace(());
         }
         remember(&server, &own, id);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use muster_consensus::{Consensus, Peer};
 use muster_state::State;
-use muster_trust::CurrentVerifier;
+use muster_trust::{CurrentVerifier, Pin};
 use rustls::time_provider::TimeProvider;
 use tokio::{
     net::TcpListener,
@@ -70,14 +70,14 @@ impl Group {
         let Running { config, server, own, id, stop_reason, shutdown, .. } = running;
         let (id, fleet, start) = (*id, server.fleet.to_string(), Start::new(self.consensus.generation()));
         let place = Peer { address: config.server.peer_address() };
-        let (anchors, identity) = (server.anchors.clone(), own.cell());
+        let (anchors, ledger, identity) = (server.anchors.clone(), self.ledger.clone(), own.cell());
         let clock: Arc<dyn TimeProvider> = Arc::new(FleetClock(self.ledger.clone()));
         let credentials = Credentials {
             fleet: fleet.clone(),
             id,
             start,
             place: place.clone(),
-            servers: CurrentVerifier::new(move || anchors.get().server_verifier()),
+            servers: CurrentVerifier::new(move || anchors.get().server_verifier().pinning(identity_keys(&ledger))),
             reverify: self.reverify.subscribe(),
             identity,
             clock,
@@ -147,6 +147,11 @@ impl Group {
             .context("founding the group")?;
         Ok(())
     }
+}
+
+/// Returns the recorded identity key of each server, by id. A server's TLS key is its identity key.
+pub(super) fn identity_keys(ledger: &Ledger) -> Vec<(String, Pin)> {
+    ledger.read(|state| state.servers.values().map(|it| (it.id.to_string(), Pin::from_bytes(it.key.0))).collect())
 }
 
 fn sentence(why: StartError, id: u64) -> anyhow::Error {

@@ -120,7 +120,7 @@ impl Connection {
             _ = state.wait_for(|state| !matches!(state, State::Established(up) if up.since == since)) => return,
         }
         if let Some(connection) = connection.upgrade() {
-            connection.broke(since, "the CA of its certificate is no longer trusted");
+            connection.broke(since, "the CA or the key of its certificate is no longer trusted");
         }
     }
 

@@ -59,7 +59,8 @@ pub struct Credentials {
 
 impl Credentials {
     /// Completes when `servers` refuses the chain that a peer has just presented, leaf first. That
-    /// happens at the end of a CA rotation. Expiry and steps of the clock close no connection.
+    /// happens at the end of a CA rotation, or when another key is recorded for the peer's id.
+    /// Expiry and steps of the clock close no connection.
     pub fn until_refused(&self, chain: Vec<CertificateDer<'static>>) -> impl Future<Output = ()> + use<> {
         // The clone has seen no signal yet, so one that came during the handshake counts too.
         let (servers, mut reverify) = (self.servers.clone(), self.reverify.clone());

@@ -6,6 +6,19 @@ use std::collections::BTreeMap;
 
 use muster_consensus::{Member, Role, ServerId, Status};
 
+/// A leader that no quorum has answered for this long may have been replaced, in milliseconds.
+const QUORUM_WITHIN_MS: u64 = 3_000;
+
+/// Implements [`super::backend::Backend::has_known_leader`] for a server with this status.
+#[must_use]
+pub fn has_known_leader(status: &Status) -> bool {
+    match status.role {
+        Role::Leader => status.has_majority(QUORUM_WITHIN_MS),
+        Role::Follower => status.leader.is_some_and(|leader| status.members.contains_key(&leader)),
+        Role::Learner | Role::Candidate | Role::Stopped => false,
+    }
+}
+
 /// How the group is doing, as its leader sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {

@@ -103,6 +103,9 @@ impl<M: Machine> PeerServer<M> {
             Ask::Raft(ask) => {
                 self.check_raft_sender(from, envelope)?;
                 let votes = caller.is_some_and(|caller| caller.0.votes);
+                if votes {
+                    self.check_unknown_voter(from)?;
+                }
                 self.of_raft(Sender { id: from, votes }, ask, attachments).await
             }
             Ask::Member(ask) => self.of_member(from, ask).await,
@@ -244,6 +247,17 @@ impl<M: Machine> PeerServer<M> {
         if !self.memory.hears(from, Start { generation: start.generation, number: start.number }) {
             self.tell_of_copy(from, address(envelope));
             return Err(Status::new(START_IS_OVER, format!("another process runs as server {from} since")));
+        }
+        Ok(())
+    }
+
+    /// Refuses a voter's certificate for an id that is not in the group, while this server has a
+    /// leader. Consensus accepts one so that a server that is far behind can follow a new leader,
+    /// but no key is recorded for such an id, and a removed voter can certify any.
+    fn check_unknown_voter(&self, from: ServerId) -> Result<(), Status> {
+        let is_unknown = !self.consensus.members().contains_key(&from) && !self.backend.standing(from).removed;
+        if is_unknown && self.backend.has_known_leader() {
+            return Err(Status::unavailable(format!("server {from} is not in the group, and the group has a leader")));
         }
         Ok(())
     }

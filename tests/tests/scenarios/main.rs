@@ -17,6 +17,7 @@ mod false_success;
 mod fleet;
 mod free_text;
 mod identities;
+mod impersonation;
 mod jobs;
 mod kubectl;
 mod lost_majority;

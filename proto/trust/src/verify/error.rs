@@ -113,6 +113,15 @@ pub enum VerifyError {
         /// Its id.
         server: String,
     },
+    /// A valid certificate for another key than the one that the fleet has recorded for that server.
+    #[error(
+        "the certificate names server {server} but has another key: somebody else has the fleet's CA key, so run \
+         `muster authority rotate`"
+    )]
+    WrongKey {
+        /// The id in the certificate.
+        server: String,
+    },
     /// No identity in the leaf.
     #[error("the certificate carries no identity: {0}")]
     Identity(#[from] SpiffeError),

@@ -1,6 +1,7 @@
 //! Verifies that a server belongs to the caller's fleet, and whether it is a voter. Used by agents,
 //! the command line, and hosts that join as servers.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -11,6 +12,7 @@ use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
 use crate::config::provider;
 use crate::peer::Peer;
+use crate::pin::Pin;
 use crate::spiffe::Role;
 use crate::verify::anchor::Anchor;
 use crate::verify::chain::{self, Target, Usage};
@@ -25,6 +27,7 @@ pub struct ServerVerifier {
     fleet: Option<String>,
     server: Option<String>,
     removed: Vec<String>,
+    keys: BTreeMap<String, Pin>,
     voters_only: bool,
     at_any_time: bool,
     provider: Arc<CryptoProvider>,
@@ -33,8 +36,8 @@ pub struct ServerVerifier {
 impl ServerVerifier {
     /// Any server of the fleet that `anchor` names.
     pub fn new(anchor: Anchor) -> Self {
-        let (fleet, server, removed, voters_only, at_any_time) = Default::default();
-        Self { anchors: vec![anchor], fleet, server, removed, voters_only, at_any_time, provider: provider() }
+        let (fleet, server, removed, keys, voters_only, at_any_time) = Default::default();
+        Self { anchors: vec![anchor], fleet, server, removed, keys, voters_only, at_any_time, provider: provider() }
     }
 
     /// The verifier for a machine or operator of `fleet`: accepts that fleet's servers, except
@@ -89,6 +92,26 @@ impl ServerVerifier {
     pub fn refusing(mut self, removed: impl IntoIterator<Item = String>) -> Self {
         self.removed = removed.into_iter().collect();
         self
+    }
+
+    /// Requires each of these servers, by id, to present its identity key. A removed voter still
+    /// has the CA key, and can certify its own key under any id.
+    #[must_use]
+    pub fn pinning(mut self, keys: impl IntoIterator<Item = (String, Pin)>) -> Self {
+        self.keys = keys.into_iter().collect();
+        self
+    }
+
+    /// Checks that an already verified server has the key that is pinned for its id, if any is.
+    ///
+    /// # Errors
+    /// [`VerifyError::WrongKey`].
+    pub fn check_key(&self, peer: &Peer) -> Result<(), VerifyError> {
+        let server = peer.spiffe.id();
+        match self.keys.get(server) {
+            Some(key) if *key != peer.spki_fingerprint => Err(VerifyError::WrongKey { server: server.to_owned() }),
+            _ => Ok(()),
+        }
     }
 
     /// Also accepts a certificate that is expired or not yet valid. A stolen server key then works
@@ -178,7 +201,7 @@ impl ServerVerifier {
         if let Some(wanted) = self.server.as_deref().filter(|id| *id != peer.spiffe.id()) {
             return Err(VerifyError::WrongServer { wanted: wanted.to_owned(), seen: peer.spiffe.id().to_owned() });
         }
-        Ok(())
+        self.check_key(peer)
     }
 }
 

@@ -29,7 +29,7 @@ use crate::{
             AttachmentAsk, Backend, CertificateAsk, InstructionAsk, KubeletCertificateAsk, ProofAsk, ServerInfo,
             SignError, SignedInstruction, SnapshotAsk,
         },
-        leader::Progress,
+        leader::{Progress, has_known_leader},
     },
 };
 
@@ -47,6 +47,10 @@ impl Backend for Server {
             let (votes, state_version) = (member.unwrap_or_default(), state.version);
             ServerInfo { member: member.is_some(), votes, removed, generation, state_version }
         })
+    }
+
+    fn has_known_leader(&self) -> bool {
+        has_known_leader(&self.ledger.status())
     }
 
     fn progress(&self) -> Result<Progress, Option<u64>> {

@@ -71,6 +71,18 @@ async fn a_connection_to_a_server_is_given_up_when_its_root_is_no_longer_trusted
     server.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_with_a_valid_certificate_for_another_key_than_the_recorded_one_is_not_called() {
+    let mut fleet = Fleet::new();
+    let (server, anchors) = (fleet.start(1).await, fleet.pki.anchors().unwrap());
+    let recorded = fleet.credentials(1).identity.peer().spki_fingerprint;
+    let servers = CurrentVerifier::new(move || anchors.server_verifier().pinning([("1".to_owned(), recorded)]));
+    let credentials = Arc::new(Credentials { servers, ..fleet.credentials(2) });
+    let refused = Connection::new(Target { id: 1, peer: server.peer.clone(), credentials }).up().await.err().unwrap();
+    assert!(refused.contains("has another key"), "{refused}");
+    server.stop().await;
+}
+
 #[tokio::test]
 async fn a_chain_is_refused_for_its_root_and_not_for_its_dates_and_only_after_a_signal() {
     let (fleet, (signal, reverify)) = (Fleet::new(), watch::channel(()));

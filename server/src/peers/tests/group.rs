@@ -25,7 +25,7 @@ use crate::clock::now_ms;
 use crate::peers::backend::{
     AttachmentAsk, Backend, CertificateAsk, InstructionAsk, ProofAsk, ServerInfo, SignError, SignedInstruction,
 };
-use crate::peers::leader::Progress;
+use crate::peers::leader::{Progress, has_known_leader};
 use crate::peers::relay_rights::Right;
 use crate::peers::service::{PeerServer, service};
 use crate::peers::start_check::{Announcer, Memory, Start};
@@ -63,6 +63,10 @@ impl Backend for Members {
         let member = self.consensus.status().members.get(&id).map(|member| member.voter);
         let removed = self.removed.contains(&id);
         ServerInfo { member: member.is_some(), votes: member.unwrap_or_default(), removed, ..ServerInfo::default() }
+    }
+
+    fn has_known_leader(&self) -> bool {
+        has_known_leader(&self.consensus.status())
     }
 
     fn progress(&self) -> Result<Progress, Option<ServerId>> {

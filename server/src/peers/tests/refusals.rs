@@ -106,6 +106,19 @@ async fn a_certificate_of_another_role_or_fleet_does_not_get_through_the_handsha
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_voters_certificate_for_an_unknown_id_does_not_depose_a_leader() {
+    let mut fleet = Fleet::new();
+    let founder = alone(&mut fleet).await;
+    let term = founder.consensus.status().term;
+    let mut client = raw(&fleet.pki, &LeafTerms::voter("99", vec![]), &fleet, fleet.peer(1)).await;
+    let heartbeat = entries(envelope(99, 1), Vote::new_committed(term + 9, 99), Vec::new());
+    let refused = client.ask(heartbeat).await.map(drop).unwrap_err();
+    assert!(refused.message().contains("is not in the group"), "{refused}");
+    assert!(founder.leads() && founder.consensus.status().term == term);
+    founder.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_message_that_names_another_sender_addressee_or_fleet_is_refused() {
     let mut fleet = Fleet::new();
     let founder = alone(&mut fleet).await;

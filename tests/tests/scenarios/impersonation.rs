@@ -1,0 +1,38 @@
+//! Somebody has the fleet's CA key, as a removed voter does, and certifies a key of their own.
+
+use anyhow::{Context as _, Result, ensure};
+use muster_secrets::pki::LeafTerms;
+use muster_secrets::seal::{KeySource, Surroundings};
+use muster_server::{clock::now_ms, identity::Identity, operations::keyring};
+use muster_tests::raw::{self, Outcome};
+use muster_tests::{Fleet, SOON, ServerSettings, eventually, secrets::state_of};
+
+#[test]
+fn a_server_refuses_a_valid_certificate_for_another_key_than_the_recorded_one() -> Result<()> {
+    const ASK: &str = "/muster.internal.raft.v1.PeerService/Ask";
+    let (mut fleet, runtime) = (Fleet::of(1)?, tokio::runtime::Runtime::new()?);
+    let voter = &mut fleet.servers[0];
+    voter.stop()?;
+    let mut surroundings = Surroundings { environment: &|_| None, input: &mut std::io::empty() };
+    let seal_key = KeySource::File(voter.seal_key()).load(&mut surroundings)?;
+    let own = Identity::read(&voter.data_dir())?.context("no identity")?.open(seal_key)?.own;
+    let state = runtime.block_on(state_of(&voter.data_dir(), 1))?;
+    let keys = keyring::open(state.fleet.as_ref().context("no fleet")?, &own, 1, now_ms())?.context("no keys")?;
+    let forged = keys.pki.issue(&LeafTerms::voter("2", Vec::new()), now_ms())?;
+    voter.start()?;
+    voter.wait_ready()?;
+
+    // No key is recorded for server 2 yet.
+    let early = runtime.block_on(raw::connect_to_peers(voter, forged.to_tls()))?;
+    ensure!(matches!(runtime.block_on(raw::call(early.clone(), ASK))?, Outcome::Served(_)));
+    fleet.add_learner(&ServerSettings::default())?;
+    eventually("the end of that connection", SOON, || match runtime.block_on(raw::call(early.clone(), ASK)) {
+        Ok(Outcome::NotLetIn(_)) => Ok(()),
+        other => Err(format!("{other:?}")),
+    })?;
+    if let Ok(late) = runtime.block_on(raw::connect_to_peers(&fleet.servers[0], forged.to_tls())) {
+        ensure!(matches!(runtime.block_on(raw::call(late, ASK))?, Outcome::NotLetIn(_)));
+    }
+    ensure!(fleet.servers[0].log().contains("names server 2 but has another key"));
+    Ok(())
+}
