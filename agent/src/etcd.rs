@@ -144,6 +144,22 @@ pub(crate) async fn silent_members(host: &dyn Host) -> Result<Vec<String>, EtcdE
     Ok(silent)
 }
 
+/// Returns the active alarms of the local etcd's cluster, such as `NOSPACE`.
+///
+/// # Errors
+/// [`EtcdError`].
+pub(crate) async fn alarms(host: &dyn Host) -> Result<Vec<String>, EtcdError> {
+    let (config, name) = (Arc::new(tls(host)?), ServerName::from(std::net::IpAddr::from([127, 0, 0, 1])));
+    let ask = async {
+        let channel = client::connect(ADDRESS, name, config).await.ok()?;
+        MaintenanceClient::new(channel).status(StatusRequest {}).await.ok()
+    };
+    let status = timeout(LIMIT, Box::pin(ask)).await.ok().flatten();
+    let errors = status.ok_or_else(|| EtcdError::Unreachable("it gives no status".to_owned()))?.into_inner().errors;
+    // An alarm reads `memberID:1 alarm:NOSPACE `.
+    Ok(errors.iter().filter_map(|error| Some(word(error.split_once("alarm:")?.1.trim()))).collect())
+}
+
 /// Writes a snapshot of the etcd of `host` into `file`, unless it has more than `bytes_max`.
 ///
 /// # Errors

@@ -307,6 +307,11 @@ pub trait Host: Send + Sync + 'static {
         Ok(Vec::new())
     }
 
+    /// Returns the active alarms of the local etcd's cluster, such as `NOSPACE`.
+    async fn etcd_alarms(&self) -> Result<Vec<String>, EtcdError> {
+        Ok(Vec::new())
+    }
+
     /// A number that changes when the file is written or replaced. Cheap enough for every few
     /// seconds.
     fn stamp(&self, path: &str) -> u64 {

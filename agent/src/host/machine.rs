@@ -276,6 +276,10 @@ impl Host for Machine {
         etcd::silent_members(self).await
     }
 
+    async fn etcd_alarms(&self) -> Result<Vec<String>, EtcdError> {
+        etcd::alarms(self).await
+    }
+
     fn stamp(&self, path: &str) -> u64 {
         // Packages set the time of modification to that of their build, so the inode's counts.
         let file = fs::metadata(self.at(path)).ok();

@@ -3,6 +3,7 @@
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject as _;
 
+use super::control_plane::ETCD;
 use super::{Cause, Kubeadm};
 use crate::executor::{Feed, Job};
 use crate::preflight::Standing;
@@ -25,8 +26,24 @@ impl Kubeadm {
                 return refuse(format!("this control plane is of another cluster: {} differs", file.path));
             }
         }
+        if let Some(problem) = self.etcd_alarm().await {
+            return Ended::Failed(Failure::untouched(Cause::EtcdUnhealthy, problem));
+        }
         feed.inspected(self.preflight(Standing { joined: true, begun: true }).await).await;
         Ended::Succeeded(Seen::default())
+    }
+
+    /// Describes an alarm of the local etcd, or why it could not be asked. A snapshot keeps the
+    /// alarms, and a member that has one serves reads and refuses writes.
+    async fn etcd_alarm(&self) -> Option<String> {
+        if !self.host.exists(&ETCD.manifest()) {
+            return None;
+        }
+        let fix = "for NOSPACE, run `etcdctl defrag` and `etcdctl alarm disarm`; for CORRUPT, restore another snapshot";
+        match self.host.etcd_alarms().await {
+            Ok(alarms) => alarms.first().map(|alarm| format!("etcd has the alarm {alarm} and refuses writes: {fix}")),
+            Err(error) => Some(error.to_string()),
+        }
     }
 }
 

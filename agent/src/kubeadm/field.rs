@@ -220,6 +220,11 @@ impl Host for Bench {
     fn has_program(&self, program: &str) -> bool {
         self.machine.has_program(program)
     }
+    async fn etcd_alarms(&self) -> Result<Vec<String>, EtcdError> {
+        let alarms =
+            fs::read_to_string(self.at("/alarms")).map_err(|error| EtcdError::Unreachable(error.to_string()))?;
+        Ok(alarms.lines().map(str::to_owned).collect())
+    }
     fn is_running(&self, program: &str) -> bool {
         self.running.lock().unwrap().contains(&program)
     }

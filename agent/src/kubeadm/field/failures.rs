@@ -36,6 +36,10 @@ pub(super) async fn run_with_argument(
         scrub: vec![Zeroizing::new(SECRET.to_owned())],
         ..Payload::default()
     };
+    run_with(bench, needs, kind, payload).await
+}
+
+async fn run_with(bench: &Arc<Bench>, needs: &Requirements, kind: JobKind, payload: Payload) -> (Ended, Vec<String>) {
     let job = Job {
         key: Key { attempt: 1, step: "step".to_owned() },
         kind,
@@ -248,4 +252,18 @@ async fn certificates_are_not_renewed_while_somebody_else_runs_kubeadm() {
     bench.running.lock().unwrap().push("kubeadm");
     let (ended, _) = run(&bench, &control_plane(), JobKind::RenewCertificates).await;
     assert!(matches!(&ended, Ended::Failed(failure) if failure.message.contains("kubeadm runs on")), "{ended:?}");
+}
+
+#[tokio::test]
+async fn a_restored_control_plane_is_adopted_only_if_its_etcd_answers_without_an_alarm() {
+    let bench = Bench::new();
+    for name in ["admin.conf", "kubelet.conf", "manifests/kube-apiserver.yaml", "manifests/etcd.yaml"] {
+        bench.write(&format!("/etc/kubernetes/{name}"), "");
+    }
+    let adopt = async || Box::pin(run_with(&bench, &control_plane(), JobKind::Adopt, Payload::default())).await.0;
+    assert!(matches!(adopt().await, Ended::Failed(it) if it.message.contains("does not answer")));
+    bench.write("/alarms", "NOSPACE");
+    assert!(matches!(adopt().await, Ended::Failed(it) if it.message.contains("the alarm NOSPACE")));
+    bench.write("/alarms", "");
+    assert!(matches!(adopt().await, Ended::Succeeded(_)));
 }
