@@ -14,6 +14,7 @@ mod changes;
 mod configuration;
 mod control_plane;
 mod executor;
+mod existing_cluster;
 #[cfg(test)]
 mod field;
 mod inspect;

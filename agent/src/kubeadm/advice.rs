@@ -180,6 +180,7 @@ const fn of_cause(cause: Cause) -> &'static str {
         Cause::AlreadyJoined | Cause::Leftovers => {
             "if no cluster needs these files, remove them with `kubeadm reset -f`"
         }
+        Cause::ClusterExists => "approve a running control plane of this cluster, and `muster node adopt` it",
         Cause::PortInUse => "stop the program that has this port (`ss -ltnp`)",
         Cause::SystemVerification | Cause::PreflightFailed => {
             "mend this on the machine, or name the check in ignorePreflightErrors of the cluster file"

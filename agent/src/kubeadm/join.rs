@@ -53,6 +53,9 @@ impl Kubeadm {
                 Err(error) => Ended::Failed(Failure::unclean(Cause::ResetFailed, format!("{message}; {error}"))),
             };
         }
+        if let Some(failure) = super::existing_cluster::refusal(job).await {
+            return Ended::Failed(failure);
+        }
         if is_first_call(job)
             && let Err(failure) = self.begin_join()
         {

@@ -56,6 +56,8 @@ pub enum Cause {
     ImagePull,
     /// The machine is a member already.
     AlreadyJoined,
+    /// The endpoint already serves this cluster, so `kubeadm init` was not run.
+    ClusterExists,
     /// Files from an earlier installation are in the way.
     Leftovers,
     /// A port of Kubernetes is taken.

@@ -50,6 +50,7 @@ fn rule_of(cause: Cause) -> Rule {
         | Cause::EtcdUnhealthy
         | Cause::ImagePull
         | Cause::AlreadyJoined
+        | Cause::ClusterExists
         | Cause::Leftovers
         | Cause::PortInUse
         | Cause::ContainerRuntime

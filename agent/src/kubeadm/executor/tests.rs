@@ -20,6 +20,7 @@ const CONFIG: &str = "/etc/muster/kubeadm.yaml";
 const YAML: &str = "kind: JoinConfiguration\nskipPhases: [control-plane-join/mark-control-plane]\n";
 
 mod endpoint;
+mod existing_cluster;
 mod jobs;
 mod leftovers;
 mod readiness;
