@@ -10,6 +10,7 @@ mod life;
 mod link;
 mod readiness;
 mod renew;
+mod safety;
 mod stop;
 mod tick;
 
@@ -96,6 +97,7 @@ struct Clocks {
     last_error: String,
     failed_since: Option<Instant>,
     preflight_at: Instant,
+    clock_report_at: Instant,
     /// When to reconnect to see which root the fleet has.
     look_at: Option<Instant>,
     renew: renew::Schedule,
@@ -131,6 +133,7 @@ impl Session {
                 last_error: String::new(),
                 failed_since: None,
                 preflight_at: Instant::now() + tick::PREFLIGHT_AGAIN,
+                clock_report_at: Instant::now(),
                 look_at: None,
                 renew,
             },
@@ -244,6 +247,10 @@ impl Session {
                 // The stream is open, so the certificate in use was accepted.
                 self.agent.keyring.drop_older(self.identity.key);
                 self.learn_urls(node_urls, enrolment_urls)
+            }
+            Incoming::LogPosition(position) => {
+                self.store_position(&position);
+                Ok(())
             }
             Incoming::Ack(sequence) => self.step(Input::Acknowledged(sequence)),
             Incoming::Instruction(message) => {

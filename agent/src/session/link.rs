@@ -75,6 +75,7 @@ const LINES_KEPT: usize = 400;
 pub(super) enum Incoming {
     Instruction(proto::Instruction),
     Ack(u64),
+    LogPosition(Vec<u8>),
     Welcome { node_urls: Vec<String>, enrolment_urls: Vec<String>, offset_ms: i64, root_pin: String },
 }
 
@@ -112,6 +113,7 @@ impl Link {
                 Some(Got::Signed(signed)) => return self.voter_check.verified(signed).map(Incoming::Instruction),
                 Some(Got::Probe(probe)) => self.given_up = !self.say(Said::Probe(probe)),
                 Some(Got::Ack(ack)) => return Ok(Incoming::Ack(ack.sequence)),
+                Some(Got::LogPosition(position)) => return Ok(Incoming::LogPosition(position)),
                 Some(Got::Welcome(welcome)) => {
                     let [own, server] =
                         [unix_ms(), welcome.server_unix_ms].map(|ms| i64::try_from(ms).unwrap_or(i64::MAX));
@@ -132,6 +134,10 @@ impl Link {
 
     pub(super) fn tell_preflight(&self, report: &Preflight) -> bool {
         self.say(Said::Preflight(report.clone().into()))
+    }
+
+    pub(super) fn tell_clock(&self) -> bool {
+        self.say(Said::ClockUnixMs(unix_ms()))
     }
 
     pub(super) fn tell_goodbye(&self, finished: bool) -> bool {
@@ -291,6 +297,7 @@ impl Dial {
         let config = tls(&self.identity, keyring)?;
         let mut hello = hello(facts, &preflight, self.identity.generation, executor.is_rehearsal(), *instance);
         hello.streams = streams.fetch_add(1, Ordering::Relaxed) + 1;
+        hello.log_position = super::safety::stored_position(&self.agent.settings.state_dir);
         let link = attach(server, config, hello, (&self.identity, &keyring.key(self.identity.key)?)).await;
         Ok(Dialled { link: link.inspect_err(|_| client::pass_over(server)).map(|link| (link, preflight)), identity })
     }

@@ -49,6 +49,7 @@ impl Session {
         }
         self.look_at_kubelet(now);
         self.check_readiness(now);
+        self.report_clock(now);
         if self.clocks.renew.is_due()
             && let Some(link) = &self.link
         {

@@ -67,6 +67,8 @@ pub(crate) enum Kind {
     ServerDown,
     /// The fleet's data was put back to an earlier time.
     DataWentBack,
+    /// Muster has paused a cluster because its records or its clock are in doubt.
+    SafetyPause,
     /// Certificates of control planes have run out, or will unless a person acts.
     CertificatesEnd,
     /// A member of a cluster's etcd does not answer, or has no Node.

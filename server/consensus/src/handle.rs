@@ -25,6 +25,7 @@ use super::parts::{self, Disk, Running, STOP_WAIT_MAX};
 use super::peer::PeerHandle;
 use super::peer_liveness::PeerLiveness;
 use super::pending::{CommandQueue, PendingProposals};
+use super::position::{LogPosition, Run};
 use super::pre_vote::PreVoter;
 use super::replication_pace::Expecting;
 use super::state_hash::Checkpoint;
@@ -58,6 +59,7 @@ impl<M: Machine> Clone for Consensus<M> {
 
 struct Inner<M: Machine> {
     id: ServerId,
+    run: Run,
     raft: Raft<M>,
     peer: PeerHandle<M>,
     transport: Arc<dyn Transport<M>>,
@@ -93,7 +95,7 @@ impl<M: Machine> Consensus<M> {
         let (saved, reach) = watch::channel(None);
         let log = LogStore::<M>::open(store, id, &opened, reach).await?;
         let snapshots = Snapshots::open(directory.snapshots()?)?;
-        let log_progress = log.progress();
+        let (log_progress, log_end) = (log.progress(), log.last().map(|last| last.index));
         let machine = StateMachine::open(snapshots.clone(), log.purged(), saved, log_progress.clone())?;
         let shared = machine.shared();
         let generation = directory.next_generation(shared.known_generation(id) + 1)?;
@@ -113,7 +115,8 @@ impl<M: Machine> Consensus<M> {
             expecting.clone(),
         );
         let raft = Raft::<M>::new(id, config, links, log, machine).await.map_err(core)?;
-        elect_if_alone(&raft, id).await?;
+        let is_alone = elect_if_alone(&raft, id).await?;
+        let run = Run { server: id, id: clock.now_ms(), sole_log_end: log_end.filter(|_| is_alone) };
         let time = Arc::new(Timekeeper::new(id, clock, shared.clone(), raft.clone(), liveness.clone()));
         let tasks = parts::Tasks {
             raft: &raft,
@@ -133,6 +136,7 @@ impl<M: Machine> Consensus<M> {
         Ok(Self {
             inner: Arc::new(Inner {
                 id,
+                run,
                 peer,
                 raft,
                 transport,
@@ -268,6 +272,27 @@ impl<M: Machine> Consensus<M> {
         self.inner.time.clock_ms()
     }
 
+    /// Returns the position of the last entry that this server has applied.
+    #[must_use]
+    pub fn position(&self) -> LogPosition {
+        self.inner.run.position(self.inner.shared.read().last_applied.map_or(0, |last| last.index))
+    }
+
+    /// Checks whether the log has lost an entry that a server had applied, as after a rollback of
+    /// the data directory.
+    ///
+    /// # Errors
+    /// [`ReadError`] if this server is behind `seen` and can't catch up `within` that time.
+    pub async fn has_lost(&self, seen: LogPosition, within: Duration) -> Result<bool, ReadError> {
+        if self.inner.run.started_without(seen) {
+            return Ok(true);
+        }
+        if seen.index > self.position().index {
+            self.wait_ready(within).await?;
+        }
+        Ok(seen.index > self.position().index)
+    }
+
     /// How often this server was started on its data directory, this time included.
     #[must_use]
     pub fn generation(&self) -> u64 {
@@ -332,9 +357,9 @@ impl<M: Machine> Consensus<M> {
 }
 
 /// The only voter of a group starts an election at once, without waiting for the timeout.
-async fn elect_if_alone<M: Machine>(raft: &Raft<M>, id: ServerId) -> Result<(), OpenError> {
+async fn elect_if_alone<M: Machine>(raft: &Raft<M>, id: ServerId) -> Result<bool, OpenError> {
     let alone = raft.with_raft_state(move |state| state.membership_state.effective().voter_ids().eq([id]));
-    if alone.await.map_err(core)? { raft.trigger().elect().await.map_err(core) } else { Ok(()) }
+    if alone.await.map_err(core)? { raft.trigger().elect().await.map(|()| true).map_err(core) } else { Ok(false) }
 }
 
 fn core(fatal: Fatal<ServerId>) -> OpenError {

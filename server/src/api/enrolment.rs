@@ -170,7 +170,7 @@ async fn conversation(
     strangers.count_machine(server, from, &proof, &claims)?;
     let csr = claims.csr_der.clone();
     let enrolled = enrol_machine::run(server, &nonce, claims, statement::proof(proof, from)).await?;
-    if let Some(certificate) = enrolled.certificate {
+    if let Some(certificate) = enrolled.certificate.filter(|stored| !signing::is_postdated(server, stored)) {
         return Ok(issued(server, &enrolled.node, certificate));
     }
     let _stream = strangers.machine_waits(server, &enrolled.node)?;

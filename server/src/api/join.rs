@@ -73,7 +73,7 @@ impl JoinService for Join {
         let (out, response) = outbox::Outbox::new();
         let session = self.server.sessions.open(&node.id);
         let (server, instance) = (self.server.clone(), hello.instance);
-        let line = stream::NodeStream { server, node, session, out, instance, heard };
+        let line = stream::NodeStream { server, node, session, out, instance, heard, sent_index: 0.into() };
         let (began, begun) = oneshot::channel();
         // In its own task, because this call is cancelled when the caller leaves. An attachment
         // that was recorded must also be recorded as ended.

@@ -7,6 +7,7 @@ use std::{
 
 use muster_state::{
     Change,
+    command::RecordClock,
     record::{Node, Purpose},
 };
 use tokio::task::JoinSet;
@@ -80,8 +81,12 @@ fn next_pause(before: Duration, Planning { took, nodes, found_work }: Planning) 
 /// Makes and carries out one plan. `silent` keeps since when this leader has missed each server.
 async fn conduct(server: &Server, sweeps: bool, silent: &mut BTreeMap<u64, Instant>) -> Planning {
     let live = live(&server.ledger);
-    let (began, now_ms) = (Instant::now(), server.ledger.now_ms());
+    let (began, now_ms, clock_ms) = (Instant::now(), server.ledger.now_ms(), server.ledger.clock_ms());
     let (planned, nodes) = server.ledger.read(|state| {
+        // Alone, so that nothing is planned with a wrong wall-clock time.
+        if let Some(command) = RecordClock::due(state, now_ms, clock_ms) {
+            return (vec![Planned::Propose(Box::new(command.into()))], state.nodes.len());
+        }
         let is_attached = &|node: &Node| node.attached.is_some_and(|at| live.contains(&at.server));
         let mut planned = plan(View { state, now_ms, is_attached, sweeps });
         let missed = state.servers.keys().filter(|id| !live.contains(id));

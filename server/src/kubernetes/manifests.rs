@@ -30,7 +30,7 @@ pub(super) async fn keep(client: Client, server: &Server, id: &ClusterId) -> Res
     loop {
         let due = server.ledger.read(|state| {
             let cluster = state.clusters.get(id).filter(|cluster| state.applies_through_link(cluster))?;
-            Some((cluster.manifests_due()?, Box::new(cluster.clone())))
+            Some((cluster.manifests_due().filter(|_| !cluster.may_be_outdated())?, Box::new(cluster.clone())))
         });
         let Some((revision, cluster)) = due else {
             sleep(TICK).await;

@@ -126,5 +126,6 @@ fn sign(server: &Server, record: &ServerRecord) -> Result<Certificate, SignError
 
 fn is_due(certificate: &Certificate, now_ms: u64) -> bool {
     let leaf = certificate.chain.first().map(|leaf| CertificateDer::from(leaf.0.as_slice()));
-    leaf.and_then(|leaf| Peer::of_certificate(&leaf).ok()).is_none_or(|peer| now_ms >= peer.renew_at_ms())
+    leaf.and_then(|leaf| Peer::of_certificate(&leaf).ok())
+        .is_none_or(|peer| !(peer.not_before_ms..peer.renew_at_ms()).contains(&now_ms))
 }

@@ -81,7 +81,8 @@ pub async fn run(server: &Server, request: Request, order: ApplyOrder) -> Result
     let mut notes = server.ledger.read(|state| left_behind::nodes(state, &cluster, &spec));
     notes.extend(warnings(server, &spec, Some(&cluster.id)));
     notes.extend(lags);
-    if changes.is_empty() && tokens.tokens.is_empty() {
+    // After a restore, an unchanged file confirms the spec, which ends the pause.
+    if changes.is_empty() && tokens.tokens.is_empty() && !cluster.is_paused_for(muster_state::PauseReason::Restored) {
         notes.extend(server.ledger.read(|state| cluster_version::lag(state, &cluster)));
         return Ok(Applied { cluster: Some(cluster.id), outcome, changes, notes });
     }

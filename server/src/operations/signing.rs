@@ -13,7 +13,7 @@ use muster_state::{
     record::{Certificate, JobKind},
 };
 use muster_trust::{
-    Role, SpiffeId,
+    Peer, Role, SpiffeId,
     sealing::{SealedToNode, SealingPublicKey, seal_to},
     statement::{self, Purpose},
 };
@@ -75,6 +75,12 @@ pub async fn certify(server: &Server, ask: CertificateAsk) -> Result<(u64, Certi
     let chain = certified.chain.iter().map(|der| Bytes(der.to_vec())).collect();
     let certificate = Certificate { chain, not_after_ms: certified.not_after_ms };
     Ok((generation, server.ledger.propose(IssueCertificate { node, key, certificate }).await?))
+}
+
+/// Checks whether a certificate is not valid yet, because the clock was ahead when it was issued.
+pub fn is_postdated(server: &Server, certificate: &Certificate) -> bool {
+    let leaf = certificate.chain.first().and_then(|leaf| Peer::of_certificate(&leaf.0.as_slice().into()).ok());
+    leaf.is_some_and(|leaf| server.ledger.clock_ms() < leaf.not_before_ms)
 }
 
 fn wrong(error: impl std::fmt::Display) -> SignError {

@@ -38,7 +38,8 @@ pub fn render(server: &Server, spec: &ClusterSpec, record: &BootstrapToken) -> a
             (Usages::AUTHENTICATION, format!("Muster: join-command by file{name}"))
         }
     };
-    let expires = i64::try_from(record.written_end_ms()).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
+    let end_ms = server.ledger.read(|state| state.wall_ms(record.written_end_ms()));
+    let expires = i64::try_from(end_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
     let secret = TokenSecret {
         usages,
         groups: vec![BootstrapGroup::of_muster(&spec.name, token_role(server, record))?],

@@ -60,6 +60,7 @@ impl Action {
             Command::RemoveNode(it) => node(&it.node),
             Command::RemoveWaiting(it) => format!("{} machines that waited", it.nodes.len()),
             Command::RecordRollback(it) => format!("a forgotten certificate of {} for key {}", node(&it.node), it.key),
+            Command::RecordLostEntries(it) => format!("a lost log position shown by {}", node(&it.node)),
             Command::LockNode(it) => node(&it.node),
             Command::UnlockNode(it) => node(&it.node),
             Command::AdoptNode(it) => node(&it.node),
@@ -137,6 +138,7 @@ impl Action {
             | Command::RequestServer(_)
             | Command::IssueServerCertificate(_)
             | Command::RecordServer(_)
+            | Command::RecordClock(_)
             | Command::RecordCopy(_)
             | Command::CompareState(_)
             | Command::ResealSecrets(_)

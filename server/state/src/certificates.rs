@@ -4,7 +4,7 @@
 use muster_cluster::certificates::{BACKDATED_MS, CertificateEnd, CertificateKind};
 
 use crate::{
-    Hindrance, NodeId, Reason, State,
+    Hindrance, NodeId, PauseReason, Reason, State,
     record::{Job, JobKind, JobState, Node, Renewal},
 };
 
@@ -42,13 +42,27 @@ impl State {
 
     /// Whether this control plane's certificates are to be renewed.
     pub fn needs_renewal(&self, node: &Node, now_ms: u64) -> bool {
-        node.has_joined() && (self.renewal(node).is_some() || node.has_due_certificates(now_ms))
+        node.has_joined() && (self.renewal(node).is_some() || node.has_due_certificates(self.wall_ms(now_ms)))
+    }
+
+    /// Checks whether a pause of its cluster holds back this control plane's renewal. A renewal
+    /// that a user has requested is exempt. So is one of expired certificates, unless the clock
+    /// that they are judged by may be ahead: that control plane is down already.
+    pub fn is_renewal_paused(&self, node: &Node, now_ms: u64) -> bool {
+        let Some(cluster) = node.placement().and_then(|place| self.clusters.get(&place.cluster)) else { return false };
+        let is_down = self.has_expired(node, now_ms) && !cluster.is_paused_for(PauseReason::ClockMismatch);
+        let is_exempt = is_down || self.renewal(node).is_some_and(|renewal| renewal.requested);
+        (cluster.maintenance.paused || cluster.safety_pause().is_some()) && !is_exempt
+    }
+
+    fn has_expired(&self, node: &Node, now_ms: u64) -> bool {
+        node.first_to_end(CertificateKind::Renewable).is_some_and(|first| first.ends_ms <= self.wall_ms(now_ms))
     }
 
     /// What keeps this control plane from a renewal now. One whose certificates have run out does
     /// not wait for others that are down: it is down itself, and they may be waiting for it.
     pub fn renewal_hindrance(&self, node: &Node, now_ms: u64) -> Option<Hindrance> {
-        let has_run_out = node.first_to_end(CertificateKind::Renewable).is_some_and(|first| first.ends_ms <= now_ms);
+        let has_run_out = self.has_expired(node, now_ms);
         let is_urgent = has_run_out || self.renewal(node).is_some_and(|renewal| now_ms < renewal.forced_until_ms);
         let offset_ms = node.preflight.as_ref().map_or(0, |report| report.clock_offset_ms);
         let is_ahead = u64::try_from(offset_ms).is_ok_and(|ahead_ms| ahead_ms >= BACKDATED_MS);
@@ -71,10 +85,10 @@ impl State {
         let now_ms = self.now_ms;
         let Some(node) = self.nodes.get(&job.node) else { return };
         let Some(cluster) = node.placement().map(|place| place.cluster.clone()) else { return };
-        let problem = if job.state == JobState::Failed {
+        let has_failed = job.state == JobState::Failed;
+        let problem = if has_failed {
             job.evidence.message.clone()
-        } else if node.has_due_certificates(now_ms) {
-            // Without a pause it would be renewed again and again.
+        } else if node.has_due_certificates(self.wall_ms(now_ms)) {
             let problem = "its new certificates are due at once: its clock may be behind".to_owned();
             self.node_event(true, Reason::JobFailed, problem.clone(), &job.node);
             problem
@@ -85,7 +99,9 @@ impl State {
         if let Some(renewal) = self.renewal_mut(&job.node) {
             let pause_ms = PAUSE_MS.saturating_mul(2u64.saturating_pow(renewal.failures)).min(PAUSE_MAX_MS);
             renewal.failures = renewal.failures.saturating_add(1);
-            (renewal.retry_at_ms, renewal.problem) = (now_ms.saturating_add(pause_ms), problem);
+            // Repeating a renewal that did not help would only restart the control plane again.
+            renewal.retry_at_ms = if has_failed { now_ms.saturating_add(pause_ms) } else { u64::MAX };
+            (renewal.requested, renewal.problem) = (false, problem);
         }
     }
 }

@@ -51,12 +51,14 @@ mod observe_nodes;
 mod open_task;
 mod order_job;
 mod promote_server;
+mod record_clock;
 mod record_copy;
 mod record_detached;
 mod record_hello;
 mod record_kept;
 mod record_labels;
 mod record_link;
+mod record_lost_entries;
 mod record_rollback;
 mod record_same_hello;
 mod record_server;
@@ -319,6 +321,8 @@ commands! {
     release_snapshot::ReleaseSnapshot: Spares -> (),
     adopt_node::AdoptNode: Changes -> (),
     issue_kubelet_certificate::IssueKubeletCertificate: Changes -> crate::NodeName,
+    record_clock::RecordClock: Spares -> (),
+    record_lost_entries::RecordLostEntries: Spares -> (),
 }
 
 pub use enrol::Enrolled;

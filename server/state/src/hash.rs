@@ -36,7 +36,10 @@ impl State {
     pub fn hash_part(&self, part: u64, hash: &mut Sha256) {
         let part = part % PARTS;
         if part == 0 {
-            add(hash, &(&self.fleet, &self.rollback, self.left_certified_until_ms, &self.queue_events));
+            add(
+                hash,
+                &(&self.fleet, &self.rollback, self.left_certified_until_ms, &self.queue_events, self.clock_lead_ms),
+            );
         }
         add_part(hash, part, &self.clusters);
         add_part(hash, part, &self.nodes);

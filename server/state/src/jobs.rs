@@ -120,6 +120,9 @@ impl State {
     /// them to what the pool names now. That changes no record, so [`State::relabel_due`] does the
     /// rest afterwards.
     pub fn relabel_next(&self, cluster: &Cluster, unfinished: Option<&Relabel>) -> Option<Relabel> {
+        if cluster.may_be_outdated() {
+            return None;
+        }
         let again = unfinished.and_then(|unfinished| {
             let mut nodes = unfinished.nodes.iter().filter_map(|name| self.node_named(&cluster.id, name)?.placement());
             let first = nodes.next()?;

@@ -146,6 +146,9 @@ impl State {
             };
             return (Phase::Preflight, why);
         }
+        if self.clusters.get(cluster).is_some_and(|cluster| cluster.is_paused_for(crate::PauseReason::MayExist)) {
+            return (Phase::WaitingForInit, "its cluster may already exist: see `muster status`".into());
+        }
         if !self.clusters.get(cluster).is_some_and(|cluster| cluster.initialised) {
             return (Phase::WaitingForInit, "its cluster has no control plane yet".into());
         }

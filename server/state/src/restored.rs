@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    Bytes, Digest, FleetId, Phase, Reason, State,
+    Bytes, Digest, FleetId, PauseReason, Phase, Reason, State,
     audit::Action,
     record::{Fleet, Identity, Node, SealedSecret, Standing, TokenStanding},
     secrets::SecretName,
@@ -82,6 +82,10 @@ impl State {
         // A restore counts as an operator's confirmation that the clock is right, however old the
         // backup is.
         self.now_ms = self.now_ms.max(now_ms);
+        self.clock_lead_ms = 0;
+        for cluster in self.clusters.values_mut() {
+            cluster.maintenance.safety_pauses.remove(&PauseReason::ClockWentBack);
+        }
         let message = format!("fleet {} goes on as {id} from a backup; its nodes must prove anew who they are", old.id);
         let epochs = BTreeMap::from([(epoch, wrapped)]);
         let founded_ms = self.now_ms;
@@ -91,7 +95,7 @@ impl State {
         self.part_with_nodes();
         // The etcd views and pending removals came from the old fleet's leader.
         self.clusters.values_mut().for_each(|cluster| cluster.etcd = None);
-        self.hold_maintenance();
+        self.pause_outdated(PauseReason::Restored);
         // Whoever restores says which snapshots of etcd the new server has.
         let snapshots = self.clusters.values_mut().flat_map(|cluster| &mut cluster.snapshots.kept);
         snapshots.for_each(|snapshot| snapshot.servers.clear());

@@ -79,6 +79,9 @@ pub struct State {
     pub version: Version,
     /// The latest stamp seen. Never goes back.
     pub now_ms: u64,
+    /// How far that time is ahead of the servers' clock, in milliseconds.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub clock_lead_ms: u64,
     /// The installation, once founded.
     pub fleet: Option<Fleet>,
     /// Clusters by id.

@@ -42,6 +42,9 @@ impl State {
         let is_left = |(job, task): (&Job, &Task)| {
             *task == Task::RestoreRenewals && now_ms.saturating_sub(job.created_ms) < HOUR_MS
         };
+        if cluster.safety_pause().is_some() {
+            return None;
+        }
         if self.version < UPKEEP || !(times.is_outdated() || is_old) || self.tasks(&cluster.id).any(is_left) {
             return None;
         }
@@ -56,6 +59,9 @@ impl State {
     /// Some Nodes whose labels and taints are to be checked, if there are any. A change of their
     /// pool comes first: ask [`State::relabel_due`] before.
     pub fn labels_due(&self, cluster: &Cluster, now_ms: u64) -> Option<Relabel> {
+        if cluster.safety_pause().is_some() {
+            return None;
+        }
         let is_due = |node: &&Node| {
             let last_ms = node.upkeep.labels_ms.max(node.created_ms);
             let changed_ms = cluster.upkeep.settings.changed_ms.max(node.upkeep.settings.changed_ms);
@@ -78,7 +84,8 @@ impl State {
         let is_in_the_way = |job: &Job| {
             is_of_machine(job) && (job.is_open() || (job.state == JobState::Failed && now_ms < job.retry_at_ms()))
         };
-        let is_able = node.locked.is_none()
+        let is_able = cluster.safety_pause().is_none()
+            && node.locked.is_none()
             && node.is_proven()
             && node.has_joined()
             && node.attached.is_some()

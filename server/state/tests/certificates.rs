@@ -94,14 +94,20 @@ fn a_control_plane_that_is_down_holds_the_others_back_until_they_run_out_or_are_
 }
 
 #[test]
-fn a_renewal_that_fails_or_brings_no_later_end_is_repeated_after_a_pause_that_grows() {
+fn a_failed_renewal_is_retried_with_backoff_and_one_that_did_not_help_only_on_request() {
     let (mut world, [one, ..]) = (formed(), planes());
-    for (days_left, outcome, pause_ms) in [(365, failed("no restart"), 10_000), (80, done(None), 20_000)] {
+    let failure = || failed("no restart");
+    for (days_left, outcome, pause_ms) in
+        [(365, failure(), 10_000), (80, failure(), 20_000), (80, done(None), u64::MAX)]
+    {
         let number = world.done(renew(&one));
         says(&mut world, &one, days_left, &[]);
         end(&mut world, number, outcome);
         assert!(world.state.needs_renewal(world.node(&one), world.now_ms));
-        assert_eq!(world.state.renewal(world.node(&one)).unwrap().retry_at_ms, world.state.now_ms + pause_ms);
+        assert_eq!(
+            world.state.renewal(world.node(&one)).unwrap().retry_at_ms,
+            world.state.now_ms.saturating_add(pause_ms)
+        );
     }
     world.done(ask(false));
     assert_eq!(world.state.renewal(world.node(&one)).unwrap().retry_at_ms, 0);

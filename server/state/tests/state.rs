@@ -23,6 +23,7 @@ mod linking;
 mod maintenance;
 mod naming;
 mod operators;
+mod pausing;
 mod properties;
 mod removing;
 mod renewing;

@@ -32,6 +32,7 @@ mod operations;
 mod operators;
 mod packages;
 mod pages;
+mod pauses;
 mod rebuild;
 mod refusals;
 mod renewal;

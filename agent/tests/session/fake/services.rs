@@ -262,6 +262,7 @@ impl Service {
         match message.message {
             Some(Told::Probe(_)) => Err(Status::invalid_argument("nobody has asked")),
             Some(Told::Goodbye(_)) => Err(Status::cancelled("it has said goodbye")),
+            Some(Told::ClockUnixMs(_)) => Ok(()),
             Some(Told::Report(report)) => {
                 let sequence = report.sequence;
                 let forget = self.shared.change(|world| record(world, id, report));

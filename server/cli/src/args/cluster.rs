@@ -53,7 +53,7 @@ pub enum ClusterCommand {
         /// Name or id; may be left out if there is one cluster
         name: Option<String>,
     },
-    /// Go on after a pause
+    /// End a pause, also one that Muster started after a restore, a rollback or a clock jump
     Resume {
         /// Name or id; may be left out if there is one cluster
         name: Option<String>,

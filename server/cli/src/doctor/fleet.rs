@@ -119,7 +119,7 @@ impl Fleet {
             Kind::LinkDown | Kind::EtcdMemberDown | Kind::ManifestsFailed | Kind::SnapshotOld | Kind::StalePki => {
                 "clusters"
             }
-            Kind::MaintenanceStopped | Kind::MaintenanceWaits => "clusters",
+            Kind::MaintenanceStopped | Kind::MaintenanceWaits | Kind::SafetyPause => "clusters",
             _ => "servers",
         };
         let mut servers = self.status.iter().flat_map(|status| &status.servers);

@@ -59,6 +59,9 @@ pub(super) fn add_to_cluster(fields: &mut Fields, cluster: &Cluster) {
         .below("Paused", if maintenance.paused { "yes" } else { "" })
         .below("Upgrade", upgrade.unwrap_or_default())
         .below("Cordoned", maintenance.cordoned.to_string());
+    for pause in maintenance.safety_pauses {
+        fields.below("Paused by Muster", pause.message).below("Fix", pause.next);
+    }
     for wait in maintenance.waits {
         fields.below("Now", wait);
     }

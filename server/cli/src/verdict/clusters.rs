@@ -22,6 +22,7 @@ pub(super) fn problems(known: &Known<'_>) -> Vec<Problem> {
         problems.extend(super::certificates::problems(known, cluster));
         problems.extend(snapshot(known, cluster));
         problems.extend(stale_pki(cluster));
+        problems.extend(maintenance::safety_pauses(cluster));
         problems.extend(maintenance::problem(known, cluster));
         let members = cluster.etcd.iter().flat_map(|etcd| &etcd.members);
         let has_node = |member: &&EtcdMember| cluster.lost_members.iter().all(|it| it.has_node || it.id != member.id);

@@ -9,6 +9,15 @@ use crate::show::{self, cluster_name};
 /// Maintenance that has made no progress for this long needs a person, in seconds.
 const PATIENCE_S: i64 = 30 * 60;
 
+/// Returns one problem for each reason for which Muster has paused the cluster.
+pub(super) fn safety_pauses(cluster: &Cluster) -> impl Iterator<Item = Problem> {
+    let name = cluster_name(cluster);
+    cluster.maintenance.iter().flat_map(|maintenance| &maintenance.safety_pauses).map(move |pause| {
+        let what = format!("Muster has paused {name} ({})", pause.reason);
+        Problem::new(Kind::SafetyPause, &name, &what, &pause.message, &pause.next)
+    })
+}
+
 pub(super) fn problem(known: &Known<'_>, cluster: &Cluster) -> Option<Problem> {
     let (maintenance, name) = (cluster.maintenance.as_ref()?, cluster_name(cluster));
     let work = if show::running_upgrade(cluster).is_some() { "upgrade" } else { "maintenance" };

@@ -1,8 +1,10 @@
 //! One node's stream: the latest instruction down, reports up.
 
+mod safety;
+
 use std::{
     hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
-    sync::Arc,
+    sync::{Arc, atomic::AtomicU64},
     time::Duration,
 };
 
@@ -51,12 +53,15 @@ pub(super) struct NodeStream {
     /// The id of this run of the agent.
     pub(super) instance: u64,
     pub(super) heard: LastHeard,
+    /// The index of the log position that was sent last.
+    pub(super) sent_index: AtomicU64,
 }
 
 impl NodeStream {
     /// Confirms the agent's identity and records its hello in one command, so that a thousand
     /// agents that reconnect at once cost only one command each.
     async fn attach(&self, hello: Box<Hello>) -> Result<(), Status> {
+        safety::check_position(self, &hello.log_position).await?;
         let (streams, signature) = (hello.streams, Bytes(hello.signature.clone()));
         let command =
             RecordHello { key: Some(self.node.key), instance: self.instance, streams, ..self.command_of(*hello)? };
@@ -285,6 +290,7 @@ async fn instruct(stream: &NodeStream, sent: &mut Option<Box<Instruction>>) -> R
     };
     match message {
         Ok(message) => {
+            safety::send_position(stream).await?;
             stream.send(message).await?;
             *sent = Some(Box::new(current.instruction));
             Ok(())
@@ -308,6 +314,7 @@ async fn take(stream: &NodeStream, message: FromAgent) -> Result<(), Status> {
             Some(known) => server.ledger.propose(known).await.map_err(status::of_propose),
             None => Ok(()),
         },
+        FromAgent::ClockUnixMs(agent_unix_ms) => safety::compare_clock(stream, agent_unix_ms).await,
         // It has ended the stream before.
         FromAgent::Goodbye(_) => Ok(()),
         FromAgent::Log(LogLines { step, lines, .. }) => {

@@ -48,6 +48,11 @@ fn renewal(state: &State, cluster: &str, node: &Node, now_ms: u64) -> (Renewal, 
         let is_known = node.job_kinds.contains(JobKind::RenewCertificates);
         return only(if is_known { Renewal::NotDue } else { Renewal::Unknown });
     }
+    if state.is_renewal_paused(node, now_ms) {
+        let next =
+            format!("muster cluster resume {cluster}; to renew during the pause: muster cluster renew {cluster}");
+        return (Renewal::Held, "the cluster is paused".to_owned(), next);
+    }
     let (name, hindrance) = (node.label(), state.renewal_hindrance(node, now_ms));
     let force = format!("muster cluster renew {cluster} --force");
     let next = match &hindrance {

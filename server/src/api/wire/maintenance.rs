@@ -2,11 +2,11 @@
 
 use muster_cluster::release::{EtcdVerdict, Numbers};
 use muster_proto::admin::v1::{
-    ClusterMaintenance, ClusterUpgrade as WireUpgrade, NodeMaintenance, cluster_upgrade::Stage as WireStage,
-    node_maintenance::Step as WireStep,
+    ClusterMaintenance, ClusterUpgrade as WireUpgrade, NodeMaintenance, SafetyPause,
+    cluster_upgrade::Stage as WireStage, node_maintenance::Step as WireStep,
 };
 use muster_state::{
-    State,
+    PauseReason, State,
     maintenance::{Machine, Outlook, Wait},
     record::{
         Cluster, JobKind, JobState, Node,
@@ -26,6 +26,7 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Clust
     let machines = outlook.as_ref().map_or(&[][..], |outlook| &outlook.view.machines);
     let mut shown = ClusterMaintenance {
         paused: record.paused,
+        safety_pauses: safety_pauses(state, cluster),
         upgrade: record.upgrade.as_ref().map(|it| upgrade(it, machines)),
         cordoned: count(machines, |machine| machine.turn.is_some()),
         ..ClusterMaintenance::default()
@@ -45,6 +46,39 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Clust
         }
     }
     (shown != ClusterMaintenance::default()).then_some(shown)
+}
+
+fn safety_pauses(state: &State, cluster: &Cluster) -> Vec<SafetyPause> {
+    let resume = format!("muster cluster resume {}", cluster.spec.name);
+    let render = |reason: &PauseReason| {
+        let next = match reason {
+            PauseReason::MayExist => format!(
+                "if it is running, approve one of its control planes, then: muster node adopt NAME; only if it was never created: {resume}"
+            ),
+            PauseReason::RolledBack => {
+                format!(
+                    "follow \"The data went back in time\" in docs/operations.md, apply the current cluster file, then: {resume}"
+                )
+            }
+            PauseReason::Restored => {
+                format!(
+                    "apply the current cluster file: muster cluster apply -f FILE; if the backup is current: {resume}"
+                )
+            }
+            PauseReason::ClockMismatch => {
+                format!("correct the wrong clock, which ends the pause; to continue with the servers' clock: {resume}")
+            }
+            PauseReason::ClockWentBack => format!(
+                "check the servers' clock; if it is correct now: {resume}; otherwise correct it. Without either, the pause ends in {} h",
+                // The state's time runs at half speed until the clock has caught up.
+                state.clock_lead_ms.saturating_mul(2).div_ceil(3_600_000)
+            ),
+        };
+        SafetyPause { reason: reason.to_string(), message: format!("{}; {}", reason.cause(), reason.effect()), next }
+    };
+    // The other reasons advise a resume, which would also allow `kubeadm init`.
+    let shown = if cluster.is_paused_for(PauseReason::MayExist) { 1 } else { usize::MAX };
+    cluster.maintenance.safety_pauses.iter().take(shown).map(render).collect()
 }
 
 /// A warning if the last upgrade has skipped machines that still lack its version.
@@ -111,7 +145,10 @@ impl Words<'_> {
             }
             Wait::Budget(at) => self.budget(at),
             Wait::First(at) => format!("pool {} waits until its first machine runs the new version", pool(at)),
-            Wait::Paused => format!("it is paused; `muster cluster resume {name}` goes on"),
+            Wait::Paused => match cluster.safety_pause() {
+                Some(reason) => format!("it is paused: {}; see `muster status`", reason.cause()),
+                None => format!("it is paused; `muster cluster resume {name}` goes on"),
+            },
             Wait::Hours => format!("it waits for the maintenance hours: {}", cluster.spec.maintenance.join(", ")),
             Wait::Etcd | Wait::EtcdTooOld => match cluster.etcd_verdict() {
                 Some(EtcdVerdict::TooOld(why) | EtcdVerdict::Unwell(why)) => why,

@@ -14,6 +14,7 @@ pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Option<Planned> {
     let View { state, now_ms, .. } = view;
     let may_begin = |node: &&Node| {
         state.needs_renewal(node, now_ms)
+            && !state.is_renewal_paused(node, now_ms)
             && (view.is_attached)(node)
             && state.renewal(node).is_none_or(|renewal| renewal.retry_at_ms <= now_ms)
             && state.renewal_hindrance(node, now_ms).is_none()

@@ -1,6 +1,7 @@
 //! Chooses the first control plane and starts it. One per cluster, ever.
 
 use muster_state::{
+    PauseReason,
     command::{GrantPermit, Instruct},
     record::{Cluster, JobKind, Node, Origin, PermitKind, Role},
 };
@@ -8,7 +9,7 @@ use muster_state::{
 use super::{Planned, View};
 
 pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Option<Planned> {
-    if cluster.initialised || cluster.origin == Origin::Imported {
+    if cluster.initialised || cluster.origin == Origin::Imported || cluster.is_paused_for(PauseReason::MayExist) {
         return None;
     }
     let permit = cluster.permit(PermitKind::Init);

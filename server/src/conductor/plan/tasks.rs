@@ -33,7 +33,7 @@ pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Vec<Planned> {
         requests::plan(view, cluster),
         // Through a link the leader does it itself.
         (view.sweeps && !cluster.spec.is_linked()).then(|| relabel(view, cluster)).flatten().map(Task::LabelNodes),
-        cluster.manifests_due().map(Task::ApplyManifests),
+        cluster.manifests_due().filter(|_| !cluster.may_be_outdated()).map(Task::ApplyManifests),
     ];
     let opened = tasks.into_iter().flatten().filter_map(|task| open(view, cluster, task));
     let give_up = |job| Planned::give_up(job, 0, Cause::TimedOut, "its custodian's agent is away");

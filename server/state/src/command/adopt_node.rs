@@ -2,8 +2,8 @@ use serde::{Deserialize, Serialize};
 
 use super::order_job::check_known;
 use crate::{
-    NodeId, Reason, Refusal, State,
-    record::{Job, JobKind},
+    NodeId, PauseReason, Reason, Refusal, State,
+    record::{Job, JobKind, PermitKind},
     state::Context,
 };
 
@@ -24,8 +24,12 @@ impl AdoptNode {
         let Some(place) = node.placement().filter(|_| node.is_control_plane() && node.is_proven()) else {
             return wrong("only a machine that was let in as a control plane can be adopted");
         };
-        if !state.cluster(&place.cluster)?.initialised {
+        let cluster = state.cluster(&place.cluster)?;
+        if !cluster.initialised && !cluster.is_paused_for(PauseReason::MayExist) {
             return wrong("its cluster has never had a control plane");
+        }
+        if !cluster.initialised && cluster.permit(PermitKind::Init).holder.is_some_and(|holder| holder != node.id) {
+            return wrong("another node holds the init permit: wait for its result, or run `muster permit free`");
         }
         if !node.steps.is_empty() {
             return wrong("it has joined, or is joining");

@@ -87,7 +87,8 @@ impl Enrol {
             (None, None) => self.first_time(state, context)?,
         };
         let node = state.node(&id)?;
-        let is_good = |issued: &Certificate| node.locked.is_none() && context.now_ms < issued.not_after_ms;
+        let is_good =
+            |issued: &Certificate| node.locked.is_none() && state.wall_ms(context.now_ms) < issued.not_after_ms;
         let certificate = node.identity.certificate.clone().filter(is_good);
         Ok(Enrolled { admitted: node.placement().is_some(), certificate, message: node.message.clone(), node: id })
     }
@@ -111,7 +112,7 @@ impl Enrol {
                 Err(Refusal::invalid("sealing key", problem))
             }
             Standing::Admitted(_) => {
-                if !node.identity.has_certificate_for(&self.key, context.now_ms) {
+                if !node.identity.has_certificate_for(&self.key, state.wall_ms(context.now_ms)) {
                     state.check_lasting_key(node, self.lasting_key)?;
                 }
                 confirm(state, &id, &self.key)?;

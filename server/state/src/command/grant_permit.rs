@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClusterId, NodeId, Reason, Refusal, State, etcd, limits,
+    ClusterId, NodeId, PauseReason, Reason, Refusal, State, etcd, limits,
     planted::{Bug, is_planted},
     record::{JobState, Node, Permit, PermitKind, Role, Task},
     state::Context,
@@ -69,6 +69,11 @@ impl GrantPermit {
         match self.kind {
             PermitKind::Init if state.clusters.get(&self.cluster).is_none_or(|cluster| cluster.initialised) => {
                 Some("the cluster has been initialised")
+            }
+            PermitKind::Init
+                if state.cluster(&self.cluster).is_ok_and(|it| it.is_paused_for(PauseReason::MayExist)) =>
+            {
+                Some(PauseReason::MayExist.cause())
             }
             PermitKind::Init if !node.steps.is_empty() || node.failure.is_some() || !node.preflight_passed => {
                 Some("it can't begin now")

@@ -74,6 +74,8 @@ impl Instruct {
             let holds = permit.holder.as_ref() == Some(&node.id) && permit.attempt == node.attempt + 1;
             return if cluster.initialised || !holds {
                 Some("it does not hold the init permit")
+            } else if cluster.is_paused_for(crate::PauseReason::MayExist) {
+                Some(crate::PauseReason::MayExist.cause())
             } else if self.token.is_some() {
                 Some("the first control plane needs no token of its own")
             } else {

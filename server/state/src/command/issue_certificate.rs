@@ -1,14 +1,14 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Digest, NodeId, Reason, Refusal, State,
+    CLOCK_TOLERANCE_MS, Digest, NodeId, Reason, Refusal, State,
     record::Certificate,
     state::{Change, Context},
 };
 
 /// Stores the certificate for a key. The first one wins: the reply is the stored certificate, and
 /// that is the one to hand out. An expired one is replaced, for a machine that was off for days and
-/// proves its key again.
+/// proves its key again. So is one that was dated by a clock that was ahead.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct IssueCertificate {
@@ -22,7 +22,7 @@ pub struct IssueCertificate {
 
 impl IssueCertificate {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<Certificate, Refusal> {
-        let node = state.node(&self.node)?;
+        let (node, wall_ms) = (state.node(&self.node)?, state.wall_ms(context.now_ms));
         node.check_unlocked()?;
         if !node.is_proven() {
             return Err(Refusal::SeenDiffers { what: "the identity key".into() });
@@ -39,7 +39,12 @@ impl IssueCertificate {
         } else {
             return Err(Refusal::SeenDiffers { what: "the identity key".into() });
         };
-        let has_run_out = slot.take_if(|stored| stored.not_after_ms <= context.now_ms).is_some();
+        let has_run_out = slot.take_if(|stored| stored.not_after_ms <= wall_ms).is_some();
+        // All have the same lifetime, so one that outlasts a new one is not valid yet. Half of the
+        // tolerance leaves room for the time between signing and this command.
+        slot.take_if(|stored| {
+            stored.not_after_ms.saturating_sub(self.certificate.not_after_ms) > CLOCK_TOLERANCE_MS / 2
+        });
         let stored = slot.get_or_insert(self.certificate).clone();
         if has_run_out {
             let text = "its certificate had run out; it has proved its key anew and got another";

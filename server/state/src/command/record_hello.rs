@@ -86,7 +86,8 @@ impl RecordHello {
             // During an attempt the join itself changes the machine, so the verdict stays. It is
             // judged again before the next attempt.
             node.preflight_passed = node.preflight_passed && !node.steps.is_empty();
-            node.preflight = Some(preflight);
+            let before = node.preflight.replace(preflight);
+            state.pause_on_report(&self.node, before.as_ref());
         }
         if rebooted {
             state.node_event(false, Reason::NodeRebooted, "the machine has rebooted".into(), &self.node);
@@ -119,6 +120,7 @@ pub(super) fn note_seen(node: &mut Node, stream: Option<Attachment>, Context { n
 pub(super) fn note_present(state: &mut State, id: &NodeId) {
     state.note_answer(id);
     state.notice_waiting_copy(id);
+    state.end_clock_mismatch(id);
     state.touch(id);
 }
 

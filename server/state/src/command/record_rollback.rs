@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use super::lock_node::led_cluster;
 use crate::{
-    Digest, NodeId, Reason, Refusal, State, limits,
+    Digest, NodeId, PauseReason, Reason, Refusal, State, limits,
     record::Node,
     restored::unproven,
     state::{Change, Context},
@@ -44,10 +44,7 @@ impl RecordRollback {
         }
         if state.rollback_warning(context.now_ms).is_none() {
             state.rollback = None;
-            state.event(true, Reason::DataWentBack, WARNING.to_owned(), None, None);
-            if state.hold_maintenance() {
-                state.clusters.keys().cloned().collect::<Vec<_>>().iter().for_each(|id| state.touch_cluster(id));
-            }
+            state.begin_rollback();
         }
         let rollback = state.rollback.get_or_insert_default();
         rollback.proved_ms = context.now_ms;
@@ -69,10 +66,18 @@ impl RecordRollback {
     }
 }
 
-const WARNING: &str = "the fleet's data has gone back in time: a machine holds a certificate that this fleet issued and does not \
-                       remember. Whoever was locked, removed or revoked since then counts again, and so do tokens that were used";
+const WARNING: &str = "the fleet's data has gone back in time: a machine holds a certificate or a log position that this fleet issued and \
+                       has no record of. Whoever was locked, removed or revoked since then counts again, and so do tokens that were used";
 
 impl State {
+    /// Records a newly detected rollback, and pauses all clusters.
+    pub(super) fn begin_rollback(&mut self) {
+        self.rollback.get_or_insert_default().proved_ms = self.now_ms;
+        self.changes.push(Change::Fleet);
+        self.event(true, Reason::DataWentBack, WARNING.to_owned(), None, None);
+        self.pause_outdated(PauseReason::RolledBack);
+    }
+
     /// The warning for operators, if the data was rolled back recently.
     pub fn rollback_warning(&self, now_ms: u64) -> Option<&'static str> {
         let rollback = self.rollback.as_ref()?;

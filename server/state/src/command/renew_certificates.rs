@@ -30,7 +30,7 @@ impl RenewCertificates {
         let forced_until_ms = if self.force { context.now_ms.saturating_add(limits::ORDER_PATIENCE_MS) } else { 0 };
         for id in &joined {
             if let Some(renewal) = state.renewal_mut(id) {
-                *renewal = Renewal { forced_until_ms, ..Renewal::default() };
+                *renewal = Renewal { requested: true, forced_until_ms, ..Renewal::default() };
             }
             if let Some(node) = state.nodes.get_mut(id).filter(|node| self.force && node.attached.is_none()) {
                 let why = "its machine was away when an operator forced the renewal of the others";

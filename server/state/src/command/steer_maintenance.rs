@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterId, NodeId, Reason, Refusal, State, state::Context};
+use crate::{ClusterId, NodeId, PauseReason, Reason, Refusal, State, state::Context};
 
 /// An operator pauses or resumes a cluster's maintenance, or cancels its upgrade. No program on a
 /// machine is stopped by this, and nothing is taken back.
@@ -19,7 +19,7 @@ pub enum Steering {
     /// Nothing new begins. Turns that have begun go on to their ends.
     #[strum(serialize = "pause of the maintenance")]
     Pause,
-    /// Ends a pause.
+    /// Ends a pause, and all safety pauses.
     #[strum(serialize = "end of the pause")]
     Resume,
     /// Ends the upgrade where it is.
@@ -30,14 +30,22 @@ pub enum Steering {
 impl SteerMaintenance {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let id = self.cluster;
+        let cluster = state.cluster(&id)?;
+        if self.steering == Steering::Resume && cluster.is_paused_for(PauseReason::MayExist) {
+            state.check_no_member(cluster)?;
+        }
         let Some(cluster) = state.clusters.get_mut(&id) else { return Err(Refusal::not_found("cluster", &id)) };
         let record = &mut cluster.maintenance;
         let (reason, text) = match self.steering {
-            Steering::Pause | Steering::Resume if record.paused == (self.steering == Steering::Pause) => return Ok(()),
+            Steering::Pause if record.paused => return Ok(()),
+            Steering::Resume if !record.paused && record.safety_pauses.is_empty() => return Ok(()),
             Steering::Pause => {
                 (Reason::MaintenancePaused, "no further machine is upgraded, rebooted or drained".into())
             }
-            Steering::Resume => (Reason::MaintenanceResumed, "maintenance goes on".into()),
+            Steering::Resume => {
+                record.safety_pauses.clear();
+                (Reason::MaintenanceResumed, "maintenance goes on".into())
+            }
             Steering::CancelUpgrade => {
                 let Some(upgrade) = record.running_mut() else {
                     return Err(Refusal::invalid("cluster", "is not being upgraded"));

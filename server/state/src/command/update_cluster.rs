@@ -56,6 +56,7 @@ impl UpdateCluster {
             state.touch_cluster(&id);
         }
         state.take_node_tokens(&id, tokens, context);
+        state.end_pause(&id, crate::PauseReason::Restored);
         Ok(state.cluster(&id)?.revision)
     }
 

@@ -84,8 +84,8 @@ impl State {
         let verdict = cluster.etcd_verdict();
         View {
             stage: record.stage(),
-            paused: record.paused,
-            in_hours: upgrade.is_some_and(|upgrade| upgrade.any_hour) || cluster.spec.is_in_hours(now_ms),
+            paused: record.paused || cluster.safety_pause().is_some(),
+            in_hours: upgrade.is_some_and(|upgrade| upgrade.any_hour) || cluster.spec.is_in_hours(self.wall_ms(now_ms)),
             etcd: match &verdict {
                 None | Some(EtcdVerdict::Unwell(_)) => Etcd::Unknown,
                 Some(EtcdVerdict::TooOld(_)) => Etcd::TooOld,

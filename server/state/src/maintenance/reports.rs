@@ -214,10 +214,8 @@ impl State {
     }
 
     /// After a backup was restored or the data went back, the records show the past. So nothing
-    /// goes on by itself: a machine that they call drained may be full of Pods. Returns
-    /// whether there was anything to hold.
-    pub(crate) fn hold_maintenance(&mut self) -> bool {
-        let changes = self.changes.len();
+    /// goes on by itself: a machine that they call drained may be full of Pods.
+    pub(crate) fn hold_maintenance(&mut self) {
         for cluster in self.clusters.values_mut() {
             let record = &mut cluster.maintenance;
             if record.running().is_some() || !std::mem::take(&mut record.left_turns).is_empty() {
@@ -234,7 +232,6 @@ impl State {
             node.hold("the records show the past", self.now_ms);
             self.changes.push(Change::Node(node.id.clone()));
         }
-        self.changes.len() > changes
     }
 
     /// Has the members of etcd asked again, since one has joined them.

@@ -11,7 +11,7 @@ use crate::record::{
 pub struct View {
     /// The stage of the upgrade that runs.
     pub stage: Option<Stage>,
-    /// An operator has paused it.
+    /// An operator or Muster itself has paused it.
     pub paused: bool,
     /// It is a time in which machines may be touched.
     pub in_hours: bool,
@@ -131,7 +131,7 @@ pub enum Wait {
     Failed(usize),
     /// No step brings etcd to what the version needs.
     EtcdTooOld,
-    /// An operator has paused it.
+    /// An operator or Muster itself has paused it.
     Paused,
     /// It is not within the maintenance hours.
     Hours,

@@ -137,11 +137,15 @@ pub struct Cluster {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Renewal {
+    /// A user has requested it, so it runs during a pause too.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub requested: bool,
     /// Until then it may run beside control planes that are down, in milliseconds since 1970.
     pub forced_until_ms: u64,
     /// Failures in a row.
     pub failures: u32,
-    /// It is not tried again before this time, in milliseconds since 1970.
+    /// It is not tried again before this time, in milliseconds since 1970. `u64::MAX`: not until a
+    /// user requests it.
     pub retry_at_ms: u64,
     /// Why it has failed last; empty if it has not.
     pub problem: String,

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use strum::Display;
 
 use super::JobKind;
-use crate::NodeName;
+use crate::{NodeName, PauseReason};
 
 /// The maintenance of one cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -16,6 +16,9 @@ use crate::NodeName;
 pub struct ClusterMaintenance {
     /// Nothing new begins.
     pub paused: bool,
+    /// The reasons for which Muster has paused the cluster by itself.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub safety_pauses: BTreeSet<PauseReason>,
     /// The upgrade that runs, or else the last one.
     pub upgrade: Option<ClusterUpgrade>,
     /// JSON of the last [`Survey`](muster_cluster::upgrade::Survey), cut to its limits.

@@ -53,6 +53,9 @@ pub(super) fn apply(state: &mut State, at: &At<'_>, failure: Failure<'_>) {
     if needs_etcd {
         settle_etcd_permit(state, &cluster, at.node, false, failure.clean);
     }
+    if failure.cause == Cause::ClusterExists.to_string() {
+        state.pause_init(&cluster);
+    }
     if failure.clean {
         free_init_permit(state, &cluster, at);
     }

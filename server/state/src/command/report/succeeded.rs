@@ -30,6 +30,9 @@ fn others_go_on(state: &mut State, at: &At<'_>, place: &Placement, members: &[Et
     if at.kind.ends_join() && place.role == Role::ControlPlane {
         state.note_new_member(&place.cluster);
     }
+    if at.kind == JobKind::Adopt {
+        state.note_adopted(&place.cluster);
+    }
     if at.kind == JobKind::Init {
         initialised(state, &place.cluster, at.now_ms);
     } else if at.kind.permit() == Some(PermitKind::EtcdJoin) {
@@ -61,6 +64,7 @@ fn initialised(state: &mut State, cluster: &ClusterId, now_ms: u64) {
         }
     }
     state.event(false, Reason::ClusterInitialised, "the first control plane is up".into(), Some(cluster.clone()), None);
+    state.end_pause(cluster, crate::PauseReason::MayExist);
 }
 
 /// Frees the permit if there is evidence that its holder is an etcd voter. Otherwise asks for fresh

@@ -1,0 +1,55 @@
+//! Log positions that are handed out and shown again later, to detect a log that was rolled back.
+//!
+//! Term and index can't show that: an only voter that is started on an old copy of its data uses
+//! the same terms and indices a second time.
+
+use serde::{Deserialize, Serialize};
+
+use crate::types::ServerId;
+
+/// An entry that one run of one server has applied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogPosition {
+    server: ServerId,
+    run: u64,
+    /// The index of the entry.
+    pub index: u64,
+}
+
+/// This run of the server.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Run {
+    pub(super) server: ServerId,
+    /// The wall-clock time of the start. A counter on the disk would be rolled back too.
+    pub(super) id: u64,
+    /// The last index of the log at the start, if this server was the only voter. With other
+    /// voters, it may have applied entries that were not on its own disk yet.
+    pub(super) sole_log_end: Option<u64>,
+}
+
+impl Run {
+    pub(super) const fn position(&self, index: u64) -> LogPosition {
+        LogPosition { server: self.server, run: self.id, index }
+    }
+
+    /// Checks whether an earlier run has applied an entry that was missing from the disk.
+    pub(super) fn started_without(&self, seen: LogPosition) -> bool {
+        seen.server == self.server && seen.run != self.id && self.sole_log_end.is_some_and(|end| seen.index > end)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_position_of_an_earlier_run_beyond_the_log_of_an_only_voter_is_missing() {
+        let earlier = Run { server: 1, id: 100, sole_log_end: Some(3) };
+        let run = Run { id: 200, sole_log_end: Some(10), ..earlier };
+        assert!(run.started_without(earlier.position(11)));
+        assert!(!run.started_without(earlier.position(10)));
+        assert!(!run.started_without(run.position(11)));
+        assert!(!run.started_without(Run { server: 2, ..earlier }.position(11)));
+        assert!(!Run { sole_log_end: None, ..run }.started_without(earlier.position(11)));
+    }
+}

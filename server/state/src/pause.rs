@@ -1,0 +1,210 @@
+//! Safety pauses: while a cluster's records or the clock are in doubt, Muster starts no reboot,
+//! renewal, upgrade, drift correction or `kubeadm init` in it (docs/maintenance.md).
+//!
+//! Joins, CSR approval and etcd snapshots continue: they disrupt nothing that runs.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Change, ClusterId, NodeId, Reason, Refusal, State,
+    facts::Preflight,
+    record::{Cluster, JobKind, Node, Origin},
+};
+
+/// Clocks that differ by less than this many milliseconds count as equal. Certificates are
+/// backdated by the same amount.
+pub const CLOCK_TOLERANCE_MS: u64 = muster_cluster::certificates::BACKDATED_MS;
+
+/// Why Muster has paused a cluster by itself. `muster cluster resume` ends each of them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, strum::Display)]
+pub enum PauseReason {
+    /// The records say that `kubeadm init` has not run, but it may have. Ends when a control plane
+    /// is adopted or reports its successful init.
+    MayExist,
+    /// The servers' data was rolled back.
+    RolledBack,
+    /// The records come from a backup. Ends when the cluster file is applied.
+    Restored,
+    /// Most connected control planes disagree with the servers' clock. Ends when they agree.
+    ClockMismatch,
+    /// The servers' clock is behind the state's time. Ends when it has caught up.
+    ClockWentBack,
+}
+
+impl PauseReason {
+    /// Describes the cause in one clause.
+    pub const fn cause(self) -> &'static str {
+        match self {
+            Self::MayExist => "the cluster may already exist, although Muster has no record of its kubeadm init",
+            Self::RolledBack => "the servers' data was rolled back, so recorded work may already be done",
+            Self::Restored => "the records were restored from a backup and may be out of date",
+            Self::ClockMismatch => "the clocks of the servers and of the control planes differ by more than 5 minutes",
+            Self::ClockWentBack => "the servers' clock went back, so it was wrong before or is wrong now",
+        }
+    }
+
+    /// Names the work that is paused.
+    pub const fn effect(self) -> &'static str {
+        match self {
+            Self::MayExist => "kubeadm init is not run",
+            Self::RolledBack | Self::Restored | Self::ClockMismatch | Self::ClockWentBack => {
+                "no reboot, certificate renewal, upgrade or drift correction starts"
+            }
+        }
+    }
+}
+
+impl Cluster {
+    /// Returns the most important reason for which Muster has paused it.
+    pub fn safety_pause(&self) -> Option<PauseReason> {
+        self.maintenance.safety_pauses.first().copied()
+    }
+
+    /// Checks whether it is paused for this reason.
+    pub fn is_paused_for(&self, reason: PauseReason) -> bool {
+        self.maintenance.safety_pauses.contains(&reason)
+    }
+
+    /// Checks whether its spec and manifests may be older than what its user has applied. Pending
+    /// changes of labels, taints and manifests then wait too.
+    pub fn may_be_outdated(&self) -> bool {
+        self.is_paused_for(PauseReason::Restored) || self.is_paused_for(PauseReason::RolledBack)
+    }
+}
+
+impl State {
+    /// Converts a time of the state to wall-clock time, both in Unix milliseconds. The state's time
+    /// never goes back, so it stays ahead after a wrong clock was corrected. Use the result for
+    /// certificate dates and maintenance hours.
+    pub const fn wall_ms(&self, state_ms: u64) -> u64 {
+        state_ms.saturating_sub(self.clock_lead_ms)
+    }
+
+    /// Starts a safety pause. Does nothing if the cluster already has one for this reason.
+    pub(crate) fn pause(&mut self, id: &ClusterId, reason: PauseReason) {
+        if self.clusters.get_mut(id).is_some_and(|cluster| cluster.maintenance.safety_pauses.insert(reason)) {
+            let text = format!("{}: {}", reason.effect(), reason.cause());
+            self.event(true, Reason::MaintenancePaused, text, Some(id.clone()), None);
+            self.refresh_cluster(id);
+        }
+    }
+
+    /// Ends a safety pause because its cause is gone.
+    pub(crate) fn end_pause(&mut self, id: &ClusterId, reason: PauseReason) {
+        if self.clusters.get_mut(id).is_some_and(|cluster| cluster.maintenance.safety_pauses.remove(&reason)) {
+            let text = format!("the pause for {reason} has ended: its cause is gone");
+            self.event(false, Reason::MaintenanceResumed, text, Some(id.clone()), None);
+            self.note_moved(id);
+            self.refresh_cluster(id);
+        }
+    }
+
+    /// Pauses all clusters after a restore or a rollback, and withdraws all work that the outdated
+    /// records have requested or opened.
+    pub(crate) fn pause_outdated(&mut self, reason: PauseReason) {
+        self.hold_maintenance();
+        for node in self.nodes.values_mut().filter(|node| node.open_jobs().next().is_some()) {
+            node.withdraw_jobs(|_| true, reason.cause(), self.now_ms);
+            self.changes.push(Change::Node(node.id.clone()));
+        }
+        for id in self.clusters.keys().cloned().collect::<Vec<_>>() {
+            for renewal in self.clusters.get_mut(&id).into_iter().flat_map(|cluster| cluster.renewals.values_mut()) {
+                (renewal.requested, renewal.forced_until_ms) = (false, 0);
+            }
+            self.pause(&id, reason);
+            self.pause_init(&id);
+            self.touch_cluster(&id);
+        }
+    }
+
+    /// Holds `kubeadm init` back, if the cluster is still waiting for it.
+    pub(crate) fn pause_init(&mut self, id: &ClusterId) {
+        if self.clusters.get(id).is_some_and(|cluster| !cluster.initialised && cluster.origin == Origin::Created) {
+            self.pause(id, PauseReason::MayExist);
+        }
+    }
+
+    /// Updates the pauses that depend on a node's preflight report. `before` is its previous one.
+    pub(crate) fn pause_on_report(&mut self, id: &NodeId, before: Option<&Preflight>) {
+        let Some(node) = self.nodes.get(id) else { return };
+        let (Some(place), Some(report)) = (node.placement(), &node.preflight) else { return };
+        let cluster = place.cluster.clone();
+        // Only a change counts, so that a user's resume lasts.
+        let offset_ms = before.map_or(0, |before| before.clock_offset_ms);
+        let has_jumped = node.is_control_plane() && offset_ms.abs_diff(report.clock_offset_ms) > CLOCK_TOLERANCE_MS;
+        if report.joined && node.steps.is_empty() {
+            self.pause_init(&cluster);
+        }
+        if has_jumped && self.clocks_agree(&cluster) == Some(false) {
+            self.pause(&cluster, PauseReason::ClockMismatch);
+        }
+    }
+
+    /// Ends the pause for a clock mismatch if this node is a control plane and the clocks agree.
+    pub(crate) fn end_clock_mismatch(&mut self, id: &NodeId) {
+        let place = self.nodes.get(id).filter(|node| node.is_control_plane()).and_then(Node::placement);
+        if let Some(cluster) = place.map(|place| place.cluster.clone())
+            && self.clocks_agree(&cluster) == Some(true)
+        {
+            self.end_pause(&cluster, PauseReason::ClockMismatch);
+        }
+    }
+
+    /// Checks whether at least half of the connected control planes agree with the servers' clock.
+    /// `None` if none is connected. Workers are less trusted, and have no say.
+    fn clocks_agree(&self, cluster: &ClusterId) -> Option<bool> {
+        let reports = self.custodians(cluster).filter(|node| node.attached.is_some()).flat_map(|node| &node.preflight);
+        let (agree, differ): (Vec<_>, Vec<_>) =
+            reports.partition(|report| report.clock_offset_ms.unsigned_abs() <= CLOCK_TOLERANCE_MS);
+        (agree.len() + differ.len() > 0).then_some(agree.len() >= differ.len())
+    }
+
+    /// Refuses to allow `kubeadm init` again while a machine indicates that the cluster exists.
+    pub(crate) fn check_no_member(&self, cluster: &Cluster) -> Result<(), Refusal> {
+        let runs_api = |report: &Preflight| report.leftovers.iter().any(|path| path.ends_with("/kube-apiserver.yaml"));
+        let is_member = |node: &&Node| {
+            node.steps.iter().any(|step| step.kind == JobKind::Adopt)
+                || node.preflight.as_ref().is_some_and(|it| it.joined || (node.is_control_plane() && runs_api(it)))
+        };
+        let is_forgotten = |node: &&Node| {
+            let was = NodeId::from(node.facts.was_node.as_str());
+            node.waits_from().is_some()
+                && !node.facts.was_node.is_empty()
+                && !self.nodes.contains_key(&was)
+                && !self.removed_nodes.contains_key(&was)
+        };
+        let problem = if let Some(node) = self.nodes_of(&cluster.id).find(is_member) {
+            format!(
+                "{} reports that it is a member of a cluster. If it belongs to another one, remove it",
+                node.label()
+            )
+        } else if let Some(node) = self.nodes.values().find(is_forgotten) {
+            format!(
+                "the waiting machine {} was a node that Muster has no record of. If it does not belong to this cluster, \
+                 approve it for another one or deny it",
+                node.id
+            )
+        } else {
+            return Ok(());
+        };
+        let fix = "If this cluster is running, approve one of its control planes and run `muster node adopt NAME`";
+        Err(Refusal::invalid("cluster", format!("may already exist: {problem}. {fix}")))
+    }
+
+    /// Records that a cluster exists because one of its control planes was adopted.
+    pub(crate) fn note_adopted(&mut self, id: &ClusterId) {
+        let Some(cluster) = self.clusters.get_mut(id).filter(|cluster| !cluster.initialised) else { return };
+        cluster.initialised = true;
+        // The unrecorded `kubeadm init` has created this token, with an unknown expiry.
+        cluster.first_token.clone().iter().for_each(|token| self.end_bootstrap_token(token));
+        self.event(
+            false,
+            Reason::ClusterInitialised,
+            "a running control plane was adopted".into(),
+            Some(id.clone()),
+            None,
+        );
+        self.end_pause(id, PauseReason::MayExist);
+        self.refresh_cluster(id);
+    }
+}

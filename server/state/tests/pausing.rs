@@ -1,0 +1,132 @@
+//! Safety pauses: what starts them, what they hold back, and what ends them.
+
+use muster_state::{
+    NodeId, PauseReason, Refusal,
+    command::{AdoptNode, GrantPermit, RecordClock, RecordHello, RecordLostEntries, Steering, UpdateCluster},
+    record::{Cluster, JobKind, PermitKind},
+};
+
+use crate::{
+    certificates,
+    maintenance::steer,
+    world::{self, DAY_MS, World, friendly},
+};
+
+fn cluster(world: &World) -> &Cluster {
+    &world.state.clusters[&"c1".into()]
+}
+
+/// Has a control plane report its clock offset, and certificates that are due.
+fn report(world: &mut World, machine: u8, clock_offset_ms: i64) {
+    let id = NodeId::from(format!("{machine:02}node"));
+    let mut hello = certificates::hello(&id, world::facts(machine), world.now_ms + 80 * DAY_MS, &[]);
+    hello.preflight.clock_offset_ms = clock_offset_ms;
+    world.done(hello);
+}
+
+/// A cluster in which a renewal, a settings check, a label check and a label change are due.
+fn with_work_due() -> World {
+    let mut world = World::busy();
+    world.settle();
+    world.now_ms += DAY_MS;
+    (1..=3).for_each(|machine| report(&mut world, machine, 0));
+    world.state.nodes.get_mut(&"04node".into()).unwrap().labelling.labels.insert("rack".into(), "7".into());
+    assert_eq!(may_start(&world), [true; 4]);
+    world
+}
+
+/// Returns whether the renewal, the settings check, the label check and the label change may start.
+fn may_start(world: &World) -> [bool; 4] {
+    let (state, cluster, now_ms) = (&world.state, cluster(world), world.now_ms);
+    [
+        !state.is_renewal_paused(world.node(&"01node".into()), now_ms),
+        state.settings_due(cluster, now_ms).is_some(),
+        state.labels_due(cluster, now_ms).is_some(),
+        state.relabel_next(cluster, None).is_some(),
+    ]
+}
+
+#[test]
+fn a_restore_pauses_drift_correction_until_the_cluster_file_is_applied() {
+    let mut world = with_work_due();
+    crate::restoring::restore(&mut world);
+    assert_eq!(may_start(&world), [false; 4]);
+    world.done(UpdateCluster::new("c1".into(), cluster(&world).revision, cluster(&world).spec.clone()));
+    assert_eq!(may_start(&world), [true; 4]);
+}
+
+#[test]
+fn a_rollback_pauses_until_a_resume_and_old_evidence_does_not_undo_that() {
+    let mut world = with_work_due();
+    let order = world.done(certificates::renew(&"01node".into()));
+    let proof = RecordLostEntries { node: "04node".into(), issued_ms: world.now_ms };
+    world.done(proof.clone());
+    assert!(may_start(&world) == [false; 4] && !world.job(order).is_open());
+    world.done(steer(Steering::Resume));
+    world.done(proof.clone());
+    assert_eq!(may_start(&world), [true; 4]);
+    world.done(RecordLostEntries { issued_ms: world.state.now_ms + 1, ..proof });
+    assert_eq!(cluster(&world).safety_pause(), Some(PauseReason::RolledBack));
+}
+
+#[test]
+fn a_clock_that_went_back_pauses_until_it_has_caught_up_or_a_user_resumes() {
+    let mut world = with_work_due();
+    assert_eq!(RecordClock::due(&world.state, world.now_ms, world.now_ms - 59_000), None);
+    world.done(RecordClock::due(&world.state, world.now_ms, world.now_ms - DAY_MS).unwrap());
+    assert_eq!(may_start(&world), [false, false, false, true]);
+    world.done(RecordClock::due(&world.state, world.now_ms, world.now_ms).unwrap());
+    assert_eq!(may_start(&world), [true; 4]);
+
+    world.done(RecordClock { lead_ms: 400 * DAY_MS });
+    world.done(steer(Steering::Resume));
+    world.done(RecordClock { lead_ms: 399 * DAY_MS });
+    assert_eq!(cluster(&world).safety_pause(), None);
+    assert!(!world.state.needs_renewal(world.node(&"01node".into()), world.now_ms), "not due by the true date");
+}
+
+#[test]
+fn only_a_majority_of_control_planes_pauses_for_a_clock_mismatch() {
+    let mut world = with_work_due();
+    [1, 4, 5].into_iter().for_each(|machine| report(&mut world, machine, -3_600_000));
+    assert_eq!(cluster(&world).safety_pause(), None);
+    report(&mut world, 2, -3_600_000);
+    assert_eq!(cluster(&world).safety_pause(), Some(PauseReason::ClockMismatch));
+    assert!(world.state.is_renewal_paused(world.node(&"01node".into()), world.now_ms + 400 * DAY_MS));
+    report(&mut world, 1, 0);
+    assert_eq!(cluster(&world).safety_pause(), None);
+}
+
+#[test]
+fn a_users_pause_holds_renewals_unless_they_are_requested_or_the_certificates_have_expired() {
+    let mut world = with_work_due();
+    world.done(steer(Steering::Pause));
+    assert!(!may_start(&world)[0]);
+    assert!(!world.state.is_renewal_paused(world.node(&"01node".into()), world.now_ms + 80 * DAY_MS));
+    world.done(certificates::ask(false));
+    assert!(may_start(&world)[0]);
+}
+
+#[test]
+fn a_machine_that_has_joined_prevents_init_also_against_a_resume() {
+    let (mut world, second) = (World::busy(), NodeId::from("02node"));
+    let mut hello: RecordHello = world::hello(&second, world::facts(2));
+    hello.preflight.joined = true;
+    world.done(hello);
+    let init = GrantPermit { cluster: "c1".into(), kind: PermitKind::Init, node: "01node".into() };
+    assert!(matches!(world.apply(init), Err(Refusal::WrongPhase { problem, .. }) if problem.contains("already exist")));
+    assert!(world.apply(steer(Steering::Resume)).is_err());
+    world.done(AdoptNode { node: second.clone() });
+    world.done(friendly::report(world.node(&second), JobKind::Adopt, friendly::done(None)));
+    assert!(cluster(&world).initialised && cluster(&world).safety_pause().is_none());
+}
+
+#[test]
+fn an_agent_that_finds_the_cluster_running_pauses_init_until_a_resume() {
+    let (mut world, first) = (World::busy(), NodeId::from("01node"));
+    world.advance_to(&first, JobKind::Init);
+    world.report(&first, friendly::failure("ClusterExists", true));
+    assert_eq!(cluster(&world).safety_pause(), Some(PauseReason::MayExist));
+    world.done(steer(Steering::Resume));
+    assert_eq!(cluster(&world).safety_pause(), None);
+}
