@@ -467,6 +467,10 @@ pub struct ApplyClusterRequest {
     /// them, and deletes nothing from the cluster.
     #[prost(message, optional, tag = "20")]
     pub manifests: ::core::option::Option<ManifestFiles>,
+    /// The caller has changed the running cluster by hand: record settings that Muster cannot roll
+    /// out. Without it they are refused.
+    #[prost(bool, tag = "70")]
+    pub already_applied: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct NodeToken {
@@ -607,6 +611,10 @@ pub struct Cluster {
     /// One for each control plane that has joined, by name.
     #[prost(message, repeated, tag = "70")]
     pub control_plane_certificates: ::prost::alloc::vec::Vec<ControlPlaneCertificates>,
+    /// The version of its oldest API server, such as v1.36.2. Empty if none runs, or if that is
+    /// unknown. The version in `spec` is only the desired one.
+    #[prost(string, tag = "71")]
+    pub running_version: ::prost::alloc::string::String,
     /// Members of its etcd whose Node is missing or not Ready, as they were last seen.
     #[prost(message, repeated, tag = "80")]
     pub lost_members: ::prost::alloc::vec::Vec<LostMember>,
@@ -973,6 +981,22 @@ pub struct ClusterMaintenance {
     /// or for its hours.
     #[prost(message, optional, tag = "7")]
     pub moved: ::core::option::Option<crate::Timestamp>,
+    /// Why Muster has paused the cluster by itself, the most important reason first.
+    #[prost(message, repeated, tag = "60")]
+    pub safety_pauses: ::prost::alloc::vec::Vec<SafetyPause>,
+}
+/// A pause that Muster has started because its records or its clock are in doubt.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SafetyPause {
+    /// MayExist, RolledBack, Restored, ClockMismatch or ClockWentBack.
+    #[prost(string, tag = "1")]
+    pub reason: ::prost::alloc::string::String,
+    /// The cause and what is paused, in a sentence.
+    #[prost(string, tag = "2")]
+    pub message: ::prost::alloc::string::String,
+    /// How to end it.
+    #[prost(string, tag = "3")]
+    pub next: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ClusterUpgrade {
@@ -2734,6 +2758,10 @@ pub struct EtcdSnapshot {
     /// It was made up by a rehearsed machine, and restores nothing.
     #[prost(bool, tag = "7")]
     pub rehearsed: bool,
+    /// The stored PKI files, such as "ca.crt", whose keys the control plane no longer had. An export
+    /// has the stored ones, so a restore needs the current ones from elsewhere.
+    #[prost(string, repeated, tag = "80")]
+    pub stale_pki: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TakeEtcdSnapshotRequest {

@@ -180,6 +180,9 @@ impl serde::Serialize for ApplyClusterRequest {
         if self.manifests.is_some() {
             len += 1;
         }
+        if self.already_applied {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ApplyClusterRequest", len)?;
         if !self.request_id.is_empty() {
             struct_ser.serialize_field("requestId", &self.request_id)?;
@@ -207,6 +210,9 @@ impl serde::Serialize for ApplyClusterRequest {
         if let Some(v) = self.manifests.as_ref() {
             struct_ser.serialize_field("manifests", v)?;
         }
+        if self.already_applied {
+            struct_ser.serialize_field("alreadyApplied", &self.already_applied)?;
+        }
         struct_ser.end()
     }
 }
@@ -229,6 +235,8 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
             "replaceTokens",
             "force",
             "manifests",
+            "already_applied",
+            "alreadyApplied",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -241,6 +249,7 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
             ReplaceTokens,
             Force,
             Manifests,
+            AlreadyApplied,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -270,6 +279,7 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
                             "replaceTokens" | "replace_tokens" => Ok(GeneratedField::ReplaceTokens),
                             "force" => Ok(GeneratedField::Force),
                             "manifests" => Ok(GeneratedField::Manifests),
+                            "alreadyApplied" | "already_applied" => Ok(GeneratedField::AlreadyApplied),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -297,6 +307,7 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
                 let mut replace_tokens__ = None;
                 let mut force__ = None;
                 let mut manifests__ = None;
+                let mut already_applied__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::RequestId => {
@@ -349,6 +360,12 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
                             }
                             manifests__ = map_.next_value()?;
                         }
+                        GeneratedField::AlreadyApplied => {
+                            if already_applied__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("alreadyApplied"));
+                            }
+                            already_applied__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(ApplyClusterRequest {
@@ -360,6 +377,7 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
                     replace_tokens: replace_tokens__.unwrap_or_default(),
                     force: force__.unwrap_or_default(),
                     manifests: manifests__,
+                    already_applied: already_applied__.unwrap_or_default(),
                 })
             }
         }
@@ -2078,6 +2096,9 @@ impl serde::Serialize for Cluster {
         if !self.control_plane_certificates.is_empty() {
             len += 1;
         }
+        if !self.running_version.is_empty() {
+            len += 1;
+        }
         if !self.lost_members.is_empty() {
             len += 1;
         }
@@ -2182,6 +2203,9 @@ impl serde::Serialize for Cluster {
         if !self.control_plane_certificates.is_empty() {
             struct_ser.serialize_field("controlPlaneCertificates", &self.control_plane_certificates)?;
         }
+        if !self.running_version.is_empty() {
+            struct_ser.serialize_field("runningVersion", &self.running_version)?;
+        }
         if !self.lost_members.is_empty() {
             struct_ser.serialize_field("lostMembers", &self.lost_members)?;
         }
@@ -2247,6 +2271,8 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             "issuesCertificates",
             "control_plane_certificates",
             "controlPlaneCertificates",
+            "running_version",
+            "runningVersion",
             "lost_members",
             "lostMembers",
             "snapshots",
@@ -2285,6 +2311,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             Manifests,
             IssuesCertificates,
             ControlPlaneCertificates,
+            RunningVersion,
             LostMembers,
             Snapshots,
             Maintenance,
@@ -2339,6 +2366,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             "manifests" => Ok(GeneratedField::Manifests),
                             "issuesCertificates" | "issues_certificates" => Ok(GeneratedField::IssuesCertificates),
                             "controlPlaneCertificates" | "control_plane_certificates" => Ok(GeneratedField::ControlPlaneCertificates),
+                            "runningVersion" | "running_version" => Ok(GeneratedField::RunningVersion),
                             "lostMembers" | "lost_members" => Ok(GeneratedField::LostMembers),
                             "snapshots" => Ok(GeneratedField::Snapshots),
                             "maintenance" => Ok(GeneratedField::Maintenance),
@@ -2391,6 +2419,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                 let mut manifests__ = None;
                 let mut issues_certificates__ = None;
                 let mut control_plane_certificates__ = None;
+                let mut running_version__ = None;
                 let mut lost_members__ = None;
                 let mut snapshots__ = None;
                 let mut maintenance__ = None;
@@ -2590,6 +2619,12 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             }
                             control_plane_certificates__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::RunningVersion => {
+                            if running_version__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("runningVersion"));
+                            }
+                            running_version__ = Some(map_.next_value()?);
+                        }
                         GeneratedField::LostMembers => {
                             if lost_members__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("lostMembers"));
@@ -2641,6 +2676,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                     manifests: manifests__,
                     issues_certificates: issues_certificates__.unwrap_or_default(),
                     control_plane_certificates: control_plane_certificates__.unwrap_or_default(),
+                    running_version: running_version__.unwrap_or_default(),
                     lost_members: lost_members__.unwrap_or_default(),
                     snapshots: snapshots__,
                     maintenance: maintenance__,
@@ -3186,6 +3222,9 @@ impl serde::Serialize for ClusterMaintenance {
         if self.moved.is_some() {
             len += 1;
         }
+        if !self.safety_pauses.is_empty() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ClusterMaintenance", len)?;
         if self.paused {
             struct_ser.serialize_field("paused", &self.paused)?;
@@ -3208,6 +3247,9 @@ impl serde::Serialize for ClusterMaintenance {
         if let Some(v) = self.moved.as_ref() {
             struct_ser.serialize_field("moved", v)?;
         }
+        if !self.safety_pauses.is_empty() {
+            struct_ser.serialize_field("safetyPauses", &self.safety_pauses)?;
+        }
         struct_ser.end()
     }
 }
@@ -3225,6 +3267,8 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
             "next",
             "cordoned",
             "moved",
+            "safety_pauses",
+            "safetyPauses",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -3236,6 +3280,7 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
             Next,
             Cordoned,
             Moved,
+            SafetyPauses,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -3264,6 +3309,7 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                             "next" => Ok(GeneratedField::Next),
                             "cordoned" => Ok(GeneratedField::Cordoned),
                             "moved" => Ok(GeneratedField::Moved),
+                            "safetyPauses" | "safety_pauses" => Ok(GeneratedField::SafetyPauses),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -3290,6 +3336,7 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                 let mut next__ = None;
                 let mut cordoned__ = None;
                 let mut moved__ = None;
+                let mut safety_pauses__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Paused => {
@@ -3336,6 +3383,12 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                             }
                             moved__ = map_.next_value()?;
                         }
+                        GeneratedField::SafetyPauses => {
+                            if safety_pauses__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("safetyPauses"));
+                            }
+                            safety_pauses__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(ClusterMaintenance {
@@ -3346,6 +3399,7 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                     next: next__.unwrap_or_default(),
                     cordoned: cordoned__.unwrap_or_default(),
                     moved: moved__,
+                    safety_pauses: safety_pauses__.unwrap_or_default(),
                 })
             }
         }
@@ -5549,6 +5603,9 @@ impl serde::Serialize for EtcdSnapshot {
         if self.rehearsed {
             len += 1;
         }
+        if !self.stale_pki.is_empty() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.EtcdSnapshot", len)?;
         if self.number != 0 {
             #[allow(clippy::needless_borrow)]
@@ -5577,6 +5634,9 @@ impl serde::Serialize for EtcdSnapshot {
         if self.rehearsed {
             struct_ser.serialize_field("rehearsed", &self.rehearsed)?;
         }
+        if !self.stale_pki.is_empty() {
+            struct_ser.serialize_field("stalePki", &self.stale_pki)?;
+        }
         struct_ser.end()
     }
 }
@@ -5595,6 +5655,8 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
             "bytes",
             "servers",
             "rehearsed",
+            "stale_pki",
+            "stalePki",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -5606,6 +5668,7 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
             Bytes,
             Servers,
             Rehearsed,
+            StalePki,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -5634,6 +5697,7 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
                             "bytes" => Ok(GeneratedField::Bytes),
                             "servers" => Ok(GeneratedField::Servers),
                             "rehearsed" => Ok(GeneratedField::Rehearsed),
+                            "stalePki" | "stale_pki" => Ok(GeneratedField::StalePki),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -5660,6 +5724,7 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
                 let mut bytes__ = None;
                 let mut servers__ = None;
                 let mut rehearsed__ = None;
+                let mut stale_pki__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Number => {
@@ -5713,6 +5778,12 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
                             }
                             rehearsed__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::StalePki => {
+                            if stale_pki__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("stalePki"));
+                            }
+                            stale_pki__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(EtcdSnapshot {
@@ -5723,6 +5794,7 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
                     bytes: bytes__.unwrap_or_default(),
                     servers: servers__.unwrap_or_default(),
                     rehearsed: rehearsed__.unwrap_or_default(),
+                    stale_pki: stale_pki__.unwrap_or_default(),
                 })
             }
         }
@@ -16359,6 +16431,131 @@ impl<'de> serde::Deserialize<'de> for RotateDataKeyRequest {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.RotateDataKeyRequest", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for SafetyPause {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.reason.is_empty() {
+            len += 1;
+        }
+        if !self.message.is_empty() {
+            len += 1;
+        }
+        if !self.next.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.SafetyPause", len)?;
+        if !self.reason.is_empty() {
+            struct_ser.serialize_field("reason", &self.reason)?;
+        }
+        if !self.message.is_empty() {
+            struct_ser.serialize_field("message", &self.message)?;
+        }
+        if !self.next.is_empty() {
+            struct_ser.serialize_field("next", &self.next)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for SafetyPause {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "reason",
+            "message",
+            "next",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Reason,
+            Message,
+            Next,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "reason" => Ok(GeneratedField::Reason),
+                            "message" => Ok(GeneratedField::Message),
+                            "next" => Ok(GeneratedField::Next),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = SafetyPause;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.SafetyPause")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<SafetyPause, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut reason__ = None;
+                let mut message__ = None;
+                let mut next__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Reason => {
+                            if reason__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("reason"));
+                            }
+                            reason__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Message => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("message"));
+                            }
+                            message__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Next => {
+                            if next__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("next"));
+                            }
+                            next__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(SafetyPause {
+                    reason: reason__.unwrap_or_default(),
+                    message: message__.unwrap_or_default(),
+                    next: next__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.SafetyPause", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for Seal {

@@ -30,6 +30,11 @@ impl serde::Serialize for AgentMessage {
                 agent_message::Message::Goodbye(v) => {
                     struct_ser.serialize_field("goodbye", v)?;
                 }
+                agent_message::Message::ClockUnixMs(v) => {
+                    #[allow(clippy::needless_borrow)]
+                    #[allow(clippy::needless_borrows_for_generic_args)]
+                    struct_ser.serialize_field("clockUnixMs", ToString::to_string(&v).as_str())?;
+                }
             }
         }
         struct_ser.end()
@@ -48,6 +53,8 @@ impl<'de> serde::Deserialize<'de> for AgentMessage {
             "preflight",
             "probe",
             "goodbye",
+            "clock_unix_ms",
+            "clockUnixMs",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -58,6 +65,7 @@ impl<'de> serde::Deserialize<'de> for AgentMessage {
             Preflight,
             Probe,
             Goodbye,
+            ClockUnixMs,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -85,6 +93,7 @@ impl<'de> serde::Deserialize<'de> for AgentMessage {
                             "preflight" => Ok(GeneratedField::Preflight),
                             "probe" => Ok(GeneratedField::Probe),
                             "goodbye" => Ok(GeneratedField::Goodbye),
+                            "clockUnixMs" | "clock_unix_ms" => Ok(GeneratedField::ClockUnixMs),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -148,6 +157,12 @@ impl<'de> serde::Deserialize<'de> for AgentMessage {
                             }
                             message__ = map_.next_value::<::std::option::Option<_>>()?.map(agent_message::Message::Goodbye)
 ;
+                        }
+                        GeneratedField::ClockUnixMs => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("clockUnixMs"));
+                            }
+                            message__ = map_.next_value::<::std::option::Option<::pbjson::private::NumberDeserialize<_>>>()?.map(|x| agent_message::Message::ClockUnixMs(x.0));
                         }
                     }
                 }
@@ -1040,6 +1055,9 @@ impl serde::Serialize for Hello {
         if !self.job_kinds.is_empty() {
             len += 1;
         }
+        if !self.log_position.is_empty() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.Hello", len)?;
         if !self.agent_version.is_empty() {
             struct_ser.serialize_field("agentVersion", &self.agent_version)?;
@@ -1079,6 +1097,11 @@ impl serde::Serialize for Hello {
         if !self.job_kinds.is_empty() {
             struct_ser.serialize_field("jobKinds", &self.job_kinds)?;
         }
+        if !self.log_position.is_empty() {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("logPosition", pbjson::private::base64::encode(&self.log_position).as_str())?;
+        }
         struct_ser.end()
     }
 }
@@ -1102,6 +1125,8 @@ impl<'de> serde::Deserialize<'de> for Hello {
             "signature",
             "job_kinds",
             "jobKinds",
+            "log_position",
+            "logPosition",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -1116,6 +1141,7 @@ impl<'de> serde::Deserialize<'de> for Hello {
             Streams,
             Signature,
             JobKinds,
+            LogPosition,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -1147,6 +1173,7 @@ impl<'de> serde::Deserialize<'de> for Hello {
                             "streams" => Ok(GeneratedField::Streams),
                             "signature" => Ok(GeneratedField::Signature),
                             "jobKinds" | "job_kinds" => Ok(GeneratedField::JobKinds),
+                            "logPosition" | "log_position" => Ok(GeneratedField::LogPosition),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -1176,6 +1203,7 @@ impl<'de> serde::Deserialize<'de> for Hello {
                 let mut streams__ = None;
                 let mut signature__ = None;
                 let mut job_kinds__ = None;
+                let mut log_position__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::AgentVersion => {
@@ -1246,6 +1274,14 @@ impl<'de> serde::Deserialize<'de> for Hello {
                             }
                             job_kinds__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::LogPosition => {
+                            if log_position__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("logPosition"));
+                            }
+                            log_position__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
                     }
                 }
                 Ok(Hello {
@@ -1259,6 +1295,7 @@ impl<'de> serde::Deserialize<'de> for Hello {
                     streams: streams__.unwrap_or_default(),
                     signature: signature__.unwrap_or_default(),
                     job_kinds: job_kinds__.unwrap_or_default(),
+                    log_position: log_position__.unwrap_or_default(),
                 })
             }
         }
@@ -3987,6 +4024,11 @@ impl serde::Serialize for ServerMessage {
                 server_message::Message::Probe(v) => {
                     struct_ser.serialize_field("probe", v)?;
                 }
+                server_message::Message::LogPosition(v) => {
+                    #[allow(clippy::needless_borrow)]
+                    #[allow(clippy::needless_borrows_for_generic_args)]
+                    struct_ser.serialize_field("logPosition", pbjson::private::base64::encode(&v).as_str())?;
+                }
             }
         }
         struct_ser.end()
@@ -4004,6 +4046,8 @@ impl<'de> serde::Deserialize<'de> for ServerMessage {
             "welcome",
             "signed",
             "probe",
+            "log_position",
+            "logPosition",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -4013,6 +4057,7 @@ impl<'de> serde::Deserialize<'de> for ServerMessage {
             Welcome,
             Signed,
             Probe,
+            LogPosition,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -4039,6 +4084,7 @@ impl<'de> serde::Deserialize<'de> for ServerMessage {
                             "welcome" => Ok(GeneratedField::Welcome),
                             "signed" => Ok(GeneratedField::Signed),
                             "probe" => Ok(GeneratedField::Probe),
+                            "logPosition" | "log_position" => Ok(GeneratedField::LogPosition),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -4095,6 +4141,12 @@ impl<'de> serde::Deserialize<'de> for ServerMessage {
                             }
                             message__ = map_.next_value::<::std::option::Option<_>>()?.map(server_message::Message::Probe)
 ;
+                        }
+                        GeneratedField::LogPosition => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("logPosition"));
+                            }
+                            message__ = map_.next_value::<::std::option::Option<::pbjson::private::BytesDeserialize<_>>>()?.map(|x| server_message::Message::LogPosition(x.0));
                         }
                     }
                 }
