@@ -134,7 +134,7 @@ pub struct Volume {
 pub enum ImageState {
     /// No image.
     Absent,
-    /// An image for this machine's architecture, or one whose architecture the runtime does not say.
+    /// An image for this machine's architecture, or one whose architecture is not reported.
     Present,
     /// An image for this other architecture, such as `arm64`.
     WrongArchitecture(String),

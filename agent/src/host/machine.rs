@@ -306,7 +306,7 @@ impl Host for Machine {
     }
 
     fn is_locked(&self, path: &str) -> bool {
-        // Only a write lock conflicts with this. Any user who can read the file can take a read lock.
+        // Only a write lock conflicts with this. Anybody who can read the file can read-lock it.
         let wanted = rustix::process::FlockType::ReadLock.into();
         fs::File::open(self.at(path))
             .is_ok_and(|file| matches!(rustix::process::fcntl_getlk(file, &wanted), Ok(Some(_))))

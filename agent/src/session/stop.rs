@@ -40,7 +40,7 @@ impl Session {
     }
 
     /// Returns whether a stop was requested and has nothing left to wait for. The grace period
-    /// restarts while kubeadm or a package manager runs, so that the job can also report its result.
+    /// restarts while kubeadm or a package manager runs, so that the job can report its result.
     pub(super) fn may_exit(&mut self) -> bool {
         let Some(Stopping { began, cancel_at }) = &mut self.stopping else { return false };
         let now = Instant::now();

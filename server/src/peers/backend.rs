@@ -180,8 +180,8 @@ pub trait Backend: Send + Sync + 'static {
     /// must be quick.
     fn standing(&self, id: ServerId) -> ServerInfo;
 
-    /// Returns whether this server follows a leader that is a member in its own log, or leads with a
-    /// quorum. A learner cannot tell whether its leader is alive, and returns false.
+    /// Returns whether this server follows a leader that is a member in its own log, or leads with
+    /// a quorum. A learner cannot tell whether its leader is alive, and returns false.
     fn has_known_leader(&self) -> bool;
 
     /// How the group is doing; `Err` with who leads, as far as this server knows, if it does not.

@@ -255,9 +255,8 @@ impl<M: Machine> PeerServer<M> {
     /// leader. Consensus accepts one so that a server that is far behind can follow a new leader,
     /// but no key is recorded for such an id, and a removed voter can certify any.
     fn check_unknown_voter(&self, from: ServerId) -> Result<(), Status> {
-        let is_unknown = !self.consensus.members().contains_key(&from) && !self.backend.standing(from).removed;
-        if is_unknown && self.backend.has_known_leader() {
-            return Err(Status::unavailable(format!("server {from} is not in the group, and the group has a leader")));
+        if !self.consensus.members().contains_key(&from) && self.backend.has_known_leader() {
+            return Err(refused(PeerError::NotAMember { from }));
         }
         Ok(())
     }

@@ -113,7 +113,7 @@ pub enum VerifyError {
         /// Its id.
         server: String,
     },
-    /// A valid certificate for another key than the one that the fleet has recorded for that server.
+    /// A valid certificate for another key than the one recorded for that server.
     #[error(
         "the certificate names server {server} but has another key: somebody else has the fleet's CA key, so run \
          `muster authority rotate`"

@@ -113,7 +113,7 @@ async fn a_voters_certificate_for_an_unknown_id_does_not_depose_a_leader() {
     let mut client = raw(&fleet.pki, &LeafTerms::voter("99", vec![]), &fleet, fleet.peer(1)).await;
     let heartbeat = entries(envelope(99, 1), Vote::new_committed(term + 9, 99), Vec::new());
     let refused = client.ask(heartbeat).await.map(drop).unwrap_err();
-    assert!(refused.message().contains("is not in the group"), "{refused}");
+    assert!(refused.message().contains("does not belong to this group"), "{refused}");
     assert!(founder.leads() && founder.consensus.status().term == term);
     founder.stop().await;
 }

@@ -136,7 +136,7 @@ async fn an_export_names_the_keys_that_were_rotated_and_has_no_path_that_the_mac
         let piece = SnapshotPiece { offset: number as u64 * 50_000, data: Bytes(data.to_vec()), ..whole.clone() };
         receive(server, piece).await.unwrap();
     }
-    let mut export = Box::pin(Export::begin(server, &cluster.id, 0, "ann".to_owned())).await.unwrap();
+    let mut export = Box::pin(Export::begin(server, &cluster.id, 1, "ann".to_owned())).await.unwrap();
     assert_eq!(export.snapshot.content.stale_pki, ["sa.pub"]);
     let mut archive = Vec::new();
     while !export.is_over() {
