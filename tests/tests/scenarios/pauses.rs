@@ -121,7 +121,8 @@ fn certificates_are_not_renewed_because_the_clock_was_ahead() -> Result<()> {
     shows(&server, &["status"], &["Muster has paused prod (ClockWentBack)"])?;
     let resumed = server.json(&["cluster", "resume"])?;
     let planes = resumed["controlPlaneCertificates"].as_array().context("no certificates")?;
-    ensure!(planes.len() == 3 && planes.iter().all(|plane| plane["renewal"] == "NotDue"), "{planes:?}");
+    // NotDue is the default value, which JSON omits.
+    ensure!(planes.len() == 3 && planes.iter().all(|plane| plane["renewal"].is_null()), "{planes:?}");
     ensure!(count_jobs(&server, "renew-certificates")? == 0);
     Ok(())
 }
