@@ -20,7 +20,8 @@ fn the_role_approve_lets_workers_in_and_is_neither_offered_nor_allowed_a_control
     ensure!(site.run("get nodes")?.contains("--fingerprint"));
     ensure!(!site.run(&format!("get nodes {ann}"))?.contains("--fingerprint"));
     site.run(&format!("node approve {id} --pool worker --yes {ann}"))?;
-    site.run(&format!("node lock cp-1 {ann}"))?;
+    site.refused(&format!("node lock cp-1 {ann}"), "role administer")?;
+    site.run("node lock cp-1")?;
     site.refused(&format!("node unlock cp-1 {ann}"), "role administer").map(drop)
 }
 
