@@ -58,6 +58,16 @@ holds "no node was locked" "$(muster events | grep -c NodeLocked || true)" 0
 
 if [ "$MODE" = kubeadm ]; then
   holds "the failed step was resumed" "$(muster events | grep -cE 'StepFailed +n2.*a retry resumes the step')" 1
+  status() { muster status | grep -c "$1" || true; } # PATTERN
+  until_status() { for _ in $(seq 90); do [ "$(status "$1")" = 0 ] || break; sleep 1; done; status "$1"; }
+  holds "the status is healthy" "$(until_status 'All is well')" 1
+  say "etcd on n2 hangs, so the cluster has no quorum"
+  node exec n2 pkill -STOP '^etcd'
+  holds "the status names etcd on n1" "$(until_status 'n1.*etcd') $(status 'All is well')" "1 0"
+  muster status | sed /^Fleet/q
+  node exec n2 pkill -CONT '^etcd'
+  holds "the status recovers" "$(until_status 'All is well')" 1
+
   say "a user resets both machines"
   stop_agent() { node exec "$1" sh -c 'pkill -x muster-agent; while pgrep -x muster-agent >/dev/null; do sleep 0.1; done'; }
   stop_agent n2; stop_agent n1

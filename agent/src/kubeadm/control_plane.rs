@@ -80,7 +80,9 @@ impl Kubeadm {
         if host.has_program("kubectl") {
             // The API server's readiness includes that of its etcd.
             if kubectl::own_api_ready(host).await {
-                return unready;
+                // With an alarm such as NOSPACE, both are ready but etcd refuses every write.
+                let has_alarm = has_etcd && host.etcd_alarms().await.is_ok_and(|alarms| !alarms.is_empty());
+                return Vec::from_iter(has_alarm.then(|| ETCD.name.to_owned()));
             }
             unready.push(API.name.to_owned());
         }

@@ -36,10 +36,16 @@ pub(super) async fn run_with_argument(
         scrub: vec![Zeroizing::new(SECRET.to_owned())],
         ..Payload::default()
     };
-    run_with(bench, needs, kind, payload).await
+    run_with(bench, needs, kind, payload, argument).await
 }
 
-async fn run_with(bench: &Arc<Bench>, needs: &Requirements, kind: JobKind, payload: Payload) -> (Ended, Vec<String>) {
+async fn run_with(
+    bench: &Arc<Bench>,
+    needs: &Requirements,
+    kind: JobKind,
+    payload: Payload,
+    argument: &str,
+) -> (Ended, Vec<String>) {
     let job = Job {
         key: Key { attempt: 1, step: "step".to_owned() },
         kind,
@@ -260,7 +266,7 @@ async fn a_restored_control_plane_is_adopted_only_if_its_etcd_answers_without_an
     for name in ["admin.conf", "kubelet.conf", "manifests/kube-apiserver.yaml", "manifests/etcd.yaml"] {
         bench.write(&format!("/etc/kubernetes/{name}"), "");
     }
-    let adopt = async || Box::pin(run_with(&bench, &control_plane(), JobKind::Adopt, Payload::default())).await.0;
+    let adopt = async || Box::pin(run_with(&bench, &control_plane(), JobKind::Adopt, Payload::default(), "")).await.0;
     assert!(matches!(adopt().await, Ended::Failed(it) if it.message.contains("does not answer")));
     bench.write("/alarms", "NOSPACE");
     assert!(matches!(adopt().await, Ended::Failed(it) if it.message.contains("the alarm NOSPACE")));

@@ -54,10 +54,10 @@ async fn joining(server: &Server, machine: &Machine, signing_duration: &str, app
     node
 }
 
-/// Returns a request, signed by `machine`, that asks for an administrator's subject.
+/// Returns a request, signed by `machine`, that asks for another node's name.
 fn request(server: &Server, node: &NodeId, machine: &Machine) -> KubeletCertificateAsk {
-    let mut params = CertificateParams::new(["kubernetes".to_owned()]).unwrap();
-    params.distinguished_name.push(rcgen::DnType::OrganizationName, "system:masters");
+    let mut params = CertificateParams::default();
+    params.distinguished_name.push(rcgen::DnType::CommonName, "system:node:cp1");
     let csr = params.serialize_request(&KeyPair::generate().unwrap()).unwrap().der().to_vec();
     let (key, signature) =
         (server.ledger.read(|state| state.nodes[node].identity.key), machine.sign(Purpose::KubeletCertificate, &csr));
