@@ -23,14 +23,14 @@ kubectl create configmap written-before
 
 say "n2 joins, and is interrupted: $MODE"
 # Real machines are NotReady until their network plugin runs. kubeadm joins again over such a Node.
-[ "$MODE" != lock ] || node exec n2 mv /etc/cni/net.d /etc/cni/later
+[ "$MODE" != lock ] || node exec n2 sh -c 'mkdir /etc/cni/later; mv /etc/cni/net.d/* /etc/cni/later/'
 agent n2
 case $MODE in
 lock)
   until_on_n2 '[ -e /etc/kubernetes/manifests/etcd.yaml ]' 'pkill -KILL -x muster-agent; pkill -KILL -x kubeadm || true'
   agent n2
   for _ in $(seq 240); do muster get nodes | grep -qE '^n2 .*(Locked|WaitingForNodeReady)' && break; sleep 1; done
-  node exec n2 sh -c 'mkdir -p /etc/cni/net.d; mv /etc/cni/later/* /etc/cni/net.d/' ;;
+  node exec n2 sh -c 'mv /etc/cni/later/* /etc/cni/net.d/' ;;
 quorum)
   until_promoted; MEMBER=$(member_of_n2); node off n2
   node on n2; agent n2 ;;
@@ -64,7 +64,7 @@ if [ "$MODE" = kubeadm ]; then
   say "etcd on n2 hangs, so the cluster has no quorum"
   node exec n2 pkill -STOP '^etcd'
   holds "the status names etcd on n1" "$(until_status 'n1.*etcd') $(status 'All is well')" "1 0"
-  muster status | sed /^Fleet/q
+  muster status | sed /^Fleet/q || true
   node exec n2 pkill -CONT '^etcd'
   holds "the status recovers" "$(until_status 'All is well')" 1
 

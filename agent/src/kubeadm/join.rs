@@ -37,6 +37,8 @@ const MANIFEST_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Bytes of a failure's message that stay free for the state in which the machine was left.
 const OUTCOME_BYTES: usize = 384;
+/// Bytes that the server puts before the message. It truncates the whole at the same limit.
+const PREFIX_BYTES: usize = 128;
 
 impl Kubeadm {
     pub(super) async fn join(&self, job: &Job, feed: &Feed) -> Ended {
@@ -219,7 +221,7 @@ impl Kubeadm {
         }
         let clean = outcome.is_ok();
         let state = outcome.unwrap_or_else(|why| format!("; {why}"));
-        let message = advice::added(diagnosis.cause, &message, state.len()) + &state;
+        let message = advice::added(diagnosis.cause, &message, state.len() + PREFIX_BYTES) + &state;
         Ended::Failed(Failure { clean, ..Failure::untouched(diagnosis.cause, message) })
     }
 

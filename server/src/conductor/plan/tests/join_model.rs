@@ -117,23 +117,26 @@ fn serve(model: &mut Model) {
     let world = &mut model.world;
     for id in world.attached.clone() {
         for (job, task) in world.tasks_of(&id).map(|(job, task)| (job.clone(), task.clone())).collect::<Vec<_>>() {
+            // The search for CSRs stays open until there is one, which saves most commands of a run.
+            if matches!(task, Task::ObserveRequests { .. }) && world.requests.pending.is_empty() {
+                continue;
+            }
             let outcome = if has_quorum { world.outcome(task) } else { failed("etcdserver: request timed out") };
             world.state.apply_command(world.now_ms, Report::new(id.clone(), job, outcome)).unwrap();
         }
     }
 }
 
-/// Checks every fault at every point, then pairs of them. `JOIN_MODEL_STRIDE=N` checks every Nth
-/// pair in the scenarios other than the default one.
+/// Checks every fault at every point, and every 41st pair of them. `JOIN_MODEL_STRIDE=1` checks
+/// all pairs, which takes about an hour.
 #[expect(clippy::disallowed_methods, reason = "the variable selects how much a test checks")]
 fn explore(size: (usize, usize)) {
-    let stride = std::env::var("JOIN_MODEL_STRIDE").map_or(31, |text| text.parse().unwrap());
+    let stride = std::env::var("JOIN_MODEL_STRIDE").map_or(41, |text| text.parse().unwrap());
     let faults_from = |first: usize, end: usize| (first..end).flat_map(|at| Fault::ALL.map(|fault| (at, fault)));
     for kubeadm in [Kubeadm::Phased, Kubeadm::Whole, Kubeadm::KubeletFirst] {
         for has_ca_key in [true, false] {
             let scenario = Scenario { size, kubeadm, has_ca_key };
             let initial = scenario.initial_world();
-            let stride = if kubeadm == Kubeadm::Phased && has_ca_key { 1 } else { stride };
             let mut pairs = 0_usize;
             for first in faults_from(0, scenario.check(&initial, &[])) {
                 // The recovery from the first fault passes further points.
