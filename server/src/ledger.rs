@@ -25,7 +25,7 @@ use crate::web::traces;
 use muster_consensus::{Changes, Consensus};
 use muster_storage::process;
 
-pub use muster_consensus::{Checkpoint, Margin, Member, MembershipError, Peer, ReadError, Role, Status};
+pub use muster_consensus::{Checkpoint, LogPosition, Margin, Member, MembershipError, Peer, ReadError, Role, Status};
 
 /// How long a command may wait for its reply. It is longer than a fail-over and shorter than a
 /// client's timeout, so that the client is told that there is no leader instead of hearing nothing.

@@ -48,6 +48,7 @@ pub mod kubelet_certificate;
 pub mod kubelet_request;
 pub mod lasting_key;
 pub mod link_identity;
+pub mod log_position;
 pub mod manifests;
 pub mod mint_token;
 pub mod own_access;

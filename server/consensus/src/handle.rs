@@ -115,8 +115,7 @@ impl<M: Machine> Consensus<M> {
             expecting.clone(),
         );
         let raft = Raft::<M>::new(id, config, links, log, machine).await.map_err(core)?;
-        let is_alone = elect_if_alone(&raft, id).await?;
-        let run = Run { server: id, id: clock.now_ms(), sole_log_end: log_end.filter(|_| is_alone) };
+        let run = Run::new(id, clock.now_ms(), log_end, elect_if_alone(&raft, id).await?);
         let time = Arc::new(Timekeeper::new(id, clock, shared.clone(), raft.clone(), liveness.clone()));
         let tasks = parts::Tasks {
             raft: &raft,

@@ -19,15 +19,19 @@ pub struct LogPosition {
 /// This run of the server.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Run {
-    pub(super) server: ServerId,
+    server: ServerId,
     /// The wall-clock time of the start. A counter on the disk would be rolled back too.
-    pub(super) id: u64,
+    id: u64,
     /// The last index of the log at the start, if this server was the only voter. With other
     /// voters, it may have applied entries that were not on its own disk yet.
-    pub(super) sole_log_end: Option<u64>,
+    sole_log_end: Option<u64>,
 }
 
 impl Run {
+    pub(super) fn new(server: ServerId, started_ms: u64, log_end: Option<u64>, is_only_voter: bool) -> Self {
+        Self { server, id: started_ms, sole_log_end: log_end.filter(|_| is_only_voter) }
+    }
+
     pub(super) const fn position(&self, index: u64) -> LogPosition {
         LogPosition { server: self.server, run: self.id, index }
     }

@@ -289,8 +289,6 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("RetryNode", Reply::RetryNode(())),
         ("RemoveWaiting", Reply::RemoveWaiting(1)),
         ("RecordRollback", Reply::RecordRollback(())),
-        ("RecordClock", Reply::RecordClock(())),
-        ("RecordLostEntries", Reply::RecordLostEntries(())),
         ("RemoveNode", Reply::RemoveNode(())),
         ("LockNode", Reply::LockNode(())),
         ("UnlockNode", Reply::UnlockNode(())),

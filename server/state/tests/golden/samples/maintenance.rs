@@ -44,6 +44,8 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("SteerMaintenance", Reply::SteerMaintenance(())),
         ("MaintainNodes", Reply::MaintainNodes(())),
         ("AdvanceMaintenance", Reply::AdvanceMaintenance(())),
+        ("RecordClock", Reply::RecordClock(())),
+        ("RecordLostEntries", Reply::RecordLostEntries(())),
     ]
 }
 

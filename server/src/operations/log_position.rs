@@ -1,0 +1,24 @@
+//! Seals a log position for one node, so that no machine can pause the fleet with a forged one.
+
+use muster_secrets::seal::SecretContext;
+use muster_state::NodeId;
+
+use super::Server;
+use crate::ledger::LogPosition;
+
+fn context(node: &NodeId) -> SecretContext<'_> {
+    SecretContext { cluster: "", kind: "log-position", object: node.as_str(), revision: 1 }
+}
+
+/// Seals a position together with the state's time. `None` on a relay, which has no keys.
+pub fn seal(server: &Server, node: &NodeId, position: LogPosition) -> Option<Vec<u8>> {
+    let plain = serde_json::to_vec(&(position, server.ledger.now_ms())).ok()?;
+    serde_json::to_vec(&server.keys().ok()?.sealer.seal(&context(node), &plain).ok()?).ok()
+}
+
+/// Returns the position and the state's time at which it was sealed, in Unix milliseconds. `None`
+/// if it is damaged, forged, from another node or fleet, or sealed with a retired key.
+pub fn open(server: &Server, node: &NodeId, sealed: &[u8]) -> Option<(LogPosition, u64)> {
+    let plain = server.keys().ok()?.sealer.open(&context(node), &serde_json::from_slice(sealed).ok()?).ok()?;
+    serde_json::from_slice(&plain).ok()
+}
