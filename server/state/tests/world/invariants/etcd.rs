@@ -40,6 +40,7 @@ fn check_grant(after: &State, was: &Cluster, cluster: &Cluster) {
     let (old, new) = (was.permit(PermitKind::EtcdJoin), cluster.permit(PermitKind::EtcdJoin));
     let Some(holder) = new.holder.as_ref().filter(|_| new.grants > old.grants) else { return };
     assert!(cluster.etcd.as_ref().is_none_or(|view| view.removals.is_empty()), "{holder} joins while one is taken out");
-    let former = after.nodes.get(holder).and_then(|node| after.former_member(node));
-    assert_eq!(former, None, "{holder} joins in the place of its old member");
+    // A node that resumes a failed step still has the data of its member.
+    let node = after.nodes.get(holder).filter(|node| node.current_step().is_none_or(|step| step.failures == 0));
+    assert_eq!(node.and_then(|node| after.former_member(node)), None, "{holder} joins in the place of its old member");
 }
