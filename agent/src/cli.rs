@@ -92,15 +92,17 @@ enum Command {
         #[command(flatten)]
         place: Folders,
     },
-    /// Remove this machine's etcd member, run `kubeadm reset`, and delete the agent's keys and journal.
+    /// Remove this machine's etcd member, run `kubeadm reset`, and delete the agent's keys and
+    /// journal.
     Reset {
         #[command(flatten)]
         place: Folders,
         /// Do not ask.
         #[arg(long)]
         yes: bool,
-        /// Reset even if the etcd member cannot be removed, which can lose the cluster's quorum. Moves
-        /// etcd's data to /var/lib/muster-etcd-backup, and records the user in audit.log there.
+        /// Reset even if the etcd member cannot be removed, which can lose the cluster's quorum.
+        /// Moves etcd's data to /var/lib/muster-etcd-backup, and records the user in audit.log
+        /// there.
         #[arg(long)]
         force: bool,
     },

@@ -150,9 +150,14 @@ impl Journal {
         if self.node == id {
             return self;
         }
-        let is_half_done = self.changed_by.is_some() && !self.joined;
+        let is_half_done = self.is_half_done();
         // Attempts are counted from 1, so attempt 0 is always an earlier one.
         Self { node: id.to_owned(), changed_by: is_half_done.then_some(0), litter: self.litter, ..Self::default() }
+    }
+
+    /// Returns whether a join has changed the machine, and has neither completed nor been reset.
+    pub const fn is_half_done(&self) -> bool {
+        self.changed_by.is_some() && !self.joined
     }
 
     /// How far this machine's join has come.

@@ -175,6 +175,12 @@ pub async fn node_exists(host: &dyn Host, name: &str) -> Tristate {
     answer(look(host, KUBELET, &["get", "node", name, "-o", "name"]).await.as_ref())
 }
 
+/// Sets an annotation (`KEY=VALUE`) on the own Node, as the kubelet. Returns whether it succeeded.
+pub async fn annotate_node(host: &dyn Host, name: &str, annotation: &str) -> bool {
+    let output = look(host, KUBELET, &["annotate", "node", name, annotation, "--overwrite"]).await;
+    output.is_some_and(|output| output.succeeded())
+}
+
 /// The own Node as the kubelet may see it; `None` if the API server could not be asked.
 pub async fn observe_node(host: &dyn Host, name: &str) -> Option<NodeObservation> {
     let output = look(host, KUBELET, &["get", "node", name, "-o", "json"]).await?;

@@ -233,12 +233,8 @@ impl Decider {
             return;
         }
         // A half-done join must be reset first. A member is never reset: its join is refused.
-        let mode = if kind.begins_join() && self.is_half_done() { Mode::GiveUp } else { Mode::Fresh };
+        let mode = if kind.begins_join() && self.journal.is_half_done() { Mode::GiveUp } else { Mode::Fresh };
         self.open(key, kind, mode, actions);
-    }
-
-    fn is_half_done(&self) -> bool {
-        self.journal.changed_by.is_some() && !self.journal.joined
     }
 
     fn open(&mut self, key: Key, kind: JobKind, mode: Mode, actions: &mut Vec<Action>) {
@@ -329,7 +325,7 @@ impl Decider {
             Some(Busy::Opening { key: k, kind, .. }) if k == key => {
                 // Nothing ran, so the machine is as earlier calls left it.
                 if let Ended::Failed(failure) = &mut ended {
-                    failure.clean &= !(kind.is_join_call() && self.is_half_done());
+                    failure.clean &= !(kind.is_join_call() && self.journal.is_half_done());
                 }
                 Some(kind)
             }

@@ -2,8 +2,8 @@
 //! machine.
 //!
 //! Each finished step adds a line to `<state>/rehearsal.log`, on disk before the step ends:
-//! `<attempt> <step>` for a step, and `<attempt> <step> reset` for a reset instead of it. So a test can
-//! check that nothing was done twice. `reset` alone means that the machine was cleaned, as an
+//! `<attempt> <step>` for a step, and `<attempt> <step> reset` for a reset instead of it. So a test
+//! can check that nothing was done twice. `reset` alone means that the machine was cleaned, as an
 //! operator must clean a real one before it can become another node.
 //!
 //! The words `KubeadmMissing`, `KubeletDown`, `ApiServerDown` and `RenewalFails` in the file
@@ -156,6 +156,7 @@ impl Rehearsal {
         Evidence {
             admin_conf: prepared,
             kubelet_conf: done,
+            bootstrap_conf: false,
             manifests: prepared,
             traces: prepared,
             api_ready: answer,

@@ -15,7 +15,7 @@ types() { # LINE: a command after its prompt, or a line that the last command ha
   case $1 in
   'here$ '*) (cd "$WORK" && eval "${1#here$ }") >"$WORK/printed" ;;
   'cp$ echo mst-…'*) grep -F 'muster-agent run' "$WORK/printed" >"$WORK/line-$PLANE"; agent "$PLANE"; : >"$WORK/printed" ;;
-  'cp$ '*) node exec "$PLANE" sh -c "cd /root && ${1#cp$ }" >"$WORK/printed" ;;
+  'cp$ '*) node exec "$PLANE" sh -c "cd /root; ${1#cp$ }" >"$WORK/printed" ;;
   *) holds "it prints that" "$(grep -cE "^$(sed 's/  */ +/g; s/…/.*/g' <<<"$1")" "$WORK/printed")" 1; return ;;
   esac </dev/null
   sed 's/mst-\([a-z0-9]*\)-[a-z0-9]*/mst-\1-…/' "$WORK/printed"

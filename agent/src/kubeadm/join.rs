@@ -67,7 +67,7 @@ impl Kubeadm {
         let since_ms = self.host.unix_ms().saturating_sub(if job.kind.begins_join() { 0 } else { EARLIER_MS });
         let outcome = tokio::select! {
             outcome = self.run_step(job, &scrubber, feed) => outcome,
-            never = self.sync_before_promotion(job) => match never {},
+            never = self.sync_before_etcd_starts(job) => match never {},
         };
         match outcome {
             Ok(None) => Ended::Stopped,
@@ -102,6 +102,9 @@ impl Kubeadm {
 
     /// Runs the step's calls. Returns `None` if the agent is stopping.
     async fn run_step(&self, job: &Job, scrubber: &Scrubber, feed: &Feed) -> Result<Option<Seen>, Diagnosis> {
+        if (job.kind, job.mode) == (JobKind::JoinWorker, Mode::Remainder) {
+            return self.finish_worker(job).await.map(|()| Some(Seen::default()));
+        }
         let calls = self.prepare(job)?;
         self.judge(job, scrubber, feed).await?;
         if job.kind == JobKind::Init && is_first_call(job) {
@@ -121,11 +124,32 @@ impl Kubeadm {
         self.evidence_of_success(job.kind).await.map(Some)
     }
 
-    /// Flushes etcd's manifest and certificates as soon as kubeadm has written them. kubeadm does
-    /// not fsync, and a voter that loses them in a power cut cannot start again.
-    async fn sync_before_promotion(&self, job: &Job) -> std::convert::Infallible {
-        if matches!(job.kind, JobKind::JoinEtcd | JobKind::JoinWhole) {
-            while !self.host.read(membership::MANIFEST).is_ok_and(|manifest| !manifest.is_empty()) {
+    /// Does what kubeadm does on a worker after its Node has registered; no phase does only that.
+    /// `kubeadm upgrade node` 1.34 fails if a Node from 1.33 or earlier lacks the annotation.
+    async fn finish_worker(&self, job: &Job) -> Result<(), Diagnosis> {
+        let host = self.host.as_ref();
+        let failure = |cause, message| Diagnosis { cause, message, phase: Some("kubelet-start".to_owned()) };
+        let flags = host.read("/var/lib/kubelet/kubeadm-flags.env").unwrap_or_default();
+        let flags = String::from_utf8_lossy(&flags);
+        let socket = super::manifests::flag_values(&flags, "container-runtime-endpoint").last();
+        if let Some(annotation) = socket.map(|socket| format!("kubeadm.alpha.kubernetes.io/cri-socket={socket}"))
+            && !crate::kubectl::annotate_node(host, &job.node_name, &annotation).await
+        {
+            return Err(failure(
+                Cause::ApiServerUnreachable,
+                "cannot annotate the Node with its CRI socket".to_owned(),
+            ));
+        }
+        let path = kubelet_certificate::BOOTSTRAP;
+        host.remove(path).map_err(|error| failure(Cause::FilesNotWritten, format!("cannot remove {path}: {error}")))
+    }
+
+    /// Flushes the control plane's files as soon as kubeadm has written all that etcd needs to
+    /// start. kubeadm does not fsync, and a voter that loses them in a power cut cannot restart.
+    async fn sync_before_etcd_starts(&self, job: &Job) -> std::convert::Infallible {
+        if matches!(job.kind, JobKind::Init | JobKind::JoinEtcd | JobKind::JoinWhole) {
+            let has_manifest = || self.host.read(membership::MANIFEST).is_ok_and(|manifest| !manifest.is_empty());
+            while !(has_manifest() && self.host.exists(super::changes::KUBELET_CONFIG)) {
                 sleep(MANIFEST_POLL_INTERVAL).await;
             }
             self.sync_written();
@@ -193,8 +217,8 @@ impl Kubeadm {
         }
     }
 
-    /// Adds the reasons from the logs since `since_ms` to a failure. Then resets the machine, unless
-    /// the step is to be resumed or a reset is not provably safe.
+    /// Adds the reasons from the logs since `since_ms` to a failure. Then resets the machine,
+    /// unless the step is to be resumed or a reset is not provably safe.
     async fn clean_up(
         &self,
         job: &Job,
@@ -211,7 +235,8 @@ impl Kubeadm {
         let outcome = if untouched {
             self.remove_payload(job).map(|()| String::new()).map_err(|error| error.to_string())
         } else if self.is_worth_resuming(job).await {
-            Err("the machine was not reset, because its etcd member is a voter; a retry resumes the step".to_owned())
+            Err("the machine was not reset, because its control plane may be in use; a retry resumes the step"
+                .to_owned())
         } else {
             self.undo(job, scrubber, feed).await.map_err(|error| error.to_string())
         };

@@ -29,7 +29,7 @@ const EARLIER: &str = "kubelet-client-2";
 pub(super) const WRITTEN: &str = "/var/lib/kubelet/pki/kubelet-client-muster.pem";
 
 /// With this the kubelet asks for a certificate when it has none.
-const BOOTSTRAP: &str = "/etc/kubernetes/bootstrap-kubelet.conf";
+pub(super) const BOOTSTRAP: &str = "/etc/kubernetes/bootstrap-kubelet.conf";
 
 /// Whether the file is there and useless, so that the kubelet can't start.
 pub(super) fn is_broken(host: &dyn Host) -> bool {

@@ -17,7 +17,8 @@ impl Kubeadm {
         let node = if kubelet_conf && !manifests { kubectl::node_exists(host, node_name).await } else { Tristate::No };
         let (membership, members) = self.membership(&self.local_member()).await;
         let traces = !self.traces().is_empty();
-        Evidence { admin_conf, kubelet_conf, manifests, traces, api_ready, node, membership, members }
+        let bootstrap_conf = host.exists(kubelet_certificate::BOOTSTRAP);
+        Evidence { admin_conf, kubelet_conf, bootstrap_conf, manifests, traces, api_ready, node, membership, members }
     }
 
     async fn membership(&self, local: &LocalMember) -> (Membership, Option<EtcdMembers>) {

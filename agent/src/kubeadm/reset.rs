@@ -34,11 +34,8 @@ const TRACES: &[&str] = &[
 /// Why a machine is not clean after an attempt to reset it.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ResetError {
-    #[error(
-        "the machine was not reset, because its etcd member may be a voter: {0}. Restore etcd's quorum; if the \
-         cluster no longer needs this member, run `muster-agent reset --force` on the machine"
-    )]
-    Refused(String),
+    #[error("the machine was not reset, because its etcd member may be a voter: {why}. {advice}")]
+    Refused { why: String, advice: &'static str },
     #[error("the reset stopped, because files could not be preserved: {0}")]
     Files(#[from] io::Error),
     #[error("`kubeadm reset` failed: see `muster logs`, or run `muster-agent reset` on the machine")]
@@ -49,7 +46,7 @@ pub(super) enum ResetError {
 
 impl From<Unproven> for ResetError {
     fn from(unproven: Unproven) -> Self {
-        Self::Refused(unproven.to_string())
+        Self::Refused { why: unproven.to_string(), advice: unproven.advice() }
     }
 }
 

@@ -37,6 +37,8 @@ pub struct Evidence {
     pub admin_conf: bool,
     /// `/etc/kubernetes/kubelet.conf` exists, and the kubelet's own certificate is whole.
     pub kubelet_conf: bool,
+    /// `/etc/kubernetes/bootstrap-kubelet.conf` exists. kubeadm removes it last on a worker.
+    pub bootstrap_conf: bool,
     /// The API server's manifest exists.
     pub manifests: bool,
     /// Any file that kubeadm or the kubelet leaves exists, the above among them.
@@ -73,8 +75,8 @@ pub fn judge(kind: JobKind, evidence: &Evidence, patient: bool) -> Verdict {
     let is_prepared = evidence.admin_conf && evidence.manifests;
     match (kind, evidence.membership) {
         _ if !kind.is_join_call() || (kind.begins_join() && !evidence.traces) => Verdict::Again,
-        // `kubelet.conf` and a certificate are all that kubeadm waits for on a worker.
         (JobKind::JoinWorker, _) => match evidence.node {
+            Tristate::Yes if evidence.kubelet_conf && evidence.bootstrap_conf => Verdict::Remainder,
             Tristate::Yes if evidence.kubelet_conf => Verdict::Completed,
             Tristate::Unknown if evidence.kubelet_conf => unknown,
             _ => Verdict::GiveUp,
@@ -131,6 +133,7 @@ mod tests {
             (JobKind::JoinWorker, none(), Again, Again),
             (JobKind::JoinWorker, traces(), GiveUp, GiveUp),
             (JobKind::JoinWorker, worker(Tristate::Yes), Completed, Completed),
+            (JobKind::JoinWorker, Evidence { bootstrap_conf: true, ..worker(Tristate::Yes) }, Remainder, Remainder),
             (JobKind::JoinWorker, worker(Tristate::Unknown), Unclear, GiveUp),
             (JobKind::JoinWorker, worker(Tristate::No), GiveUp, GiveUp),
             (JobKind::WaitReady, none(), Again, Again),
@@ -157,7 +160,7 @@ mod tests {
                     api_ready: answers[bits / 16 % 3],
                     node: answers[bits / 48 % 3],
                     membership: memberships[bits / 144],
-                    members: None,
+                    ..Evidence::default()
                 };
                 assert_ne!(judge(kind, &evidence, false), Verdict::Unclear, "{kind:?} {evidence:?}");
             }

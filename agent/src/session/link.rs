@@ -283,9 +283,7 @@ impl Dial {
                 Err(error) => tracing::warn!(%error, "this enrolment listener does not answer"),
             }
         }
-        if let Some(found) = &identity {
-            self.identity = found.clone();
-        }
+        self.identity = identity.as_ref().unwrap_or(&self.identity).clone();
         let urls = node_urls(&self.identity, &self.agent.settings);
         let Some(server) = urls.get(self.server % urls.len().max(1)) else {
             let link = Err(LinkError::Protocol("the fleet named no node listener".to_owned()));

@@ -9,6 +9,7 @@ use muster_agent::host::{Call, Exit, Host, Machine, OnLine, Output};
 use muster_agent::report::EtcdMembers;
 
 const KUBELET_CONF: &str = "/etc/kubernetes/kubelet.conf";
+const KUBELET_CERTIFICATE: &str = "/var/lib/kubelet/pki/kubelet-client-current.pem";
 
 const NODE: &str =
     r#"{"kind":"Node","metadata":{"name":"n","uid":"u-1"},"status":{"conditions":[{"type":"Ready","status":"True"}]}}"#;
@@ -34,7 +35,10 @@ impl MachineInMemory {
 
     /// `kubeadm reset`, by hand.
     pub(crate) fn reset(&self) {
-        self.files.lock().unwrap().retain(|path, _| !path.starts_with("/etc/kubernetes/"));
+        self.files
+            .lock()
+            .unwrap()
+            .retain(|path, _| !path.starts_with("/etc/kubernetes/") && path != KUBELET_CERTIFICATE);
     }
 }
 
@@ -82,6 +86,8 @@ impl Host for MachineInMemory {
             ("kubeadm", Some("join")) => {
                 *self.joins.lock().unwrap() += 1;
                 self.lay(KUBELET_CONF, 0o600, b"")?;
+                let rcgen::CertifiedKey { cert, signing_key } = rcgen::generate_simple_self_signed([]).unwrap();
+                self.lay(KUBELET_CERTIFICATE, 0o600, (cert.pem() + &signing_key.serialize_pem()).as_bytes())?;
                 if let Some(real) = &self.real {
                     return real.run(call, on_line).await;
                 }

@@ -10,7 +10,7 @@ use muster_secrets::pki::{CertificateRequest, LeafTerms};
 use muster_state::{
     Bytes, Digest, JobId, NodeId, Refusal,
     command::{IssueCertificate, JobOutcome, RenewIdentity, Report},
-    record::{Certificate, JobKind},
+    record::{Certificate, Job, JobKind, JobState},
 };
 use muster_trust::{
     Peer, Role, SpiffeId,
@@ -129,7 +129,10 @@ pub async fn payload(
     };
     tracing::error!(%node, step = %step.id, %why, "a step has failed");
     // The machine has received nothing, so it is as its earlier steps left it.
-    let clean = !matches!(step.kind, JobKind::JoinEtcd | JobKind::JoinFinish);
+    let has_run = |job: &Job| job.failures > 0 || job.state != JobState::Waiting;
+    let is_resumed = step.kind.is_resumable()
+        && server.ledger.read(|state| state.nodes.get(node)?.job(&step.id).map(has_run)) == Some(true);
+    let clean = !is_resumed && !matches!(step.kind, JobKind::JoinEtcd | JobKind::JoinFinish);
     let outcome = JobOutcome::Failed { cause: Cause::InvalidConfiguration.to_string(), message: why, clean };
     server.ledger.propose(Report { attempt, ..Report::new(node.clone(), step.id.clone(), outcome) }).await?;
     Ok(None)

@@ -1,5 +1,7 @@
 //! Permits, evidence, reports, tasks and bootstrap tokens.
 
+mod resuming;
+
 use muster_state::{
     ClusterId, JobId, NodeId, Phase, Reason, Refusal,
     command::{
@@ -162,19 +164,6 @@ fn init_moves_on_after_a_reported_reset_only() {
     assert_eq!(world.node(&one).attempt, 2);
     world.report(&one, failure("Timeout", true));
     world.done(grant(PermitKind::Init, &two));
-}
-
-#[test]
-fn a_failure_without_a_reset_keeps_the_finished_steps_and_ends_the_token() {
-    let (mut world, holder, _) = two_at_etcd();
-    let token = world.node(&holder).bootstrap_token.clone().unwrap();
-    world.report(&holder, failure("Timeout", false));
-    assert!(!world.state.bootstrap_tokens[&token].state.is_wanted());
-    world.done(RetryNode { node: holder.clone(), automatic: false });
-    world.done(grant(PermitKind::EtcdJoin, &holder));
-    let node = world.node(&holder);
-    assert_eq!((node.attempt, node.phase), (2, Phase::JoiningEtcd));
-    assert_eq!(node.current_step().unwrap().kind, JobKind::JoinEtcd);
 }
 
 #[test]

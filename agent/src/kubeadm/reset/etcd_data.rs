@@ -1,7 +1,8 @@
 //! Disposes of etcd's data during a reset, in an order that survives a crash at any point.
 //!
-//! `kubeadm reset` deletes the credentials that the guard needs. So the data is first renamed inside
-//! its own directory, which is atomic: a later run then finds no member, and finishes the job.
+//! `kubeadm reset` deletes the credentials that the guard needs. So the data is first renamed
+//! inside its own directory, which is atomic: a later run then finds no member, and finishes the
+//! job.
 
 use std::io;
 

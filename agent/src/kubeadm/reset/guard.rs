@@ -62,6 +62,20 @@ pub(super) enum Unproven {
 }
 
 impl Unproven {
+    /// Returns what a user should do. It never suggests force where that would lose quorum.
+    pub(super) const fn advice(&self) -> &'static str {
+        match self {
+            Self::KubeadmRunning => "Retry when it has exited",
+            Self::Membership(MembershipError::NoPeers) => {
+                "To discard this cluster, run `muster-agent reset --force` on the machine"
+            }
+            Self::Membership(_) | Self::NotRemoved { .. } | Self::SeparateQuorum => {
+                "Restore the connection and etcd's quorum, then retry. If the member is beyond repair, first remove it \
+                 from etcd on another control plane, and only then run `muster-agent reset --force` on this machine"
+            }
+        }
+    }
+
     const fn is_permanent(&self) -> bool {
         matches!(self, Self::Membership(error) if !matches!(error, MembershipError::Unreachable(_)))
     }

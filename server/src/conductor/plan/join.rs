@@ -48,7 +48,8 @@ fn next(view: View<'_>, cluster: &Cluster, node: &Node) -> Option<Planned> {
         }
         Role::ControlPlane => vec![JobKind::JoinWhole, JobKind::WaitReady],
     };
-    let (token, certify_kubelet) = (Some(token.id.clone()), cluster.issues_certificates());
+    let (token, certify_kubelet) =
+        (Some(token.id.clone()), cluster.issues_certificates() && uses_issued_certificate(cluster));
     Some(Planned::propose(Instruct { node: node.id.clone(), steps, token, certify_kubelet }))
 }
 
@@ -60,6 +61,14 @@ pub(super) fn certificates_are_there(view: View<'_>, cluster: &Cluster, node: &N
         .and_then(|place| cluster.spec.pool(&place.pool))
         .is_some_and(|pool| pool.certificates == Certificates::Direct);
     direct || cluster.has_certificates(view.now_ms)
+}
+
+/// Whether a kubelet would use a certificate that is already in its default directory. Without
+/// rotation it always submits a CSR (kubelet `certificate/bootstrap.LoadClientCert`).
+fn uses_issued_certificate(cluster: &Cluster) -> bool {
+    let flag =
+        |name| muster_kubeadm::config::flag(&cluster.spec.kubeadm.join["nodeRegistration"]["kubeletExtraArgs"], name);
+    flag("cert-dir").is_none() && flag("rotate-certificates").is_none_or(|value| value == "true")
 }
 
 /// Whether the machine's kubeadm can run the etcd phase alone, and the feature gate for it is not

@@ -320,22 +320,6 @@ fn an_init_that_failed_without_a_reset_is_resumed_on_the_same_node() {
 }
 
 #[test]
-fn a_failed_etcd_join_keeps_the_permit_until_etcd_shows_no_learner() {
-    let mut world = World::new("v1.36.2", 3, 0);
-    world.run(3);
-    world.etcd.push(EtcdMember { id: "x".into(), name: String::new(), peer_urls: Vec::new(), learner: true });
-    for _ in 0..120 {
-        world.fails.insert((NodeId::from("id-cp1"), "etcd-join"), false);
-        world.run(1);
-    }
-    assert_eq!(world.node("cp1").phase, Phase::Failed);
-    assert_eq!(world.node("cp2").phase, Phase::WaitingForEtcdPermit);
-    world.etcd.retain(|member| !member.learner);
-    world.run(30);
-    assert_eq!(world.node("cp2").phase, Phase::Ready);
-}
-
-#[test]
 fn a_worker_that_fails_cleanly_comes_back_with_a_fresh_token() {
     let mut world = World::new("v1.36.2", 1, 1);
     world.fails.insert((NodeId::from("id-w0"), "join"), true);

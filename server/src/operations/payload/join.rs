@@ -28,7 +28,11 @@ pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyho
     let (mut scrub, mut files) = (Vec::new(), Vec::new());
     // Use the node's own credentials once it has them, because the token may be gone by then.
     let by_kubeconfig = || DiscoveryInputs { way: Discovery::File { path: ADMIN.into() }, tls_token: None };
-    let token = kind.begins_join().then(|| records.token(records.node.bootstrap_token.as_ref())).transpose()?;
+    let token = match records.token(records.node.bootstrap_token.as_ref()) {
+        // The record of an ended token is swept after a day. Such a step can still be resumed.
+        Err(_) if kind == JobKind::JoinWhole => None,
+        token => kind.begins_join().then_some(token).transpose()?,
+    };
     let needs_kubelet_certificate = token.is_some_and(|token| token.kubelet_certificates.is_some());
     let found = if let Some(token) = token {
         let token = open_token(server, token)?;

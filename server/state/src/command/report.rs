@@ -61,7 +61,8 @@ pub enum JobOutcome {
     },
     /// It has compared etcd's members with the Nodes, and these lack one that is Ready.
     LostMembers(Vec<LostMember>),
-    /// It has made a survey, a round of evictions or a check of node names, and this is the JSON of its result.
+    /// It has made a survey, a round of evictions or a check of node names, and this is the JSON of
+    /// its result.
     Found(String),
 }
 

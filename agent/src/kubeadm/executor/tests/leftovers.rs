@@ -126,3 +126,14 @@ async fn evidence_of_an_untouched_machine_is_none_and_of_a_worker_its_node() {
     assert_eq!(evidence.node, crate::phase::Tristate::Yes);
     assert!(host.calls()[0].contains("--kubeconfig /etc/kubernetes/kubelet.conf"));
 }
+
+#[tokio::test]
+async fn a_registered_worker_whose_kubeadm_was_interrupted_gets_its_cri_socket_annotation() {
+    let flags = r#"KUBELET_KUBEADM_ARGS="--container-runtime-endpoint=unix:///run/cri.sock --node-ip=192.0.2.1""#;
+    let bootstrap = "/etc/kubernetes/bootstrap-kubelet.conf";
+    let host = with(&[("/var/lib/kubelet/kubeadm-flags.env", flags), (bootstrap, "")]);
+    let (ended, ..) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Remainder, mk_payload())).await;
+    assert_eq!(ended, Ended::Succeeded(Seen::default()));
+    let annotates = "annotate node n1 kubeadm.alpha.kubernetes.io/cri-socket=unix:///run/cri.sock --overwrite";
+    assert!(matches!(&host.calls()[..], [only] if only.ends_with(annotates)) && !host.has(bootstrap));
+}

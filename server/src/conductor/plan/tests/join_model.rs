@@ -94,7 +94,8 @@ impl Scenario {
             }
             // The advice must work, unless a power loss has destroyed a voter's files.
             if std::mem::replace(&mut has_retried, true) {
-                let is_explained = !model.has_quorum() && message.contains("Restore etcd's quorum");
+                let has_lost_files = model.members.iter().any(|member| !member.learner && !model.is_running(member));
+                let is_explained = has_lost_files && message.contains("If the member is beyond repair");
                 return if is_explained { Ok(()) } else { Err(format!("a retry did not help: {message}")) };
             }
             let now_ms = model.world.now_ms;
@@ -117,7 +118,8 @@ fn serve(model: &mut Model) {
     let world = &mut model.world;
     for id in world.attached.clone() {
         for (job, task) in world.tasks_of(&id).map(|(job, task)| (job.clone(), task.clone())).collect::<Vec<_>>() {
-            // The search for CSRs stays open until there is one, which saves most commands of a run.
+            // The search for CSRs stays open until there is one, which saves most commands of a
+            // run.
             if matches!(task, Task::ObserveRequests { .. }) && world.requests.pending.is_empty() {
                 continue;
             }

@@ -70,3 +70,37 @@ fn a_machine_whose_permit_was_freed_in_the_middle_of_its_step_joins_anew_when_it
         assert_eq!(world.node(name).attempt, attempt + 1);
     }
 }
+
+#[test]
+fn a_kubelet_submits_a_csr_only_if_muster_cannot_issue_a_certificate_that_it_would_use() {
+    for (has_ca_key, flags, is_issued) in [
+        (true, serde_json::json!({}), true),
+        (false, serde_json::json!({}), false),
+        (true, serde_json::json!({ "cert-dir": "/data/pki" }), false),
+        (true, serde_json::json!({ "rotate-certificates": "false" }), false),
+    ] {
+        let mut world = World::new("v1.36.2", 1, 1);
+        let cluster = world.state.clusters.get_mut(&world.cluster).unwrap();
+        cluster.keys.extend(has_ca_key.then(|| ("ca.key".to_owned(), sealed())));
+        cluster.spec.kubeadm.join = serde_json::json!({ "nodeRegistration": { "kubeletExtraArgs": flags } });
+        world.run(15);
+        let token = &world.state.bootstrap_tokens[world.node("w0").bootstrap_token.as_ref().unwrap()];
+        assert_eq!(token.kubelet_certificates.is_some(), is_issued, "{has_ca_key} {flags}");
+    }
+}
+
+#[test]
+fn a_failed_etcd_join_keeps_the_permit_until_etcd_shows_no_learner() {
+    let mut world = World::new("v1.36.2", 3, 0);
+    world.run(3);
+    world.etcd.push(EtcdMember { id: "x".into(), name: String::new(), peer_urls: Vec::new(), learner: true });
+    for _ in 0..120 {
+        world.fails.insert((NodeId::from("id-cp1"), "etcd-join"), false);
+        world.run(1);
+    }
+    assert_eq!(world.node("cp1").phase, Phase::Failed);
+    assert_eq!(world.node("cp2").phase, Phase::WaitingForEtcdPermit);
+    world.etcd.retain(|member| !member.learner);
+    world.run(30);
+    assert_eq!(world.node("cp2").phase, Phase::Ready);
+}

@@ -1,0 +1,16 @@
+//! Steps that fail on a machine that cannot be reset.
+
+use super::*;
+
+#[test]
+fn a_failure_without_a_reset_keeps_the_finished_steps_and_ends_the_token() {
+    let (mut world, holder, _) = two_at_etcd();
+    let token = world.node(&holder).bootstrap_token.clone().unwrap();
+    world.report(&holder, failure("Timeout", false));
+    assert!(!world.state.bootstrap_tokens[&token].state.is_wanted());
+    world.done(RetryNode { node: holder.clone(), automatic: false });
+    world.done(grant(PermitKind::EtcdJoin, &holder));
+    let node = world.node(&holder);
+    assert_eq!((node.attempt, node.phase), (2, Phase::JoiningEtcd));
+    assert_eq!(node.current_step().unwrap().kind, JobKind::JoinEtcd);
+}
