@@ -58,7 +58,7 @@ holds "no node was locked" "$(muster events | grep -c NodeLocked || true)" 0
 
 if [ "$MODE" = kubeadm ]; then
   holds "the failed step was resumed" "$(muster events | grep -cE 'StepFailed +n2.*a retry resumes the step')" 1
-  status() { muster status | grep -c "$1" || true; } # PATTERN
+  status() { muster status | grep -cm1 "$1" || true; } # PATTERN
   until_status() { for _ in $(seq 90); do [ "$(status "$1")" = 0 ] || break; sleep 1; done; status "$1"; }
   holds "the status is healthy" "$(until_status 'All is well')" 1
   say "etcd on n2 hangs, so the cluster has no quorum"

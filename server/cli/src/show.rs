@@ -17,7 +17,9 @@ mod token;
 mod voters;
 
 pub(super) use certificates::{authorities, certificate_rows, certificates_until, end_s, renewal};
-pub(super) use cluster::{cluster_fields, cluster_name, cluster_table, kubeconfig_command, running_version, spec};
+pub(super) use cluster::{
+    cluster_fields, cluster_name, cluster_table, heading_version, kubeconfig_command, running_version, spec,
+};
 pub(super) use etcd::{etcd_problem, etcd_table};
 pub(super) use event::{event_table, events_below};
 pub(super) use fields::Fields;

@@ -8,7 +8,7 @@ fn somebody_lets_a_machine_in_by_keys_and_gets_the_terminal_back_as_it_was() -> 
     let server = Server::founded()?;
     ClusterFile::new("prod").pool("cp", "control-plane", "approve", &[]).apply(&server)?;
     let mut terminal = Terminal::of(&server, &["dashboard"])?;
-    terminal.sees(WHILE, &["prod v1.36.2", "1 of 1 servers, server 1 leads", "0 machines"])?;
+    terminal.sees(WHILE, &["prod v1.36.2 (desired)", "1 of 1 servers, server 1 leads", "0 machines"])?;
 
     let mut machine = server.machine("host-1")?;
     machine.run(&server.endpoint()?, None, &[])?;

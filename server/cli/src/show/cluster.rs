@@ -17,6 +17,14 @@ pub(crate) fn running_version(cluster: &Cluster) -> &str {
     if cluster.running_version.is_empty() { "-" } else { &cluster.running_version }
 }
 
+/// Formats the version for a heading: the running one, or else the desired one, marked as such.
+pub(crate) fn heading_version(cluster: &Cluster) -> String {
+    match cluster.running_version.as_str() {
+        "" => format!("{} (desired)", spec(cluster).kubernetes.version),
+        running => running.to_owned(),
+    }
+}
+
 /// Formats the running version, followed by the desired one if that differs.
 fn versions(cluster: &Cluster, desired: &str) -> String {
     match cluster.running_version.as_str() {

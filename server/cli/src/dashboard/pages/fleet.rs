@@ -61,7 +61,7 @@ fn clusters(records: &View<'_>) -> Markup {
             @for cluster in records.clusters.values() {
                 @let spec = show::spec(cluster);
                 section.card #{ "cluster-" (spec.name) } {
-                    h2 { (plain(&spec.name)) " " span.quiet { (plain(show::running_version(cluster))) } }
+                    h2 { (plain(&spec.name)) " " span.quiet { (plain(&show::heading_version(cluster))) } }
                     @let all = |role, wanted| machines::all_of(records, cluster, role, wanted);
                     (bar("Control planes", cluster.control_planes_ready, all(muster_cluster::Role::ControlPlane, cluster.control_planes_wanted)))
                     (bar("Workers", cluster.workers_ready, all(muster_cluster::Role::Worker, cluster.workers_wanted)))

@@ -90,7 +90,7 @@ fn clusters(
         let all = |role, wanted| all_of(records, cluster, role, wanted);
         let bars = format!(
             " {}   control planes {}   workers {}",
-            cut(show::running_version(cluster), 12),
+            cut(&show::heading_version(cluster), 20),
             bar(cluster.control_planes_ready, all(Role::ControlPlane, cluster.control_planes_wanted), 5),
             bar(cluster.workers_ready, all(Role::Worker, cluster.workers_wanted), if room < WIDE { 8 } else { 20 }),
         );
