@@ -30,7 +30,8 @@ lock)
   until_on_n2 '[ -e /etc/kubernetes/manifests/etcd.yaml ]' 'pkill -KILL -x muster-agent; pkill -KILL -x kubeadm || true'
   agent n2
   for _ in $(seq 240); do muster get nodes | grep -qE '^n2 .*(Locked|WaitingForNodeReady)' && break; sleep 1; done
-  node exec n2 sh -c 'mv /etc/cni/later/* /etc/cni/net.d/' ;;
+  # containerd reloads its CNI configuration after a write, but not after a file is moved into the directory.
+  node exec n2 sh -c 'cp /etc/cni/later/* /etc/cni/net.d/' ;;
 quorum)
   until_promoted; MEMBER=$(member_of_n2); node off n2
   node on n2; agent n2 ;;
