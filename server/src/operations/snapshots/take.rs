@@ -74,8 +74,8 @@ pub async fn begin(server: &Server, cluster: &ClusterId, custodian: NodeId) -> R
 pub async fn now(server: &Server, cluster: &ClusterId) -> Result<Snapshot, OperationError> {
     let not_now = |why: &str| OperationError::NotNow(format!("no snapshot was taken: {why}"));
     let id = loop {
-        let taker = until(server, cluster, |state, cluster| {
-            let is_free = state.snapshot_under_way(cluster, server.ledger.now_ms()).is_none();
+        let taker = until(server, cluster, |state, cluster, now_ms| {
+            let is_free = state.snapshot_under_way(cluster, now_ms).is_none();
             is_free.then(|| state.snapshot_taker(cluster).map(|node| node.id.clone()))
         });
         match begin(server, cluster, taker.await?.map_err(not_now)?).await {
@@ -84,28 +84,31 @@ pub async fn now(server: &Server, cluster: &ClusterId) -> Result<Snapshot, Opera
         }
     };
     let find = |cluster: &Cluster| cluster.snapshots.kept.iter().find(|it| it.key.id == id).cloned();
-    let stored = until(server, cluster, |state, cluster| {
+    let stored = until(server, cluster, |state, cluster, now_ms| {
         if cluster.snapshots.pending.as_ref().is_none_or(|key| key.id != id) {
             return Some(find(cluster).ok_or_else(|| cluster.snapshots.problem.clone()));
         }
-        let is_lost = state.snapshot_under_way(cluster, server.ledger.now_ms()).is_none();
+        let is_lost = state.snapshot_under_way(cluster, now_ms).is_none();
         is_lost.then(|| Err("its custodian's agent went away, or took too long".to_owned()))
     });
     let stored = stored.await?.map_err(|why| not_now(&why))?;
-    let copied = until(server, cluster, |state, cluster| {
+    let copied = until(server, cluster, |state, cluster, _| {
         find(cluster).filter(|it| state.holders(it).count() >= state.snapshot_keepers().len().min(COPIES))
     });
     timeout(COPY_WITHIN, copied).await.unwrap_or(Ok(stored))
 }
 
-/// Waits until `look` finds something in a cluster.
+/// Waits until `look` finds something in a cluster. Its last argument is the time in milliseconds,
+/// at most [`LOOK_EVERY`] old.
 async fn until<T>(
     server: &Server,
     id: &ClusterId,
-    look: impl Fn(&State, &Cluster) -> Option<T>,
+    look: impl Fn(&State, &Cluster, u64) -> Option<T>,
 ) -> Result<T, OperationError> {
-    let look = |state: &State| state.cluster(id).map(|cluster| look(state, cluster)).transpose();
     loop {
+        // `now_ms` takes the state lock, so calling it inside `look` could deadlock.
+        let now_ms = server.ledger.now_ms();
+        let look = |state: &State| state.cluster(id).map(|cluster| look(state, cluster, now_ms)).transpose();
         let found = server.ledger.until(|change| matches!(change, Change::Cluster(_)), &look);
         if let Ok(found) = timeout(LOOK_EVERY, found).await {
             let found = found.map_err(|stopped| OperationError::NotNow(stopped.to_string()))?;
