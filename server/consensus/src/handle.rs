@@ -195,7 +195,7 @@ impl<M: Machine> Consensus<M> {
     /// [`Consensus::linearizable_read`] for any decision about secrets. Keep `look` short: it
     /// blocks the applying of entries.
     pub fn read<T>(&self, look: impl FnOnce(&M) -> T) -> T {
-        look(&self.inner.shared.read().machine)
+        self.inner.shared.read_machine(look)
     }
 
     /// Looks at state that holds everything acknowledged by anyone before this call, on any server

@@ -6,6 +6,7 @@
 
 mod snapshot;
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::io::Cursor;
 use std::sync::{Arc, OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -34,6 +35,11 @@ use super::types::{
     Entry, LogId, Membership, Part, ServerId, Snapshot, SnapshotMeta, StorageError, StoredMembership, TypeConfig,
 };
 use snapshot::{SnapshotBuilder, reaches, restore, save, unsaved};
+
+thread_local! {
+    /// The address of the state that this thread holds in [`Shared::read_machine`], or zero.
+    static LOCKED: Cell<usize> = const { Cell::new(0) };
+}
 
 /// The state and its position in the log, shared between the applying task and readers.
 pub struct Shared<M: Machine> {
@@ -90,8 +96,18 @@ impl<M: Machine> Shared<M> {
     /// Locks the state for reading. Hold the guard briefly and never across an await: it blocks
     /// applying.
     pub fn read(&self) -> RwLockReadGuard<'_, Current<M>> {
+        debug_assert!(LOCKED.get() != std::ptr::from_ref(self).addr(), "a nested read of the state can deadlock");
         // A panic while applying ends the process, so a poisoned lock is never seen half-written.
         self.current.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Calls `read` with the state locked. Debug builds panic if it locks the same state again.
+    pub(super) fn read_machine<T>(&self, read: impl FnOnce(&M) -> T) -> T {
+        let current = self.read();
+        let outer = LOCKED.replace(std::ptr::from_ref(self).addr());
+        let result = read(&current.machine);
+        LOCKED.set(outer);
+        result
     }
 
     /// Watches changes that concern the caller from now on.

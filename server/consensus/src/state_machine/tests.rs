@@ -45,6 +45,15 @@ fn texts(machine: &StateMachine<TestMachine>) -> Vec<String> {
     machine.shared.read().machine.notes.iter().map(|note| note.text.clone()).collect()
 }
 
+#[cfg(debug_assertions)]
+#[test]
+#[should_panic(expected = "a nested read of the state can deadlock")]
+fn a_nested_read_panics_in_debug_builds() {
+    let home = tempfile::tempdir().unwrap();
+    let shared = mk_machine(&home).shared();
+    shared.read_machine(|_| shared.known_generation(1));
+}
+
 #[tokio::test]
 async fn an_entry_of_the_first_format_is_carried_out_whole() {
     let home = tempfile::tempdir().unwrap();
