@@ -265,9 +265,9 @@ impl Kubeadm {
     /// Removes what the agent wrote for a call that changed nothing. That may include CA keys,
     /// which must not stay on a machine that is not a control plane.
     fn remove_payload(&self, job: &Job) -> std::io::Result<()> {
-        let mut laid: Vec<String> = job.payload.files.iter().map(|file| file.path.clone()).collect();
-        laid.extend([kubelet_certificate::CURRENT, kubelet_certificate::WRITTEN].map(str::to_owned));
-        self.sweep(&laid);
+        let mut written: Vec<String> = job.payload.files.iter().map(|file| file.path.clone()).collect();
+        written.extend([kubelet_certificate::CURRENT, kubelet_certificate::WRITTEN].map(str::to_owned));
+        self.sweep(&written);
         kept::restore(self.host.as_ref())?;
         kept::forget(self.host.as_ref());
         Ok(())

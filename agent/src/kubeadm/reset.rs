@@ -96,11 +96,11 @@ impl Kubeadm {
         backups: &mut Vec<String>,
     ) -> Result<(), ResetError> {
         let (host, local) = (self.host.as_ref(), self.local_member());
-        let laid: Vec<String> = job.payload.files.iter().map(|file| file.path.clone()).collect();
-        kept::before_reset(host, &laid)?;
+        let written: Vec<String> = job.payload.files.iter().map(|file| file.path.clone()).collect();
+        kept::before_reset(host, &written)?;
         etcd_data::detach(host, &local, proof)?;
         let end = call::kubeadm(host, self.reset_arguments().await, RESET_LIMIT, &job.stop, scrubber, feed).await;
-        self.sweep(&laid);
+        self.sweep(&written);
         let disposed = (end == CallEnd::Done).then(|| etcd_data::dispose(host, &local, proof));
         let left = self.traces();
         kept::restore(host)?;

@@ -1,4 +1,4 @@
-//! Somebody has the fleet's CA key, as a removed voter does, and certifies a key of their own.
+//! An attacker with the fleet's CA key, such as a removed voter, certifies a key of their own.
 
 use anyhow::{Context as _, Result, ensure};
 use muster_secrets::pki::LeafTerms;

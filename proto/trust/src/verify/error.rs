@@ -115,7 +115,7 @@ pub enum VerifyError {
     },
     /// A valid certificate for another key than the one recorded for that server.
     #[error(
-        "the certificate names server {server} but has another key: somebody else has the fleet's CA key, so run \
+        "the certificate names server {server} but has another key: the fleet's CA key is compromised, so run \
          `muster authority rotate`"
     )]
     WrongKey {
