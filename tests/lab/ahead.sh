@@ -1,14 +1,14 @@
 #!/bin/bash
-# ahead.sh: join lines from before their cluster, and an endpoint that moves, on real Kubernetes. Needs root.
+# ahead.sh: join lines from before their cluster, and an endpoint that moves, on real Kubernetes. Requires root.
 #
 # A backup control plane and two workers without an agent run their lines when no machine of the cluster is on. $WAIT seconds later (330: stock kubeadm
 # gives up after 300) the first control plane's agent starts, and all become Ready without a person. Then the cluster's endpoint moves to another address:
 # Muster follows when the cluster itself says so, and a fifth machine joins by a line with the new one.
 set -euo pipefail
-HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd) NODES=(n1 n2 n3 n4 n5)
+NODES=(n1 n2 n3 n4 n5)
 OLD=192.0.2.11:6443 NEW=192.0.2.10:6443
 # shellcheck source=tests/lab/lab.sh
-. "$HERE/lab.sh"
+. "$(dirname "$0")/lab.sh"
 line() { # NODE ARGUMENT...: prints the line of a node without an agent into a file, and what is said about it
   muster join-command --cluster lab --node-name "$@" >"$WORK/join-$1"
 }
@@ -16,49 +16,43 @@ join() { # NODE: runs it as it was printed, by a POSIX shell
   node exec "$1" sh -s <<<"$(cat "$WORK/join-$1")" >"$WORK/joined-$1.log" 2>&1
 }
 
-say "commit $(git -C "$TOP" rev-parse HEAD)$(git -C "$TOP" diff --quiet HEAD || echo ' with uncommitted changes')"
-for n in "${NODES[@]}"; do
-  case $n in n1 | n2) unset IMAGES ;; *) export IMAGES=pause ;; esac
-  machine "$n"
-done
+machines "${NODES[@]}"
 serve
 apply "$HERE/ahead.yaml" n1
 
-say "three lines, before any machine of the cluster is on"
+section "three lines, before any machine of the cluster is on"
 line n2 --role control-plane
 line n3
 line n4
-blanked "$WORK/join-n2" "$WORK/join-n3"
+redacted "$WORK/join-n2" "$WORK/join-n3"
 JOINS=()
 for n in n2 n3 n4; do join "$n" & JOINS+=($!); done
 
-say "they wait for ${WAIT:=330} s"
+section "they wait for ${WAIT:=330} s"
 sleep "$WAIT"
-holds "machines that wait" "$(jobs -r -p | grep -cxF "$(printf '%s\n' "${JOINS[@]}")")" 3
+check "machines that wait" "$(jobs -r -p | grep -cxF "$(printf '%s\n' "${JOINS[@]}")")" 3
 
-say "the first control plane"
+section "the first control plane"
 agent n1
 muster wait cluster/lab --for control-planes=1 --timeout 5m
 for job in "${JOINS[@]}"; do wait "$job"; done
 tail -n 3 "$WORK"/joined-n*.log
-until_ready_nodes 4
+wait_for_ready_nodes 4
 kubectl get nodes -o wide
 etcd_members
-approvals_hold
+check_approvals
 
-say "the endpoint moves to an address that n1 has as well"
+section "the endpoint moves to an address that n1 has as well"
 node exec n1 ip addr add 192.0.2.10/32 dev eth0
-sed "s/$OLD/$NEW/" <(fitted "$HERE/ahead.yaml") >"$WORK/moved.yaml"
+sed "s/$OLD/$NEW/" <(with_lab_version "$HERE/ahead.yaml") >"$WORK/moved.yaml"
 muster cluster apply -f "$WORK/moved.yaml" && { echo 'it moved without the cluster'; exit 1; }
 for map in kube-public/cluster-info kube-system/kubeadm-config; do
   kubectl -n "${map%/*}" get configmap "${map#*/}" -o yaml | sed "s/$OLD/$NEW/" | kubectl replace -f -
 done
 muster cluster apply -f "$WORK/moved.yaml"
 line n5
-blanked "$WORK/join-n5"
-sed -i "s/\$/ ${EXCEPT[*]}/" "$WORK/join-n5"
+redacted "$WORK/join-n5"
 join n5 || { cat "$WORK/joined-n5.log"; exit 1; }
-until_ready_nodes 5
-holds "the server of n5's kubelet" "$(node exec n5 sed -n 's/^ *server: //p' /etc/kubernetes/kubelet.conf)" "https://$NEW"
-[ ! -e "$WORK/failed" ]
-say "done"
+wait_for_ready_nodes 5
+check "the server of n5's kubelet" "$(node exec n5 sed -n 's/^ *server: //p' /etc/kubernetes/kubelet.conf)" "https://$NEW"
+verify_cluster 2 3

@@ -1,7 +1,7 @@
 #!/bin/bash
-# apart.sh COMMAND…: runs a script of this folder in a lab of its own, so that several can run at once. Wants root.
+# apart.sh COMMAND…: runs a command in a separate lab, so that several labs can run at once. Requires root.
 #
-# Machines of all labs have the same names and addresses. What keeps them apart is a /run of its own, and a name for its control groups.
+# All labs use the same machine names and addresses. A private /run and a distinct cgroup separate them.
 set -euo pipefail
 export LAB_NAME=muster-lab-$$
 # shellcheck disable=SC2016 # for the inner shell

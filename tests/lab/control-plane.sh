@@ -2,11 +2,11 @@
 # control-plane.sh NAME PORT: etcd, an API server and a controller manager of real Kubernetes on this computer's loopback, without any machine; PORT and
 # the three after it are theirs. kubeadm makes the PKI, and what a cluster has for those who join. For tests of Muster's server that need an API only.
 #
-# Wants in K8S_LAB a folder that kubernetes.sh has filled (1.31 or later), and no root. Leaves all in K8S_RUN/NAME (K8S_RUN: $K8S_LAB/run), with kube/*.conf
+# Wants in K8S_LAB a folder that prepare.sh has built (1.31 or later), and no root. Leaves all in K8S_RUN/NAME (K8S_RUN: $K8S_LAB/run), with kube/*.conf
 # for administrators. `control-plane-stop.sh NAME` ends it. K8S_ALGO is the algorithm of its keys.
 set -euo pipefail
 NAME=$1 PORT=$2 ETCD=$(($2 + 1)) PEERS=$(($2 + 2)) MANAGER=$(($2 + 3))
-BIN=${K8S_LAB:?is a folder that kubernetes.sh has filled}/bin HOME_OF_IT=${K8S_RUN:-$K8S_LAB/run}/$NAME
+BIN=${K8S_LAB:?is a folder that prepare.sh has built}/bin HOME_OF_IT=${K8S_RUN:-$K8S_LAB/run}/$NAME
 PKI=$HOME_OF_IT/pki SETTINGS=$HOME_OF_IT/kubeadm.yaml
 mkdir -p "$HOME_OF_IT"/{pki,log,pids,kube,etcd}
 

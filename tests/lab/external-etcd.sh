@@ -1,11 +1,10 @@
 #!/bin/bash
 # external-etcd.sh: a cluster whose etcd is not on its control planes, on real Kubernetes. Needs root and openssl.
 set -euo pipefail
-HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd) NODES=(n1 n2 n3)
+NODES=(n1 n2 n3)
 # shellcheck source=tests/lab/lab.sh
-. "$HERE/lab.sh"
+. "$(dirname "$0")/lab.sh"
 
-say "commit $(git -C "$TOP" rev-parse HEAD)$(git -C "$TOP" diff --quiet HEAD || echo ' with uncommitted changes')"
 mkdir "$WORK/tls" && cd "$WORK/tls"
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 30 -subj /CN=etcd -keyout ca.key -out ca.crt 2>/dev/null
 certify() { # NAME EXTENSIONS
@@ -15,24 +14,22 @@ certify() { # NAME EXTENSIONS
 certify server "subjectAltName=IP:192.0.2.1"
 certify client "extendedKeyUsage=clientAuth"
 for n in "${NODES[@]}"; do
-  [ "$n" != n3 ] || export IMAGES=pause
   machine "$n"
   tar c ca.crt client.crt client.key | node exec "$n" sh -c 'mkdir -p /etc/etcd-client; tar x -C /etc/etcd-client'
 done
-ip netns exec muster-lab "$K8S_LAB/bin/etcd" --data-dir "$WORK/etcd" --listen-client-urls https://192.0.2.1:2379 \
+background "$K8S_LAB/bin/etcd" --data-dir "$WORK/etcd" --listen-client-urls https://192.0.2.1:2379 \
   --advertise-client-urls https://192.0.2.1:2379 --listen-peer-urls http://127.0.0.1:2380 --cert-file server.crt --key-file server.key \
-  --client-cert-auth --trusted-ca-file ca.crt >"$WORK/etcd.log" 2>&1 & WATCHER=$!
+  --client-cert-auth --trusted-ca-file ca.crt >"$WORK/etcd.log" 2>&1
 serve
 apply "$HERE/external-etcd.yaml" "${NODES[@]}"
-say "all at once"
-for n in "${NODES[@]}"; do agent "$n"; done
+section "all at once"
+agents "${NODES[@]}"
 muster wait cluster/lab --for control-planes=2,workers=1 --timeout 3m
 muster cluster describe lab | grep -i etcd || true
 
-say "what Kubernetes says"
+section "what Kubernetes says"
 kubectl get nodes -o wide
-holds "no control plane runs an etcd" "$(node exec n1 ls /etc/kubernetes/manifests | grep -c etcd || true)$(node exec n2 ls /etc/kubernetes/manifests | grep -c etcd || true)" 00
-holds "no authority for an etcd was laid down" "$(node exec n2 sh -c 'ls /etc/kubernetes/pki/etcd 2>/dev/null | wc -l')" 0
-approvals_hold
-[ ! -e "$WORK/failed" ]
-say "done"
+check "no control plane runs an etcd" "$(node exec n1 ls /etc/kubernetes/manifests | grep -c etcd || true)$(node exec n2 ls /etc/kubernetes/manifests | grep -c etcd || true)" 00
+check "no authority for an etcd was laid down" "$(node exec n2 sh -c 'ls /etc/kubernetes/pki/etcd 2>/dev/null | wc -l')" 0
+check_approvals
+EXTERNAL_ETCD=1 verify_cluster 2 1

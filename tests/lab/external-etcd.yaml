@@ -6,10 +6,8 @@ spec:
   kubernetes:
     version: v1.34.3
     endpoint: "192.0.2.11:6443"
-    podSubnet: 198.19.0.0/16
-    serviceSubnet: 198.18.0.0/20
-  keyAlgorithm: ECDSA-P256
   admission: bound
+  manifests: [network-plugin.yaml]
   pools:
     - name: cp
       role: control-plane
@@ -19,11 +17,6 @@ spec:
       role: worker
       nodes: [{ name: n3, address: 192.0.2.13 }]
   kubeadm:
-    init:
-      skipPhases: [addon]
-      nodeRegistration: { imagePullPolicy: Never, ignorePreflightErrors: [SystemVerification] }
-    join:
-      nodeRegistration: { imagePullPolicy: Never, ignorePreflightErrors: [SystemVerification] }
     cluster:
       etcd:
         external:
@@ -31,4 +24,4 @@ spec:
           caFile: /etc/etcd-client/ca.crt
           certFile: /etc/etcd-client/client.crt
           keyFile: /etc/etcd-client/client.key
-    kubelet: { cgroupDriver: cgroupfs, failCgroupV1: false, failSwapOn: false, serverTLSBootstrap: true }
+    kubelet: { serverTLSBootstrap: true }

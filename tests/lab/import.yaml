@@ -1,5 +1,5 @@
 # What is added to a cluster that exists: one control plane and one worker, known by name. Version and endpoint are the cluster's
-# own; what is under `kubeadm` is what this lab's machines need.
+# own
 apiVersion: muster/v1
 kind: Cluster
 metadata: { name: old }
@@ -13,6 +13,3 @@ spec:
     - name: worker
       role: worker
       nodes: [{ name: n3 }]
-  kubeadm:
-    join:
-      nodeRegistration: { imagePullPolicy: Never, ignorePreflightErrors: [SystemVerification] }

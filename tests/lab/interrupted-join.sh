@@ -1,84 +1,93 @@
 #!/bin/bash
-# interrupted-join.sh MODE: interrupts the join of a second control plane, which must then complete without a command. Needs root.
+# interrupted-join.sh FAULT…: joins one more control plane per fault and interrupts it. Each join must complete without a command.
 #
-#   lock     The agent is killed while its etcd member is a learner. The feature gate gives kubeadm the order of phases of 1.29 to 1.32.
-#   quorum   The machine loses power just after its member has been promoted.
-#   server   Muster's only server is down from the last step until kubeadm has exited. Needs 1.34 or later.
-#   kubeadm  kubeadm fails after the promotion. Afterwards `muster-agent reset` takes the machine out again.
+#   learner    The agent is killed while its etcd member is a learner. A feature gate gives kubeadm the phase order of 1.29 to 1.32.
+#   power-cut  The machine loses power just after its member has been promoted.
+#   server     Muster's only server is down from the last step until kubeadm has exited. Requires 1.34 or later.
+#   kubeadm    kubeadm fails after the promotion. Afterwards the test stops etcd's quorum, and resets each machine.
 set -euo pipefail
-HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd) MODE=${1:?is lock, quorum, server or kubeadm}
 # shellcheck source=tests/lab/lab.sh
-. "$HERE/lab.sh"
-until_on_n2() { node exec n2 timeout 240 sh -c "until $1; do sleep 0.02; done; ${2:-}"; } # CONDITION [COMMAND]
+. "$(dirname "$0")/lab.sh"
+[ $# -gt 0 ] || die "name at least one fault: learner, power-cut, server or kubeadm"
+mapfile -t NODES < <(seq -f n%g $(($# + 1)))
+
+on_condition() { node exec "$NODE" timeout 240 sh -c "until $1; do sleep 0.02; done; ${2:-}"; } # CONDITION [COMMAND]
 voters() { etcd_members 2>/dev/null | grep -c 'started.*false' || true; }
-until_promoted() { for _ in $(seq 2000); do [ "$(voters)" != 2 ] || return 0; sleep 0.05; done; return 1; }
-member_of_n2() { etcd_members | awk '$6 == "n2" {print $2}'; }
-marker() { kubectl --request-timeout=20s get configmap written-before -o name; }
+members() { echo "$(voters) of $(count https etcd_members)"; }
+wait_for_promotion() {
+  on_condition '[ -e /etc/kubernetes/manifests/etcd.yaml ]'
+  for _ in $(seq 2000); do [ "$(voters)" != "${NODE#n}" ] || return 0; sleep 0.05; done
+  return 1
+}
+member_id() { etcd_members | awk -v name="$NODE" '$6 == name { print $2 }'; }
+status_has() { muster status | grep -cm1 "$1" || true; } # PATTERN
 
-sed -e '/- name: worker/,/name: n4/d' -e 's/^    join:/&\n      timeouts: { tlsBootstrap: 45s }/' "$HERE/cluster.yaml" >"$WORK/two.yaml"
-[ "$MODE" != lock ] || sed -i 's/^    cluster:/&\n      featureGates: { ControlPlaneKubeletLocalMode: false }/' "$WORK/two.yaml"
-machine n1; machine n2; serve; apply "$WORK/two.yaml" n1 n2 >/dev/null
-agent n1; muster wait node/n1 --for phase=Ready --timeout 5m
-kubectl create configmap written-before
+cat >"$WORK/given.yaml" <<END
+apiVersion: muster/v1
+kind: Cluster
+metadata: { name: lab }
+spec:
+  kubernetes: { version: $KUBERNETES, endpoint: "192.0.2.11:6443" }
+  admission: bound
+  manifests: [network-plugin.yaml]
+  pools: [{ name: cp, role: control-plane, nodes: [$(printf '{ name: %s }, ' "${NODES[@]}")] }]
+  kubeadm:
+    join: { timeouts: { tlsBootstrap: 45s } }
+    $([[ " $* " != *" learner "* ]] || echo 'cluster: { featureGates: { ControlPlaneKubeletLocalMode: false } }')
+END
+machines "${NODES[@]}"; serve; apply "$WORK/given.yaml" "${NODES[@]}"
+agent n1
+muster wait node/n1 --for phase=Ready --timeout 5m
+wait_for_observer
 
-say "n2 joins, and is interrupted: $MODE"
-# Real machines are NotReady until their network plugin runs. kubeadm joins again over such a Node.
-[ "$MODE" != lock ] || node exec n2 sh -c 'mkdir /etc/cni/later; mv /etc/cni/net.d/* /etc/cni/later/'
-agent n2
-case $MODE in
-lock)
-  until_on_n2 '[ -e /etc/kubernetes/manifests/etcd.yaml ]' 'pkill -KILL -x muster-agent; pkill -KILL -x kubeadm || true'
-  agent n2
-  for _ in $(seq 240); do muster get nodes | grep -qE '^n2 .*(Locked|WaitingForNodeReady)' && break; sleep 1; done
-  # containerd reloads its CNI configuration after a write, but not after a file is moved into the directory.
-  node exec n2 sh -c 'cp /etc/cni/later/* /etc/cni/net.d/' ;;
-quorum)
-  until_promoted; MEMBER=$(member_of_n2); node off n2
-  node on n2; agent n2 ;;
-server)
-  until_on_n2 'pgrep -f "[s]kip-phases=preflight,control" >/dev/null'
-  kill -KILL "$SERVER"; wait "$SERVER" 2>/dev/null || true
-  MEMBER=$(member_of_n2)
-  until_on_n2 '! pgrep -f "[s]kip-phases=preflight,control" >/dev/null'
-  serve ;;
-kubeadm)
-  until_promoted; MEMBER=$(member_of_n2)
-  until_on_n2 '[ -e /etc/kubernetes/kubelet.conf ] && pkill -f "^/usr/bin/kubeadm join --config"' ;;
-*) give_up "unknown mode $MODE" ;;
-esac
-muster wait cluster/lab --for control-planes=2 --timeout 5m || touch "$WORK/failed"
+NODE=n1
+for fault; do
+  NODE=n$((${NODE#n} + 1)) member=''
+  section "$NODE joins, and is interrupted: $fault"
+  agent "$NODE"
+  case $fault in
+  learner) on_condition '[ -e /etc/kubernetes/manifests/etcd.yaml ]' 'systemctl kill --signal KILL muster-agent' ;;
+  power-cut) wait_for_promotion; member=$(member_id); node off "$NODE"; node on "$NODE" ;;
+  server)
+    on_condition 'pgrep -f "[s]kip-phases=preflight,control" >/dev/null'
+    kill_server
+    member=$(member_id)
+    on_condition '! pgrep -f "[s]kip-phases=preflight,control" >/dev/null'
+    serve
+    ;;
+  kubeadm)
+    # The last step takes about a second, so the trigger must be in place before the promotion.
+    on_condition '[ -e /etc/kubernetes/manifests/etcd.yaml ] && pkill -f "^/usr/bin/kubeadm join --config.*skip-phases=preflight"'
+    member=$(member_id)
+    ;;
+  *) die "unknown fault $fault" ;;
+  esac
+  muster wait cluster/lab --for "control-planes=${NODE#n}" --timeout 6m
+  [ -z "$member" ] || check "the promoted member is still the same" "$(member_id)" "$member"
+  [ "$fault" != kubeadm ] || check "the failed step was resumed" "$(count "StepFailed +$NODE.*a retry resumes the step" muster events)" 1
+done
 muster events | grep -E 'Warning|Instructed|Retried' || true
+check "no kubelet has requested its client certificate" "$(count client-kubelet kubectl get csr)" 0
+check "no node was locked" "$(count NodeLocked muster events)" 0
+verify_cluster "${#NODES[@]}" 0
+[[ " $* " == *" kubeadm "* ]] || exit 0
 
-say "what the cluster says"
-holds "the API serves what was written before" "$(marker)" configmap/written-before
-holds "both control planes are Ready" "$(kubectl get nodes -l node-role.kubernetes.io/control-plane --no-headers | grep -cw Ready)" 2
-holds "etcd has two voters and no other member" "$(voters) $(etcd_members | grep -c https)" "2 2"
-holds "no kubelet has requested its client certificate" "$(kubectl get csr --no-headers | grep -c client-kubelet || true)" 0
-holds "no node was locked" "$(muster events | grep -c NodeLocked || true)" 0
-[ "$MODE" = lock ] || holds "the promoted member is still the same" "$(member_of_n2)" "$MEMBER"
+reset_machine() { node exec "$1" sh -c 'systemctl stop muster-agent; exec muster-agent reset --yes "$@"' reset "${@:2}"; } # NODE [--force]
+check_eventually 90 "the status is healthy" 1 status_has 'All is well'
+section "etcd hangs on all machines but n1, so the cluster has no quorum"
+for name in "${NODES[@]:1}"; do node exec "$name" pkill -STOP '^etcd'; done
+check_eventually 90 "the status names etcd on n1" 1 status_has 'n1.*etcd'
+check "the status is not healthy" "$(status_has 'All is well')" 0
+for name in "${NODES[@]:1}"; do node exec "$name" pkill -CONT '^etcd'; done
+check_eventually 90 "the status recovers" 1 status_has 'All is well'
 
-if [ "$MODE" = kubeadm ]; then
-  holds "the failed step was resumed" "$(muster events | grep -cE 'StepFailed +n2.*a retry resumes the step')" 1
-  status() { muster status | grep -cm1 "$1" || true; } # PATTERN
-  until_status() { for _ in $(seq 90); do [ "$(status "$1")" = 0 ] || break; sleep 1; done; status "$1"; }
-  holds "the status is healthy" "$(until_status 'All is well')" 1
-  say "etcd on n2 hangs, so the cluster has no quorum"
-  node exec n2 pkill -STOP '^etcd'
-  holds "the status names etcd on n1" "$(until_status 'n1.*etcd') $(status 'All is well')" "1 0"
-  muster status | sed /^Fleet/q || true
-  node exec n2 pkill -CONT '^etcd'
-  holds "the status recovers" "$(until_status 'All is well')" 1
-
-  say "a user resets both machines"
-  stop_agent() { node exec "$1" sh -c 'pkill -x muster-agent; while pgrep -x muster-agent >/dev/null; do sleep 0.1; done'; }
-  stop_agent n2; stop_agent n1
-  node exec n2 muster-agent reset --yes
-  holds "the member was removed first" "$(voters) $(etcd_members | grep -c https)" "1 1"
-  holds "its data is deleted" "$(node exec n2 ls -A /var/lib/etcd)" ""
-  holds "the last member is not reset" "$(node exec n1 muster-agent reset --yes 2>&1 | grep -c 'last one.*--force')" 1
-  holds "the API still works" "$(marker)" configmap/written-before
-  node exec n1 muster-agent reset --yes --force
-  holds "a forced reset keeps the data" "$(node exec n1 sh -c 'grep -lr written-before /var/lib/muster-etcd-backup/member-*/wal | wc -l')" 1
-fi
-say "done"
-[ ! -e "$WORK/failed" ]
+section "a user resets all machines"
+for ((left = $#; left > 0; left--)); do
+  reset_machine "${NODES[left]}"
+  check "the member of ${NODES[left]} was removed first" "$(members)" "$left of $left"
+  check "its data is deleted" "$(node exec "${NODES[left]}" ls -A /var/lib/etcd)" ""
+done
+check "the last member is not reset" "$(reset_machine n1 2>&1 | grep -c 'last one.*--force')" 1
+check_eventually 60 "no acknowledged write is lost" 0 lost_writes
+reset_machine n1 --force
+check "a forced reset keeps the data" "$(node exec n1 sh -c 'grep -lr /registry/configmaps/observer /var/lib/muster-etcd-backup/member-*/wal | wc -l')" 1

@@ -1,78 +1,261 @@
 # shellcheck shell=bash
-# lab.sh: what the scripts of this folder share; read by them, not run. The caller has set -euo pipefail, TOP and HERE, and finds Muster's
-# server in the machines' network at 192.0.2.1. What it starts beside that ends with it if its pid is in OTHERS.
-# shellcheck source=tests/lab/programs.sh
-. "$HERE/programs.sh"
-OTHERS=()
-WORK=$(mktemp -d "/tmp/muster-$(basename "$0" .sh)-XXXXXX")
-say() { echo; echo "== $(date +%T) $*"; }
-in_lab() { ip netns exec muster-lab env MUSTER_CONFIG="$WORK/operator/config.toml" "$@"; }
-muster() { in_lab "$BIN/muster" "$@"; }
-kubectl() { node exec n1 kubectl --kubeconfig /etc/kubernetes/admin.conf "$@"; }
-cleanup() {
-  local ended=$?
-  set +e
-  [ -n "${WATCHER:-}" ] && kill "$WATCHER"
-  [ -n "${SERVER:-}" ] && kill "$SERVER"
-  kill "${OTHERS[@]}"
-  node end
-  if [ "$ended" = 0 ]; then rm -r "$WORK"; else echo "what its programs wrote: $WORK" >&3; fi
-} 3>&2 >/dev/null 2>&1
-trap cleanup EXIT
-serve() { # exec, so that the pid is the server's own
-  [ -e "$WORK/server.toml" ] || printf '[server]\ndata_dir = "%s/data"\nlisten = "192.0.2.1"\nadvertise = "192.0.2.1"\n[seal]\npath = "%s/seal.key"\n' \
-    "$WORK" "$WORK" >"$WORK/server.toml"
-  ( exec ip netns exec muster-lab env MUSTER_CONFIG="$WORK/operator/config.toml" "$BIN/muster" serve --config "$WORK/server.toml" ) \
-    >>"$WORK/server.log" 2>&1 &
-  SERVER=$!
-  for _ in $(seq 300); do
-    ip netns exec muster-lab curl -sf http://192.0.2.1:9080/readyz >/dev/null && return 0; sleep 0.1
+# Sourced by the lab's tests, after `set -euo pipefail`. Provides machines, a Muster server, the observer and checks.
+#
+#   K8S_LAB   the Kubernetes version, as a directory below target/lab; built if it is missing. Default: target/lab/1.34.3
+#   BIN       the directory of Muster's binaries. Default: target/debug
+#   KEEP=1    leaves the machines running after a failure
+#
+# WORK is the test's directory, also mounted on the server's host. After a failure it is kept, with the logs of all machines.
+HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd) TOP=$(cd "$HERE/../.." && pwd) PATH=$PATH:/usr/sbin:/sbin
+K8S_LAB=${K8S_LAB:-$TOP/target/lab/1.34.3} BIN=${BIN:-$TOP/target/debug}
+SERVER_ADDRESS=192.0.2.2
+# The control plane on which `kubectl` and `etcdctl` run.
+CONTROL_PLANE=n1
+# Background processes of the test, which end with it.
+BACKGROUND=()
+
+die() { echo "error: $*" >&2; exit 1; }
+section() { printf '\n== %s %s\n' "$(date +%T)" "$*"; }
+
+# --- Checks
+
+# Records a failure, and lets the test continue.
+check() { # DESCRIPTION ACTUAL EXPECTED
+  if [ "$2" = "$3" ]; then echo "ok: $1"; else echo "FAILED: $1: got '$2', expected '$3'"; touch "$WORK/failed"; fi
+}
+check_eventually() { # SECONDS DESCRIPTION EXPECTED COMMAND…
+  local deadline=$((SECONDS + $1)) actual
+  until actual=$("${@:4}" 2>/dev/null || true); [ "$actual" = "$3" ] || [ $SECONDS -ge $deadline ]; do sleep 1; done
+  check "$2" "$actual" "$3"
+}
+# Repeats a command until it succeeds.
+retry() { # SECONDS COMMAND…
+  local deadline=$((SECONDS + $1))
+  until "${@:2}" >/dev/null 2>&1; do [ $SECONDS -lt $deadline ] || { echo "timed out: ${*:2}" >&2; return 1; }; sleep 0.5; done
+}
+# Prints the number of matching lines, or nothing if the command fails.
+count() { local output; output=$("${@:2}") && grep -cE -- "$1" <<<"$output"; } # PATTERN COMMAND…
+
+# --- Machines
+
+node() { "$HERE/node.sh" "$@"; }
+in_lab() { nsenter --net=/run/netns/muster-lab "$@"; }
+# Runs a command in the lab's network until the test ends. It stands for a computer of its own, so it has priority over the machines.
+background() {
+  # shellcheck disable=SC2016 # for the inner shell
+  (exec setsid nice -n -20 sh -c '[ ! -e /proc/self/autogroup ] || echo -20 >/proc/self/autogroup; exec "$@"' background \
+    nsenter --net=/run/netns/muster-lab "$@") 8>&- &
+  BACKGROUND+=($!)
+}
+# Runs FUNCTION for each argument in parallel.
+for_each() { # FUNCTION ARGUMENT…
+  local argument job jobs=()
+  for argument in "${@:2}"; do "$1" "$argument" & jobs+=($!); done
+  for job in "${jobs[@]}"; do wait "$job"; done
+}
+
+# Builds Muster's debs from $BIN, once for all labs, and links them into WORK.
+build_packages() {
+  local cache stamp
+  cache=$(dirname "$K8S_LAB")/packages
+  stamp=$(cd "$TOP" && find "$BIN"/muster{,-agent} deploy -type f -printf '%p %s %T@\n' | sort | sha256sum | cut -c1-16)
+  mkdir -p "$cache"
+  (
+    flock 7
+    if [ ! -d "$cache/$stamp" ]; then
+      rm -rf "${cache:?}"/*/
+      "$TOP/deploy/package.sh" --from-binaries "$BIN" --out "$cache/new" >/dev/null
+      mv "$cache/new" "$cache/$stamp"
+    fi
+    ln "$cache/$stamp"/*.deb "$WORK/"
+  ) 7>"$cache/lock"
+}
+install_package() { # NODE PACKAGE
+  node exec "$1" sh -c 'cat >/run/package.deb && dpkg --install /run/package.deb && rm /run/package.deb' <"$(echo "$WORK/$2"_*.deb)" >/dev/null
+}
+# Boots a new machine, and installs the agent's package.
+machine() { node up "$@"; install_package "$1" muster-agent; } # NODE [ADDRESS]
+machines() { for_each machine "$@"; }
+image() { grep "/$1:" "${2:-$K8S_LAB}/images/names"; } # NAME [DIRECTORY]
+tools_image() { echo "$(sed -n '1s|/.*||p' "$K8S_LAB/images/names")/lab/tools:1"; }
+import_image() { node exec "$1" ctr -n k8s.io images import - <"$2" >/dev/null; } # NODE ARCHIVE
+
+# Starts the agent's service with the command that `apply` saved for this node.
+agent() { sed 's/muster-agent run /muster-agent install /' "$WORK/line-$1" | node exec "$1" sh -s >>"$WORK/install-$1.log" 2>&1; } # NODE
+agents() { for_each agent "$@"; }
+# Replaces the arguments of the agent's service.
+agent_arguments() { # NODE ARGUMENT…
+  printf '[Service]\nExecStart=\nExecStart=muster-agent %s\n' "${*:2}" |
+    node exec "$1" sh -c 'install -D -m 644 /dev/stdin /etc/systemd/system/muster-agent.service.d/lab.conf && systemctl daemon-reload'
+}
+# Starts a software TPM at /run/tpm. Its state outlives the machine.
+attach_tpm() { # NODE
+  local root
+  root=$(node root "$1")
+  mkdir -p "$WORK/tpm-$1"
+  [ ! -e "$WORK/tpm-$1.pid" ] || kill -KILL "$(<"$WORK/tpm-$1.pid")" || true
+  setsid nsenter --net=/run/netns/muster-lab swtpm socket --tpm2 --tpmstate "dir=$WORK/tpm-$1" --server "type=unixio,path=$root/run/tpm" \
+    --flags not-need-init,startup-clear </dev/null >>"$WORK/tpm.log" 2>&1 8>&- &
+  echo $! >"$WORK/tpm-$1.pid"
+  retry 30 test -S "$root/run/tpm"
+  agent_arguments "$1" run --tpm /run/tpm
+}
+
+# --- Muster
+
+muster() { node exec s1 muster "$@"; }
+server_host() { SHARE=$WORK node up "$1"; install_package "$1" muster; } # NAME
+# Installs the first server on s1, or starts it again.
+serve() {
+  [ -e /run/muster-lab/s1 ] || server_host s1
+  muster server init >>"$WORK/server-init.log" 2>&1 || { cat "$WORK/server-init.log" >&2; return 1; }
+}
+# Kills a server. It stays down until `serve`.
+kill_server() { node exec "${1:-s1}" sh -c 'systemctl kill --signal KILL muster; systemctl stop muster'; }
+# Applies a cluster file for the lab's version as $WORK/cluster.yaml, and saves the agent's command for each of these nodes.
+# $APPROVAL overrides csrApproval.
+apply() { # FILE NODE…
+  local name
+  with_lab_version "$1" | sed ${APPROVAL:+-e '/csrApproval:/d' -e "s/^    version:.*/&\n    csrApproval: $APPROVAL/"} -e '' >"$WORK/cluster.yaml"
+  muster cluster apply -f "$WORK/cluster.yaml" >"$WORK/apply.txt"
+  for name in "${@:2}"; do
+    awk -v name="$name" '$1 == "#" && $2 == name { getline; print }' "$WORK/apply.txt" >"$WORK/line-$name"
+    grep -q muster-agent "$WORK/line-$name"
   done
-  cat "$WORK/server.log"; return 1
+  grep -o 'mst-[a-z0-9]*-[a-z0-9]*' "$WORK/apply.txt" >>"$WORK/tokens.txt" || true
 }
-apply() { # FILE NODE...: keeps the line that was printed for each of these nodes. $APPROVAL: another word for csrApproval
-  local file=$WORK/cluster.yaml
-  fitted "$1" | sed ${APPROVAL:+-e '/csrApproval:/d' -e "s/^    version:.*/&\n    csrApproval: $APPROVAL/"} -e '' >"$file"; shift
-  muster cluster apply -f "$file" | tee "$WORK/apply.txt" | sed 's/mst-\([a-z0-9]*\)-[a-z0-9]*/mst-\1-…/'
-  for n in "$@"; do
-    awk -v n="$n" '$1=="#" && $2==n {getline; print}' "$WORK/apply.txt" >"$WORK/line-$n"
-    grep -q muster-agent "$WORK/line-$n"
-  done
-  grep -o 'mst-[a-z0-9]*-[a-z0-9]*' "$WORK/apply.txt" >"$WORK/tokens.txt"
+with_lab_version() { sed "s/version: v[0-9.]*/version: $KUBERNETES/" "$1"; } # FILE
+# Saves the agent's command with a new token for one node.
+new_token() { # MACHINE POOL [NODE-NAME]
+  muster token create --cluster lab --pool "$2" --node "${3:-$1}" 2>&1 | grep -m1 -o 'echo mst-.*' >"$WORK/line-$1"
+  grep -o 'mst-[a-z0-9]*-[a-z0-9]*' "$WORK/line-$1" >>"$WORK/tokens.txt"
 }
-agent() { # NODE: runs the printed line of that node, as it was printed, by a POSIX shell
-  node exec "$1" sh -s <<<"$(cat "$WORK/line-$1")" >>"$WORK/agent-$1.log" 2>&1 &
+token_id() { grep -oE '(--token |"token":")[a-z0-9]+' "$1" | grep -oE '[a-z0-9]+$'; } # FILE with a join command
+redacted() { sed 's/\(--token [a-z0-9]*\|"token":"[a-z0-9]*\)\.[a-z0-9]*/\1.…/; s/\("certificateKey":"\)[0-9a-f]*/\1…/' "$@"; }
+
+# Stops the server, and searches its data, the journals and all output for every secret of the run.
+scan_for_secrets() { # NODE…
+  local name
+  mkdir "$WORK/scan"
+  muster events -o json >"$WORK/scan/events.json"
+  in_lab curl -sf "http://$SERVER_ADDRESS:9080/metrics" >"$WORK/scan/metrics.txt"
+  for name; do { muster logs "node/$name"; muster describe node "$name" -o json; } >"$WORK/scan/node-$name.txt"; done
+  node exec s1 sh -c "systemctl stop muster && cp -a /var/lib/muster $WORK/scan/data &&
+    systemd-creds decrypt --name=seal-key /etc/muster/seal-key.cred $WORK/seal.key"
+  for name in s1 "$@"; do node exec "$name" journalctl --no-pager --all >"$WORK/scan/journal-$name.txt"; done
+  touch "$WORK"/{tokens.txt,cmdlines.txt,describe.json}
+  "$BIN/secret_scan" "$WORK/scan/data" "$WORK/seal.key" --also "$WORK/tokens.txt" "$WORK"/{scan,cmdlines.txt,describe.json,*.log}
 }
-token_of() { grep -oE '(--token |"token":")[a-z0-9]+' "$1" | grep -oE '[a-z0-9]+$'; } # FILE: public part of a join line's token
-blanked() { # FILE...: join lines without what is secret in them
-  sed 's/\(--token [a-z0-9]*\|"token":"[a-z0-9]*\)\.[a-z0-9]*/\1.…/; s/\("certificateKey":"\)[0-9a-f]*/\1…/' "$@"
+
+# --- The cluster, asked directly
+
+kubectl() { node exec "$CONTROL_PLANE" kubectl --kubeconfig /etc/kubernetes/admin.conf "$@"; }
+etcdctl() {
+  node exec "$CONTROL_PLANE" etcdctl --endpoints https://127.0.0.1:2379 --cacert /etc/kubernetes/pki/etcd/ca.crt \
+    --cert /etc/kubernetes/pki/etcd/healthcheck-client.crt --key /etc/kubernetes/pki/etcd/healthcheck-client.key "$@"
 }
-until_ready() { # waits until the API server answers, and no Node is NotReady
-  local seen
-  for _ in $(seq 60); do seen=$(kubectl get nodes --no-headers) && ! grep -q NotReady <<<"$seen" && return; sleep 1; done
-}
-until_ready_nodes() { # NUMBER: waits until so many Nodes are Ready
-  for _ in $(seq 120); do [ "$(kubectl get nodes --no-headers | grep -cw Ready)" = "$1" ] && return; sleep 1; done
-  holds "Ready nodes" "$(kubectl get nodes --no-headers | grep -cw Ready)" "$1"
-}
-etcd_members() {
-  node exec n1 etcdctl --endpoints https://127.0.0.1:2379 --cacert /etc/kubernetes/pki/etcd/ca.crt \
-    --cert /etc/kubernetes/pki/etcd/healthcheck-client.crt --key /etc/kubernetes/pki/etcd/healthcheck-client.key member list -w table
-}
-scan() { # NODE...: ends the server, and looks for every secret of the run where none may be
-  muster events -o json >"$WORK/events.json"; ip netns exec muster-lab curl -s http://192.0.2.1:9080/metrics >"$WORK/metrics.txt"
-  for n in "$@"; do muster logs "node/$n" >"$WORK/logs-$n.txt"; muster describe node "$n" -o json >"$WORK/describe-$n.json"; done
-  kill "$SERVER"; wait "$SERVER" 2>/dev/null || true; SERVER=''
-  shopt -s nullglob
-  "$BIN/secret_scan" "$WORK/data" "$WORK/seal.key" --also "$WORK/tokens.txt" "$WORK/data" "$WORK"/server.log "$WORK"/agent-n*.log \
-    "$WORK"/logs-n*.txt "$WORK"/events.json "$WORK"/metrics.txt "$WORK"/describe-*.json "$WORK"/cmdlines.tx[t]
-}
-holds() { # WHAT SEEN EXPECTED
-  if [ "$2" = "$3" ]; then echo "$1: yes"; else echo "$1: NO ($2)"; touch "$WORK/failed"; fi
-}
-approvals_hold() { # what must be so wherever Muster approves
-  # Undecided requests have no reason. There may be none at all: Muster issues a kubelet's first certificate itself.
+etcd_members() { etcdctl member list -w table; }
+wait_for_ready_nodes() { check_eventually 180 "$1 Nodes are Ready" "$1" count ' Ready' kubectl get nodes --no-headers; } # NUMBER
+check_approvals() {
+  # Pending requests have no reason. There may be no requests at all, because Muster issues a kubelet's first certificate itself.
   local reasons; reasons=$(kubectl get csr -o jsonpath='{.items[*].status.conditions[*].reason}')
-  holds "Muster has approved all requests" "$(xargs <<<"${reasons//MusterApproved/}")" ""
-  holds "the cluster approves nothing by itself" "$(kubectl get clusterrolebindings -o name | grep -ci autoapprove)" 0
+  check "only Muster approved CSRs" "$(xargs <<<"${reasons//MusterApproved/}")" ""
+  check "automatic CSR approval is off" "$(kubectl get clusterrolebindings -o name | grep -ci autoapprove)" 0
 }
+
+observer() { in_lab "$HERE/observer.py" "$1" "$WORK/observer" "${@:2}"; }
+has_initialised() {
+  node exec "$CONTROL_PLANE" sh -c '[ -e /etc/kubernetes/admin.conf ] && ! pgrep -x kubeadm' && kubectl -n kube-system get service kube-dns
+}
+set_up_observer() {
+  local directory=$WORK/observer
+  sed "s|TOOLS_IMAGE|$(tools_image)|" "$HERE/observer.yaml" | kubectl apply --server-side --validate=false -f - &&
+    kubectl -n observer create token observer --duration 24h >"$directory/token" &&
+    node exec "$CONTROL_PLANE" sh -c 'cat /etc/kubernetes/*/ca.crt' >"$directory/ca.crt" &&
+    node exec "$CONTROL_PLANE" sed -n 's/^ *server: //p' /etc/kubernetes/admin.conf | sed 's/k8s\.prod/192.0.2.11/' >"$directory/server"
+}
+# Starts the observer as soon as `kubeadm init` has completed.
+start_observer() {
+  rm -rf "$WORK/observer"
+  mkdir "$WORK/observer"
+  (
+    until [ -e "/run/muster-lab/$CONTROL_PLANE" ] && has_initialised && set_up_observer; do sleep 1; done >/dev/null 2>&1
+    exec nice -n -20 nsenter --net=/run/netns/muster-lab "$HERE/observer.py" run "$WORK/observer" 2>"$WORK/observer/errors"
+  ) 8>&- &
+  OBSERVER=$!
+}
+wait_for_observer() { check_eventually 180 "the API, DNS and a Service work" "[]" failing_probes "$EPOCHREALTIME"; }
+failing_probes() { local probes; probes=$(observer failing "$1") && echo "[$probes]"; } # SINCE
+lost_writes() { local lost; lost=$(observer lost) && wc -w <<<"$lost"; }
+check_longest_outage() { # PROBE SECONDS [SINCE]
+  local longest; longest=$(observer longest "$1" "${3:-0}")
+  check "the longest outage of $1, $longest s, is below $2 s" "$((longest < $2))" 1
+}
+
+# Checks the final state without asking Muster: Nodes, versions, etcd's members, DNS, a Service and every acknowledged write.
+# EXTERNAL_ETCD=1 is for control planes without etcd.
+verify_cluster() { # CONTROL-PLANES WORKERS [VERSION]
+  local version=${3:-$KUBERNETES} nodes=$(($1 + $2)) addresses address
+  section "verify the cluster"
+  node_summary() { kubectl get nodes --no-headers | awk -v version="$version" '$2 ~ /^Ready/ && $5 == version { ready++ } END { print ready + 0 "/" NR }'; }
+  api_version() { in_lab curl -skf -m 5 "https://$1:6443/readyz" -o /dev/null && in_lab curl -sk -m 5 "https://$1:6443/version" | jq -r .gitVersion; }
+  voters() { etcdctl member list | awk -F', ' '{ print $2 == "started" && $6 == "false" ? $4 : "learner " $4 }' | sort | xargs; }
+  check_eventually 180 "all Nodes are Ready at $version" "$nodes/$nodes" node_summary
+  mapfile -t addresses < <(kubectl get nodes -l node-role.kubernetes.io/control-plane -o json | jq -r '.items[].status.addresses[0].address' | sort)
+  check "the cluster has $1 control planes" "${#addresses[@]}" "$1"
+  for address in "${addresses[@]}"; do check_eventually 120 "the API server at $address is ready at $version" "$version" api_version "$address"; done
+  [ -n "${EXTERNAL_ETCD:-}" ] ||
+    check_eventually 30 "etcd has one voter per control plane, and no other member" "$(printf 'https://%s:2380\n' "${addresses[@]}" | xargs)" voters
+  wait_for_observer
+  check_eventually 30 "no acknowledged write is lost" 0 lost_writes
+  check "the observer ran without errors" "$(cat "$WORK/observer/errors")" ""
+  observer outages
+  touch "$WORK/verified"
+}
+
+# --- Start and end
+
+save_logs() {
+  local machine name
+  mkdir -p "$WORK/logs"
+  timeout 30 "$HERE/node.sh" exec s1 sh -c 'muster status; muster get nodes -o wide; muster job list; muster events' >"$WORK/logs/muster.txt" 2>&1
+  { kubectl --request-timeout 5s get nodes,pods -A -o wide && kubectl get events -A; } >"$WORK/logs/cluster.txt" 2>&1
+  for machine in /run/muster-lab/[ns][1-9]; do
+    name=${machine##*/}
+    node exec "$name" journalctl --no-pager -o short-precise >"$WORK/logs/$name.journal"
+    cp -r "$(node root "$name")/var/log/pods" "$WORK/logs/$name-pods"
+  done
+}
+cleanup() {
+  local status=$?
+  set +e
+  trap '' TERM INT
+  [ ! -e "$WORK/failed" ] || status=1
+  if [ "$status" = 0 ] && [ ! -e "$WORK/verified" ]; then echo "error: the test did not call verify_cluster" >&2; status=1; fi
+  if [ "$status" != 0 ]; then
+    save_logs >/dev/null 2>&1
+    tail -n 40 "$WORK/logs/muster.txt" >&2
+    echo "logs: $WORK/logs" >&2
+  fi
+  kill "${BACKGROUND[@]}" "$OBSERVER" 2>/dev/null
+  if [ "$status" = 0 ] || [ -z "${KEEP:-}" ]; then node end; fi
+  if [ "$status" = 0 ]; then rm -r "$WORK"; else rm -f "$WORK"/*.deb; fi
+  exit "$status"
+}
+
+[ "$(id -u)" = 0 ] || die "the lab requires root: sudo $0"
+{ [ -x "$BIN/muster" ] && [ -x "$BIN/muster-agent" ]; } || die "$BIN has no Muster binaries; run: cargo build --workspace --bins"
+# Machine names and addresses are fixed, so tests take turns unless apart.sh separates them. Daemons must not inherit the lock (8>&-).
+exec 8>/run/lock/muster-lab
+flock --nonblock 8 || { echo "waiting for another test to end"; flock 8; }
+[ ! -e /run/muster-lab ] || die "the lab already has machines; remove them with: $HERE/node.sh end"
+"$HERE/prepare.sh" "$(basename "$K8S_LAB")"
+K8S_LAB=$(realpath "$K8S_LAB") BIN=$(realpath "$BIN") KUBERNETES=v$(basename "$K8S_LAB")
+export K8S_LAB no_proxy='*'
+mkdir -p "$(dirname "$K8S_LAB")/runs"
+WORK=$(mktemp -d "$(dirname "$K8S_LAB")/runs/$(basename "$0" .sh)-XXXXXX")
+start_observer
+trap cleanup EXIT
+trap 'exit 143' TERM INT
+build_packages
+sed "s|TOOLS_IMAGE|$(tools_image)|" "$HERE/network-plugin.yaml" >"$WORK/network-plugin.yaml"

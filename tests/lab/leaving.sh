@@ -1,12 +1,11 @@
 #!/bin/bash
-# leaving.sh: when Muster goes the cluster stays well, on real Kubernetes. Needs root.
+# leaving.sh: when Muster goes the cluster stays well, on real Kubernetes. Requires root.
 #
 # The only control plane is removed by mistake and let in again as it was. Then the cluster is deleted and the server ended, and a
 # kubelet asks for its next certificate: the cluster must approve that itself. On the way it does what access.sh says.
 set -euo pipefail
-HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd)
 # shellcheck source=tests/lab/lab.sh
-. "$HERE/lab.sh"
+. "$(dirname "$0")/lab.sh"
 # shellcheck source=tests/lab/access.sh
 . "$HERE/access.sh"
 renewal() { # NODE: asks as its kubelet does, with that kubelet's certificate; prints who has approved it
@@ -23,20 +22,21 @@ M
   kubectl get csr renewal -o jsonpath='{.status.conditions[*].reason}'
 }
 
-say "one control plane"
-machine n1; IMAGES=pause machine n3
-# The lab must work on a computer whose disk is nearly full.
+section "one control plane"
+machines n1 n3
 node exec n1 sh -ec 'mkdir -p /var/lib/kubelet; mount -t tmpfs -o size=100m tmpfs /var/lib/kubelet; fallocate -l 92m /var/lib/kubelet/filler'
-holds "preflight warns of a full disk" "$(node exec n1 muster-agent preflight | grep -c '/var/lib/kubelet has 8 % of its space free')" 1
+check "preflight warns of a full disk" "$(node exec n1 muster-agent preflight | grep -c '/var/lib/kubelet has 8 % of its space free')" 1
+node exec n1 umount /var/lib/kubelet
 serve
-apply "$HERE/cluster.yaml" n1 n3
+sed /manifests:/d "$HERE/cluster.yaml" >"$WORK/given.yaml"
+apply "$WORK/given.yaml" n1 n3
 start_without_network_plugin
 set_kubectl_up
 bring_network_plugin
 
-say "it is removed by mistake, and let in again"
+section "it is removed by mistake, and let in again"
 MADE=$(kubectl get namespace kube-system -o jsonpath='{.metadata.uid}')
-holds "without --force it stays" "$(muster node remove n1 --yes >&2 || echo $?)" 4
+check "without --force it stays" "$(muster node remove n1 --yes >&2 || echo $?)" 4
 muster node remove n1 --yes --force
 for _ in $(seq 300); do NEXT=$(muster get nodes 2>&1 | grep -E '^ +muster node approve') && break; sleep 0.2; done
 $NEXT
@@ -47,14 +47,13 @@ node exec n1 kubeadm upgrade node phase kubelet-config >/dev/null
 agent n3
 muster wait cluster/lab --for control-planes=1,workers=1 --timeout 4m
 for _ in $(seq 60); do TOLD=$(muster events | grep -c 'SetAgain.*autoapprove-bootstrap (back since') && break; sleep 1; done
-holds "a binding that an upgrade has brought back is deleted, with an event" "$TOLD" 1
-holds "a worker joins the same cluster" "$(kubectl get namespace kube-system -o jsonpath='{.metadata.uid}')" "$MADE"
-approvals_hold
+check "a binding that an upgrade has brought back is deleted, with an event" "$TOLD" 1
+check "a worker joins the same cluster" "$(kubectl get namespace kube-system -o jsonpath='{.metadata.uid}')" "$MADE"
+check_approvals
 kubectl_goes_on
 
-say "Muster goes"
+section "Muster goes"
 muster cluster delete lab --force --yes
-kill "$SERVER"; wait "$SERVER" || true; SERVER=''
-holds "the cluster renews a kubelet's certificate" "$(renewal n3)" AutoApproved
-say "done"
-[ ! -e "$WORK/failed" ]
+kill_server
+check "the cluster renews a kubelet's certificate" "$(renewal n3)" AutoApproved
+verify_cluster 1 1

@@ -1,5 +1,5 @@
 #!/bin/bash
-# leftovers.sh: what a machine had before never wins, on real Kubernetes. Needs root.
+# leftovers.sh: what a machine had before never wins, on real Kubernetes. Requires root.
 #
 # A backup control plane has a copy of a static Pod of kubeadm's in its folder, which the kubelet would run in place of the new one. A
 # worker has a kubelet's certificate of an earlier cluster, which the kubelet would prefer to any token. Muster names both, gives them no
@@ -9,9 +9,8 @@
 # does not start: the failure says why, and the files of its image outlive the reset.
 # The cluster is linked, and on the way it does what access.sh says.
 set -euo pipefail
-HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd)
 # shellcheck source=tests/lab/lab.sh
-. "$HERE/lab.sh"
+. "$(dirname "$0")/lab.sh"
 # shellcheck source=tests/lab/access.sh
 . "$HERE/access.sh"
 MANIFESTS=/etc/kubernetes/manifests PKI=/var/lib/kubelet/pki
@@ -27,11 +26,10 @@ waits_for() { # NODE WORD: whether it is held back, and says so with that word
 }
 seen_alive() { kubectl -n kube-node-lease get lease "$1" -o jsonpath='{.spec.renewTime}'; } # NODE
 
-say "four machines, two of them with something from an earlier life"
-for n in n1 n2; do machine $n; done
-for n in n3 n4; do IMAGES=pause machine $n; done
+section "four machines, two of them with something from an earlier life"
+machines n1 n2 n3 n4
 serve
-sed 's/^    endpoint:.*/&\n    access: linked/' "$HERE/cluster.yaml" >"$WORK/linked.yaml"
+sed '/manifests:/d; s/^    endpoint:.*/&\n    access: linked/' "$HERE/cluster.yaml" >"$WORK/linked.yaml"
 apply "$WORK/linked.yaml" n1 n2 n3 n4
 start_without_network_plugin
 set_kubectl_up
@@ -43,40 +41,39 @@ node exec n3 sh -c "mkdir -p $PKI; cd $PKI; openssl req -x509 -newkey ec -pkeyop
 node exec n2 sh -c 'echo 0 >/proc/sys/net/ipv4/ip_forward'
 node exec n4 sh -c "mkdir -p /etc/default /etc/kubernetes/pki; echo image >/etc/kubernetes/pki/oidc-ca.crt
   echo KUBELET_EXTRA_ARGS=--no-such-flag >/etc/default/kubelet"
-for n in n2 n3 n4; do agent $n; done
+agents n2 n3 n4
 
-say "what they say"
-holds "a copy of a static Pod holds its machine back" "$(waits_for n2 etcd.yaml.bak)" held
-holds "a certificate of an earlier cluster holds its machine back" "$(waits_for n3 kubelet-client-current.pem)" held
+section "what they say"
+check "a copy of a static Pod holds its machine back" "$(waits_for n2 etcd.yaml.bak)" held
+check "a certificate of an earlier cluster holds its machine back" "$(waits_for n3 kubelet-client-current.pem)" held
 # They come with the second report, which is made with the settings of the cluster.
 of_forwarding() { muster describe node n2 | grep -c 'ip_forward contents are not set to 1.*holds the join back' || true; }
 for _ in $(seq 300); do [ "$(of_forwarding)" = 0 ] || break; sleep 0.2; done
-holds "kubeadm's own checks have run" "$(of_forwarding)" 1
-holds "neither has got a secret" "$(muster events | grep -cE 'SecretsReleased +n[23]' || true)" 0
+check "kubeadm's own checks have run" "$(of_forwarding)" 1
+check "neither has got a secret" "$(muster events | grep -cE 'SecretsReleased +n[23]' || true)" 0
 
-say "a kubelet does not start"
+section "a kubelet does not start"
 # kubeadm would wait four minutes for it.
-node exec n4 timeout 120 sh -c 'until grep -qs no-such-flag /var/log/kubelet.log; do sleep 0.1; done; rm /etc/default/kubelet
+node exec n4 timeout 120 sh -c 'until pgrep -f "^/usr/bin/kubeadm join --config" >/dev/null && journalctl -u kubelet | grep -q no-such-flag; do sleep 0.3; done; rm /etc/default/kubelet
   kill "$(pgrep -f "^/usr/bin/kubeadm join --config")"'
 for _ in $(seq 300); do muster events | grep -qE 'StepFailed +n4' && break; sleep 0.2; done
-holds "the failure has the kubelet's own error" "$(muster events | grep -cE 'StepFailed +n4.*log of kubelet: .*unknown flag: --no-such-flag')" 1
-holds "a file of the image outlives the reset" "$(node exec n4 cat /etc/kubernetes/pki/oidc-ca.crt)" image
+check "the failure has the kubelet's own error" "$(muster events | grep -cE 'StepFailed +n4.*log of kubelet: .*unknown flag: --no-such-flag')" 1
+check "a file of the image outlives the reset" "$(node exec n4 cat /etc/kubernetes/pki/oidc-ca.crt)" image
 
-say "somebody cleans them"
+section "somebody cleans them"
 node exec n2 sh -c 'echo 1 >/proc/sys/net/ipv4/ip_forward'
 for n in n2 n3; do node exec $n kubeadm reset -f >"$WORK/reset-$n.log" 2>&1; done
 muster wait cluster/lab --for control-planes=2,workers=2 --timeout 6m
-holds "the new etcd runs" "$(kubectl -n kube-system get pod etcd-n2 -o jsonpath='{.metadata.labels.life}')" ""
-holds "the first kubelet renews its certificate" "$(node exec n1 grep -c kubelet-client-current.pem /etc/kubernetes/kubelet.conf)" 2
-approvals_hold
+check "the new etcd runs" "$(kubectl -n kube-system get pod etcd-n2 -o jsonpath='{.metadata.labels.life}')" ""
+check "the first kubelet renews its certificate" "$(node exec n1 grep -c kubelet-client-current.pem /etc/kubernetes/kubelet.conf)" 2
+check_approvals
 kubectl_goes_on
 
-say "a power cut leaves half a certificate on n4"
-node exec n4 sh -c "pkill -KILL -x muster-agent; systemctl stop kubelet; : >$PKI/kubelet-client-2027-01-01-00-00-00.pem
-  ln -sf $PKI/kubelet-client-2027-01-01-00-00-00.pem $PKI/kubelet-client-current.pem; RESTART_SEC=1 systemctl start kubelet"
+section "a power cut leaves half a certificate on n4"
+node exec n4 sh -c "systemctl stop muster-agent kubelet; : >$PKI/kubelet-client-2027-01-01-00-00-00.pem
+  ln -sf $PKI/kubelet-client-2027-01-01-00-00-00.pem $PKI/kubelet-client-current.pem; systemctl start kubelet"
 BEFORE=$(seen_alive n4)
-agent n4
+node exec n4 systemctl start muster-agent
 for _ in $(seq 300); do [ "$(seen_alive n4)" = "$BEFORE" ] || break; sleep 0.2; done
-holds "its kubelet is back" "$([ "$(seen_alive n4)" = "$BEFORE" ] && echo 'as silent as before' || echo back)" back
-say "done"
-[ ! -e "$WORK/failed" ]
+check "its kubelet is back" "$([ "$(seen_alive n4)" = "$BEFORE" ] && echo 'as silent as before' || echo back)" back
+verify_cluster 2 2

@@ -1,5 +1,5 @@
 # Three control planes and two workers of a linked cluster: Muster makes the tokens, approves the certificate requests and uploads
-# kubeadm-certs itself; nobody can read cluster-info. What is under `kubeadm` is what this lab's machines need.
+# kubeadm-certs itself; nobody can read cluster-info.
 apiVersion: muster/v1
 kind: Cluster
 metadata: { name: lab }
@@ -7,13 +7,11 @@ spec:
   kubernetes:
     version: v1.34.3
     endpoint: "192.0.2.11:6443"
-    podSubnet: 198.19.0.0/16
-    serviceSubnet: 198.18.0.0/20
     access: linked
     csrApproval: muster
     clusterInfo: closed
-  keyAlgorithm: ECDSA-P256
   admission: bound
+  manifests: [network-plugin.yaml]
   pools:
     - name: cp
       role: control-plane
@@ -31,11 +29,4 @@ spec:
         - { name: n4, address: 192.0.2.14 }
         - { name: n5, address: 192.0.2.15 }
   kubeadm:
-    init:
-      skipPhases: [addon]
-      nodeRegistration: { imagePullPolicy: Never, ignorePreflightErrors: [SystemVerification] }
-    join:
-      nodeRegistration: { imagePullPolicy: Never, ignorePreflightErrors: [SystemVerification] }
-    cluster:
-      etcd: { local: { extraArgs: [{ name: unsafe-no-fsync, value: "true" }] } }
-    kubelet: { cgroupDriver: cgroupfs, failCgroupV1: false, failSwapOn: false, serverTLSBootstrap: true }
+    kubelet: { serverTLSBootstrap: true }

@@ -1,22 +1,19 @@
 #!/bin/bash
-# machines.sh: what machines are like, on real Kubernetes. Needs root.
+# machines.sh: what machines are like, on real Kubernetes. Requires root.
 #
 # A dual-stack cluster whose endpoint is a virtual address, held by a static Pod that the first control plane's image has. The first `kubeadm init`
 # is killed half-way, and the reset after it must leave that Pod. Two workers have one SMBIOS UUID: the second one gets in beside the first on an
 # operator's word.
 set -euo pipefail
-HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd) NODES=(n1 n2 n3)
+NODES=(n1 n2 n3)
 # shellcheck source=tests/lab/lab.sh
-. "$HERE/lab.sh"
+. "$(dirname "$0")/lab.sh"
 
-say "commit $(git -C "$TOP" rev-parse HEAD)$(git -C "$TOP" diff --quiet HEAD || echo ' with uncommitted changes')"
 for n in "${NODES[@]}"; do
-  [ "$n" = n1 ] || export IMAGES=pause
   machine "$n"
-  ip -n "muster-lab-$n" addr add "2001:db8::1${n#n}/64" dev eth0 nodad
-  node exec "$n" sh -c 'echo 1 >/proc/sys/net/ipv6/conf/default/forwarding; mkdir -p /dmi; echo 03AA02FC-0414-05BF-F006-D00700080009 >/dmi/product_uuid'
+  node exec "$n" ip addr add "2001:db8::1${n#n}/64" dev eth0 nodad
+  node exec "$n" sh -c 'echo 1 >/proc/sys/net/ipv6/conf/default/forwarding; echo 1 >/proc/sys/net/ipv6/conf/all/forwarding; mkdir -p /dmi; echo 03AA02FC-0414-05BF-F006-D00700080009 >/dmi/product_uuid'
 done
-# It runs the machine's own programs; of its image it needs the C library alone.
 node exec n1 sh -c 'mkdir -p /etc/kubernetes/manifests; cat >/etc/kubernetes/manifests/virtual-address.yaml' <<P
 apiVersion: v1
 kind: Pod
@@ -25,25 +22,22 @@ spec:
   hostNetwork: true
   containers:
     - name: holder
-      image: $(grep /etcd: "$K8S_LAB/images/names")
-      imagePullPolicy: Never
-      securityContext: { privileged: true }
-      command: [/host/usr/sbin/chroot, /host, /bin/sh, -c, "ip addr replace 192.0.2.10/32 dev eth0; exec sleep infinity"]
-      volumeMounts: [{ name: host, mountPath: /host }]
-  volumes: [{ name: host, hostPath: { path: / } }]
+      image: $(tools_image)
+      securityContext: { capabilities: { add: [NET_ADMIN] } }
+      command: [sh, -c, "ip addr add 192.0.2.10/32 dev eth0; exec sleep 86400"]
 P
 serve
 apply "$HERE/machines.yaml" "${NODES[@]}"
-for n in n2 n3; do sed -i '1i export MUSTER_AGENT_DMI_DIR=/dmi' "$WORK/line-$n"; done
+for n in n2 n3; do agent_arguments $n run --dmi-dir /dmi; done
 
-say "the first kubeadm init is killed when its API server's manifest is there, and the virtual address is lost"
+section "the first kubeadm init is killed when its API server's manifest is there, and the virtual address is lost"
 agent n1
 node exec n1 timeout 60 sh -c 'until [ -e /etc/kubernetes/manifests/kube-apiserver.yaml ]; do sleep 0.1; done; pkill -KILL -x kubeadm; ip addr del 192.0.2.10/32 dev eth0 2>/dev/null || true'
 muster wait cluster/lab --for control-planes=1 --timeout 4m
 muster describe node n1 | grep -E '^(Attempt|Phase)'
-holds "the static Pod is there again" "$(node exec n1 ls /etc/kubernetes/manifests | grep -c virtual-address)" 1
+check "the static Pod is there again" "$(node exec n1 ls /etc/kubernetes/manifests | grep -c virtual-address)" 1
 
-say "two machines with one UUID"
+section "two machines with one UUID"
 agent n2
 muster wait node/n2 --for phase=Ready --timeout 3m
 agent n3
@@ -55,12 +49,11 @@ done
 muster node approve "$WAITING" --yes --beside
 muster wait cluster/lab --for control-planes=1,workers=2 --timeout 3m
 
-say "what Kubernetes says"
+section "what Kubernetes says"
 kubectl get nodes -o custom-columns='NAME:.metadata.name,ADDRESSES:.status.addresses[*].address,PROVIDER:.spec.providerID,PODS:.spec.podCIDRs'
 for n in "${NODES[@]}"; do
-  holds "$n has both addresses" "$(kubectl get node "$n" -o jsonpath='{.status.addresses[?(@.type=="InternalIP")].address}')" "192.0.2.1${n#n} 2001:db8::1${n#n}"
+  check "$n has both addresses" "$(kubectl get node "$n" -o jsonpath='{.status.addresses[?(@.type=="InternalIP")].address}')" "192.0.2.1${n#n} 2001:db8::1${n#n}"
 done
-holds "the Nodes' provider ids" "$(kubectl get nodes -o jsonpath='{.items[*].spec.providerID}' | tr ' ' '\n' | sort -u | wc -l)" 3
-approvals_hold
-[ ! -e "$WORK/failed" ]
-say "done"
+check "the Nodes' provider ids" "$(kubectl get nodes -o jsonpath='{.items[*].spec.providerID}' | tr ' ' '\n' | sort -u | wc -l)" 3
+check_approvals
+verify_cluster 1 2

@@ -8,8 +8,8 @@ spec:
     endpoint: "192.0.2.10:6443"
     podSubnet: 198.19.0.0/16,2001:db8:2::/56
     serviceSubnet: 198.18.0.0/20,2001:db8:1::/112
-  keyAlgorithm: ECDSA-P256
   admission: bound
+  manifests: [network-plugin.yaml]
   pools:
     - name: cp
       role: control-plane
@@ -21,12 +21,5 @@ spec:
         - { name: n2, address: "192.0.2.12,2001:db8::12" }
         - { name: n3, address: "192.0.2.13,2001:db8::13" }
   kubeadm:
-    init:
-      skipPhases: [addon]
-      nodeRegistration: { imagePullPolicy: Never, ignorePreflightErrors: [SystemVerification] }
-    join:
-      nodeRegistration: { imagePullPolicy: Never, ignorePreflightErrors: [SystemVerification] }
-    cluster:
-      etcd: { local: { extraArgs: [{ name: unsafe-no-fsync, value: "true" }] } }
-    kubelet: { cgroupDriver: cgroupfs, failCgroupV1: false, failSwapOn: false, serverTLSBootstrap: true }
-    proxy: { mode: ipvs, ipvs: { strictARP: true } }
+    kubelet: { serverTLSBootstrap: true }
+    proxy: { iptables: { syncPeriod: 31s } }

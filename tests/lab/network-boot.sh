@@ -6,21 +6,17 @@
 # The first control plane is a machine as in run.sh. The worker is a virtual one, which takes address, kernel, image and agent over the network; it loses power,
 # and comes back with empty memory. So does a second control plane in the middle of its join: before its turn at etcd, and when etcd has a learner for it.
 set -euo pipefail
-HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd)
 # shellcheck source=tests/lab/lab.sh
-. "$HERE/lab.sh"
+. "$(dirname "$0")/lab.sh"
 FILES=${MUSTER_NETWORK_BOOT:-$TOP/target/network-boot} WEB=192.0.2.1:8088
 IMAGE=$FILES/kubernetes
 
-network() { # what a provisioning network has beside Muster: addresses, names, and a web server with kernel and image
-  local script="http://192.0.2.1:9080/boot/ipxe?kernel=http://$WEB/vmlinuz&initrd=http://$WEB/image.cpio.zst&args=console=ttyS0"
+started() { background "$@" </dev/null >>"$WORK/$1.log" 2>&1; } # COMMAND…
+network() { # adds DHCP, and a web server with kernel and image
+  local script="http://$SERVER_ADDRESS:9080/boot/ipxe?kernel=http://$WEB/vmlinuz&initrd=http://$WEB/image.cpio.zst&args=console=ttyS0"
   started busybox httpd -f -p "$WEB" -h "$IMAGE"
-  started dnsmasq --no-daemon --conf-file=/dev/null --no-resolv --no-hosts --interface=br0 --bind-interfaces --user=root --dhcp-leasefile="$WORK/leases" \
-    --dhcp-range=192.0.2.100,192.0.2.150,1h --dhcp-host=52:54:00:00:00:21,192.0.2.21 --dhcp-boot="$script" --address=/k8s.prod/192.0.2.11
-}
-started() { # PROGRAM…: in the machines' network, until the end of this script
-  ( exec ip netns exec muster-lab "$@" ) </dev/null >>"$WORK/$1.log" 2>&1 &
-  OTHERS+=("$!")
+  started dnsmasq --no-daemon --conf-file=/dev/null --port=0 --interface=br0 --bind-interfaces --user=root --dhcp-leasefile="$WORK/leases" \
+    --dhcp-range=192.0.2.100,192.0.2.150,1h --dhcp-host=52:54:00:00:00:21,192.0.2.21 --dhcp-boot="$script" --dhcp-option=option:dns-server,192.0.2.1
 }
 power_on() { # a machine with nothing on its disk. ACCEL=kvm where that can run firmware
   ip -n muster-lab link del machine 2>/dev/null || true
@@ -31,10 +27,10 @@ power_on() { # a machine with nothing on its disk. ACCEL=kvm where that can run 
   MACHINE=$!
 }
 boots() { # NODE: a machine of node.sh with nothing on its disk, the same one each time
-  machine "$1"; ip -n "muster-lab-$1" link set eth0 address "52:54:00:00:00:1${1#n}"
+  MAC=52:54:00:00:00:1${1#n} machine "$1"
 }
 asks() { # NODE: its agent knows the fleet, as by kernel arguments, and waits to be let in; ID is its id
-  node exec "$1" muster-agent run --server 192.0.2.1:9443 --ca-hash "$(muster -q snippet kernel-args | sed 's/.*muster.ca=//')" \
+  node exec "$1" muster-agent run --server $SERVER_ADDRESS:9443 --ca-hash "$(muster -q snippet kernel-args | sed 's/.*muster.ca=//')" \
     </dev/null >"$WORK/agent-$1.log" 2>&1 &
   waiting "192.0.2.1${1#n}"
 }
@@ -59,27 +55,25 @@ printed() { # runs the line that `muster get nodes` prints for the machine that 
 }
 key() { grep -aom1 'key=sha256:[0-9a-f]*' "$1" | cut -d= -f2; } # CONSOLE: what an operator compares
 
-say "commit $(git -C "$TOP" rev-parse HEAD)$(git -C "$TOP" diff --quiet HEAD || echo ' with uncommitted changes')"
 if ! [ -e "$IMAGE/image.cpio.zst" ]; then
-  mkdir -p "$FILES/images"; cp "$K8S_LAB/images/pause.tar" "$FILES/images/"
-  IMAGES=$FILES/images "$TOP/tests/network-boot/image.sh" "$IMAGE" "$K8S_LAB/machine"
+  "$TOP/tests/network-boot/image.sh" "$IMAGE" "$K8S_LAB/root"
 fi
-printf '[server]\ndata_dir = "%s/data"\nlisten = "192.0.2.1"\nadvertise = "192.0.2.1"\n[seal]\npath = "%s/seal.key"\n[boot]\nfiles = "%s/release"\n' \
-  "$WORK" "$WORK" "$FILES" >"$WORK/server.toml"
+server_host s1
+tar -C "$FILES/release" -c . | node exec s1 sh -c 'rm -r /usr/lib/muster/boot/*; tar -C /usr/lib/muster/boot -x'
 boots n1
 
-say "muster serve"
+section "muster serve"
 serve; network; power_on; START=$(date +%s)
 typed muster cluster create prod --endpoint k8s.prod:6443 --kubernetes "$KUBERNETES"
-fitted "$HERE/network-boot.yaml" >"$WORK/network-boot.yaml"
-muster -q cluster apply -f "$WORK/network-boot.yaml" >"$WORK/apply.txt" # what this lab's machines need
+with_lab_version "$HERE/network-boot.yaml" >"$WORK/network-boot.yaml"
+muster -q cluster apply -f "$WORK/network-boot.yaml" >"$WORK/apply.txt" # adds the network plugin
 
-say "the first control plane"
+section "the first control plane"
 asks n1
 typed muster node approve "$ID" --role control-plane --fingerprint "$(key "$WORK/agent-n1.log")"
 typed muster wait "node/$ID" --for phase=Ready
 
-say "a machine without a disk"
+section "a machine without a disk"
 waiting 192.0.2.21; until_true 60 key "$WORK/console" >"$WORK/key"
 echo "it waits $(( $(date +%s) - START )) s after power on"; START=$(date +%s)
 typed muster get nodes
@@ -88,7 +82,7 @@ typed muster wait "node/$ID" --for phase=Ready
 echo "Ready $(( $(date +%s) - START )) s later"
 kubectl get nodes -o wide
 
-say "it loses power, and comes back with empty memory"
+section "it loses power, and comes back with empty memory"
 kill -KILL "$MACHINE"; wait "$MACHINE" 2>/dev/null || true; START=$(date +%s)
 until_true 60 is_away "$ID"; echo "its agent counted as attached for $(( $(date +%s) - START )) s"
 power_on; waiting 192.0.2.21; START=$(date +%s)
@@ -97,14 +91,14 @@ typed muster wait "node/$ID" --for phase=Ready
 echo "Ready $(( $(date +%s) - START )) s later"
 kubectl get nodes
 
-say "a second control plane loses power before its turn at etcd"
+section "a second control plane loses power before its turn at etcd"
 boots n2; asks n2
 typed muster node approve "$ID" --role control-plane --name cp2 --fingerprint "$(key "$WORK/agent-n2.log")"
 until_true 60 is_in cp2 Preparing; node down n2
 boots n2; asks n2
 printed
 
-say "and again, when etcd has a learner for it"
+section "and again, when etcd has a learner for it"
 until_true 120 has_members 2; node down n2
 etcd_members
 boots n2; asks n2
@@ -113,6 +107,5 @@ typed muster node remove cp2 --yes
 printed
 typed muster wait "node/$ID" --for phase=Ready --timeout 5m
 kubectl get nodes; etcd_members
-holds "etcd has two voters" "$(etcd_members | grep -c ' started .* false')" 2
-[ ! -e "$WORK/failed" ]
-say "done"
+check "etcd has two voters" "$(etcd_members | grep -c ' started .* false')" 2
+verify_cluster 2 1

@@ -1,25 +1,60 @@
-# The smallest network plugin that works on the lab's machines: on each one it writes the configuration for a bridge, with a range of
-# addresses that follows from the machine's own. Pods reach their machine and each other there, but not those of other machines.
+# A host-gateway network plugin. Like Flannel it is a DaemonSet that reaches the API server by its Service address, so it depends on
+# kube-proxy. It configures the CNI bridge plugin with the Node's podCIDR, and adds routes to the other Nodes.
+apiVersion: v1
+kind: Namespace
+metadata: { name: host-routes }
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata: { name: host-routes, namespace: host-routes }
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: { name: host-routes }
+rules: [{ apiGroups: [""], resources: [nodes], verbs: [watch] }]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: { name: host-routes }
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: host-routes }
+subjects: [{ kind: ServiceAccount, name: host-routes, namespace: host-routes }]
+---
 apiVersion: apps/v1
 kind: DaemonSet
-metadata: { name: network-plugin, namespace: kube-system }
+metadata: { name: host-routes, namespace: host-routes }
 spec:
-  selector: { matchLabels: { app: network-plugin } }
+  selector: { matchLabels: { app: host-routes } }
   template:
-    metadata: { labels: { app: network-plugin } }
+    metadata: { labels: { app: host-routes } }
     spec:
       hostNetwork: true
-      tolerations: [{ operator: Exists }]
+      priorityClassName: system-node-critical
+      serviceAccountName: host-routes
+      terminationGracePeriodSeconds: 1
+      tolerations: [{ operator: Exists, effect: NoSchedule }]
+      volumes: [{ name: cni, hostPath: { path: /etc/cni/net.d } }]
       containers:
-        - name: write
-          image: registry.k8s.io/pause:3.10.1 # the lab's has a shell
-          env: [{ name: ADDRESS, valueFrom: { fieldRef: { fieldPath: status.hostIP } } }]
+        - name: routes
+          image: TOOLS_IMAGE
+          securityContext: { capabilities: { add: [NET_ADMIN] } }
+          env: [{ name: NODE, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }]
+          volumeMounts: [{ name: cni, mountPath: /cni }]
           command:
-            - /bin/sh
+            - sh
             - -c
             - |
-              echo '{ "cniVersion": "1.0.0", "name": "pods", "plugins": [{ "type": "bridge", "isGateway": true,
-                "ipam": { "type": "host-local", "subnet": "10.244.'"${ADDRESS##*.}"'.0/24" } }] }' >/net.d/10-pods.conflist
-              exec /pause
-          volumeMounts: [{ name: configuration, mountPath: /net.d }]
-      volumes: [{ name: configuration, hostPath: { path: /etc/cni/net.d } }]
+              cd /var/run/secrets/kubernetes.io/serviceaccount
+              while :; do
+                echo "Authorization: Bearer $(cat token)" |
+                  curl -sSfN -m 20 --connect-timeout 1 --cacert ca.crt -H @- "https://$KUBERNETES_SERVICE_HOST/api/v1/nodes?watch=1&resourceVersion=0" |
+                  jq -r --unbuffered 'select(.type != "DELETED") | .object | select(.spec.podCIDR and .status.addresses) |
+                    "\(.metadata.name) \(.spec.podCIDR) \(.status.addresses[0].address)"' |
+                  while read -r name subnet address; do
+                    if [ "$name" != "$NODE" ]; then ip route replace "$subnet" via "$address"; continue; fi
+                    grep -qs "$subnet" /cni/10-lab.conflist && continue
+                    jq -n --arg subnet "$subnet" '{cniVersion: "1.0.0", name: "lab", plugins: [{type: "bridge", bridge: "cni0",
+                      isDefaultGateway: true, hairpinMode: true, ipam: {type: "host-local", subnet: $subnet}}]}' >/cni/new
+                    mv /cni/new /cni/10-lab.conflist
+                  done
+                sleep 0.5
+              done

@@ -1,22 +1,17 @@
 #!/bin/bash
-# readme.sh: types the numbered steps of "Use it" in README.md word for word, at the desk of `try.sh --machines-only`, and answers
-# each question with yes or Enter. It ends well if a Pod runs. Needs root, and `script` of util-linux for a terminal.
+# readme.sh: runs the README's one command for a real cluster, which runs the quick start against the deb, and then uses the result.
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd)
-desk() { "$HERE/try.sh" desk "$@"; }
-mapfile -t steps < <(awk '/^\*\*1\. /{ on = 1 } /^There are other ways/{ on = 0 } /^```/{ code = !code; next } on && code' "$HERE/../../README.md")
+on_server() { "$HERE/try.sh" shell s1 "$@"; }
 
-"$HERE/try.sh" --machines-only
-trap '"$HERE/try.sh" end' EXIT
-for step in "${steps[@]}"; do
-  case $step in http://*) step=power-on ;; esac
-  echo "\$ $step"
-  case $step in
-  'muster serve')
-    desk sh -c 'setsid muster serve </dev/null >server.log 2>&1 &
-      timeout 60 sh -c "until grep -qs ^Next: server.log; do sleep 0.2; done"; cat server.log' ;;
-  'muster node approve'*) printf 'y\n\n' | desk script -qec "$step" /dev/null ;;
-  *) desk timeout 10m sh -c "$step" </dev/null ;;
-  esac
-done
-desk kubectl get pod hello --no-headers | grep -w Running
+"$HERE/try.sh"
+trap '"$HERE/try.sh" down' EXIT
+on_server kubectl run hello --image "$(on_server kubectl -n observer get deployment web -o 'jsonpath={..image}')" -- -c 'curl -sSf --retry 10 --retry-all-errors http://web.observer && sleep 600'
+on_server kubectl wait pod/hello --for condition=Ready --timeout 2m
+on_server timeout 60 sh -c 'until kubectl logs hello | grep ^web-; do sleep 1; done'
+echo "ok: a Pod reaches a Service by name"
+"$HERE/node.sh" off s1
+"$HERE/node.sh" on s1
+on_server timeout 60 sh -c 'until muster status; do sleep 1; done'
+on_server kubectl get node n1
+echo "ok: muster and kubectl work for root after a power cut of the server's host"

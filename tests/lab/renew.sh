@@ -1,26 +1,18 @@
 #!/bin/bash
-# renew.sh [LIFETIME]: the certificates of three control planes behind a load balancer are renewed, on real Kubernetes 1.31 or later. Needs root.
+# renew.sh [LIFETIME]: the certificates of three control planes behind a load balancer are renewed, on real Kubernetes 1.31 or later. Requires root.
 #
 # LIFETIME is in minutes, such as 5m; 30m without. The run takes one and a third times as long, and about seven minutes more.
 #
-# A client asks ten times a second. Muster renews all three twice by itself, and then by `muster cluster renew --force` with one API server
+# Muster renews all three twice by itself, and then by `muster cluster renew --force` with one API server
 # down. Each time it looks at the files, at what is served, and at who was restarted; once also after the old certificates have ended.
 # With RUN_OUT=1 it then stops the agents until all certificates have run out, and looks whether the cluster comes back by itself.
 set -euo pipefail
-HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd) NODES=(n1 n2 n3) LIFETIME=${1:-30m}
+NODES=(n1 n2 n3) LIFETIME=${1:-30m}
 [[ $LIFETIME =~ ^[1-9][0-9]*m$ ]] || { echo "usage: $0 [MINUTESm]" >&2; exit 2; }
 LIFE=$((${LIFETIME%m} * 60))
 # shellcheck source=tests/lab/lab.sh
-. "$HERE/lab.sh"
-# A build may replace the programs while this runs.
-mkdir "$WORK/bin"; cp "$BIN"/{muster,muster-agent} "$HERE/renew.py" "$WORK/bin/"; BIN=$WORK/bin
-
-helper() { ( exec ip netns exec muster-lab python3 "$BIN/renew.py" "$@" ) 8>&- & OTHERS+=($!); }
-within() { # SECONDS COMMAND…: repeats it until it succeeds
-  local end=$((SECONDS + $1)); shift
-  until "$@" >/dev/null 2>&1; do [ $SECONDS -lt $end ] || return 1; sleep 2; done
-}
-works() { local what=$1; shift; holds "$what" "$(within 90 "$@" && echo yes || "$@" 2>&1 | tail -n 3)" yes; }
+. "$(dirname "$0")/lab.sh"
+works() { local what=$1; shift; check "$what" "$(retry 90 "$@" && echo yes || "$@" 2>&1 | tail -n 3)" yes; }
 renewed() { [ "$(muster events | grep -c 'renew-certificates) is done')" -ge "$1" ]; } # NUMBER of renewals so far
 pid() { node exec "$1" pgrep -f "^[^ ]*$2[^ ]* --" || true; }                          # NODE PROGRAM
 pids() { for n in "${NODES[@]}"; do for program; do pid "$n" "$program"; done; done | xargs; }
@@ -44,14 +36,14 @@ peer_serves() { # NODE
 authorities() { node exec n2 sh -c 'sed -n "s/.*certificate-authority-data: //p" /etc/kubernetes/admin.conf | base64 -d'; }
 look() { # NODE…: at a round of renewals; the API servers of these run
   all_certificates >"$WORK/now"
-  holds "all $(wc -l <"$WORK/now") certificates are new" "$(awk -v old="$LAST_END" '$1 <= old' "$WORK/now" | wc -l)" 0
-  holds "they have ECDSA keys and live for $LIFETIME" "$(cut -d' ' -f2- "$WORK/now" | sort -u)" "$((LIFE + 300)) P-256"
+  check "all $(wc -l <"$WORK/now") certificates are new" "$(awk -v old="$LAST_END" '$1 <= old' "$WORK/now" | wc -l)" 0
+  check "they have ECDSA keys and live for $LIFETIME" "$(cut -d' ' -f2- "$WORK/now" | sort -u)" "$((LIFE + 300)) P-256"
   for n; do works "$n: the API server serves the new one" serves "$n" 6443 apiserver.crt; done
   for n in "${NODES[@]}"; do
     works "$n: etcd serves the new one" serves "$n" 2379 etcd/server.crt
     works "$n: etcd serves the new one to its peers" peer_serves "$n"
   done
-  holds "a kubeconfig has kept its second authority" "$(authorities | grep -c BEGIN)" 2
+  check "a kubeconfig has kept its second authority" "$(authorities | grep -c BEGIN)" 2
   OLD_END=$LAST_END LAST_END=$(tail -n 1 "$WORK/now" | cut -d' ' -f1)
 }
 own_api() { local n=$1; shift; node exec "$n" kubectl --kubeconfig /etc/kubernetes/admin.conf --server "https://192.0.2.1${n#n}:6443" "$@"; }
@@ -62,36 +54,32 @@ no_refusals() { # NODE: of its controller manager and scheduler
   ! node exec "$1" sh -c 'cat /var/log/pods/kube-system_kube-[cs]*/*/*.log' | grep -q Unauthorized
 }
 
-say "commit $(git -C "$TOP" rev-parse HEAD), $KUBERNETES, certificates of $LIFETIME"
-for n in "${NODES[@]}"; do machine "$n"; done
-helper balance 2>>"$WORK/balancer.log"
+machines "${NODES[@]}"
+background "$HERE/balancer.py" 2>>"$WORK/balancer.log"
 serve
 sed "s/certificateValidityPeriod: .*/certificateValidityPeriod: $LIFETIME/" "$HERE/renew.yaml" >"$WORK/renew.yaml"
 apply "$WORK/renew.yaml" "${NODES[@]}" >/dev/null
-for n in "${NODES[@]}"; do agent "$n"; done
+agents "${NODES[@]}"
 muster wait cluster/lab --for control-planes=3 --timeout 10m
 
-say "a client, and a second authority in a kubeconfig"
-kubectl create serviceaccount client
-kubectl create clusterrolebinding client --clusterrole cluster-admin --serviceaccount default:client
-kubectl create token client --duration 24h >"$WORK/token"
-node exec n1 cat /etc/kubernetes/pki/ca.crt >"$WORK/ca.crt"
-helper ask "$WORK/ca.crt" "$WORK/token" >"$WORK/calls" 2>>"$WORK/client.log"
+section "a second CA in a kubeconfig"
+wait_for_observer
+OBSERVED_SINCE=$EPOCHREALTIME
 # shellcheck disable=SC2016 # for the machine's shell
 node exec n2 sh -c 'cd /etc/kubernetes
   sed -i "s|certificate-authority-data: .*|certificate-authority-data: $(cat pki/ca.crt pki/front-proxy-ca.crt | base64 -w0)|" admin.conf'
 LAST_END=$(all_certificates | tail -n 1 | cut -d' ' -f1) STEADY=$(pids etcd kube-apiserver)
 
 for round in 1 2; do
-  say "renewal $round, by itself"
+  section "renewal $round, by itself"
   BEFORE=$(for n in "${NODES[@]}"; do echo "$(pid "$n" kube-controller-manager) $(pid "$n" kube-scheduler)"; done)
-  within $((LIFE + 120)) renewed $((round * 3)) || { muster cluster describe lab; muster job list; exit 1; }
+  retry $((LIFE + 120)) renewed $((round * 3)) || { muster cluster describe lab; muster job list; exit 1; }
   look "${NODES[@]}"
-  holds "etcd and the API servers were not restarted" "$(pids etcd kube-apiserver)" "$STEADY"
-  holds "controller managers and schedulers were" "$(for n in "${NODES[@]}"; do
+  check "etcd and the API servers were not restarted" "$(pids etcd kube-apiserver)" "$STEADY"
+  check "controller managers and schedulers were" "$(for n in "${NODES[@]}"; do
     grep -cwE "$(pid "$n" kube-controller-manager)|$(pid "$n" kube-scheduler)" <<<"$(sed -n "${n#n}p" <<<"$BEFORE")" || true; done | xargs)" "0 0 0"
   [ $round = 1 ] || continue
-  say "after the end of the old certificates"
+  section "after the end of the old certificates"
   sleep $((OLD_END + 5 > $(date +%s) ? OLD_END + 5 - $(date +%s) : 0))
   # etcd looks at a client's certificate only when it connects.
   for n in "${NODES[@]}"; do node exec "$n" ss -K -t '( dport = :2379 or dport = :2380 )' >"$WORK/cut-$n" 2>&1 || true; done
@@ -99,37 +87,34 @@ for round in 1 2; do
   for n in "${NODES[@]}"; do
     works "$n: admin.conf is accepted, and the API server writes to etcd" own_api "$n" annotate --overwrite namespace default "seen=$n"
     works "$n: the kubelet accepts the API server" own_api "$n" get --raw "/api/v1/nodes/$n/proxy/healthz"
-    holds "$n: controller manager and scheduler were never refused" "$(no_refusals "$n" && echo yes)" yes
+    check "$n: controller manager and scheduler were never refused" "$(no_refusals "$n" && echo yes)" yes
   done
   works "a controller manager leads" leads kube-controller-manager
   works "a scheduler leads" leads kube-scheduler
   works "etcd accepts its health check's client" etcd_members
 done
-holds "no kubelet still has a certificate from the agent: the first one has renewed its own" \
+check "no kubelet still has a certificate from the agent: the first one has renewed its own" \
   "$(for n in "${NODES[@]}"; do node exec "$n" readlink /var/lib/kubelet/pki/kubelet-client-current.pem; done | grep -c kubelet-client-2)" 3
 
-say "the API server of n3 is down"
+section "the API server of n3 is down"
 node exec n3 mv /etc/kubernetes/manifests/kube-apiserver.yaml /root/
 is_said() { muster describe node n3 | grep -q 'Not running.*kube-apiserver'; }
-within 180 is_said
-holds "without --force the others wait" "$(muster cluster renew lab --timeout 10m 2>&1 | tee "$WORK/held" | grep -c '^error.*n3 is down')" 1
+retry 180 is_said
+check "without --force the others wait" "$(muster cluster renew lab --timeout 10m 2>&1 | tee "$WORK/held" | grep -c '^error.*n3 is down')" 1
 cat "$WORK/held"
 muster cluster renew lab --force --timeout 15m
 look n1 n2
 node exec n3 mv /root/kube-apiserver.yaml /etc/kubernetes/manifests/
 works "n3: the API server is back with the new one" serves n3 6443 apiserver.crt
 
-say "the client"
-kill "${OTHERS[-1]}"
-echo "$(wc -l <"$WORK/calls") calls; the slowest, in seconds: $(sort -n "$WORK/calls" | tail -n 3 | xargs)"
-holds "no call needed more than 5 s" "$(awk '$1 > 5 { slow++ } END { print (NR > 100 ? slow + 0 : "too few calls") }' "$WORK/calls")" 0
-holds "no renewal has failed" "$(muster events | grep -c 'renew-certificates) failed' || true)" 0
+check_longest_outage api 6 "$OBSERVED_SINCE"
+check "no renewal has failed" "$(muster events | grep -c 'renew-certificates) failed' || true)" 0
 muster job list | grep -E 'KIND|renew-certificates'
 muster cluster describe lab | sed -n '/^Certificates of/,+4p'
 
 if [ -n "${RUN_OUT:-}" ]; then
-  say "no agent runs until all certificates have run out, and that of the kubelet of n2 too"
-  for n in "${NODES[@]}"; do node exec "$n" pkill -x muster-agent; done
+  section "no agent runs until all certificates have run out, and that of the kubelet of n2 too"
+  for n in "${NODES[@]}"; do node exec "$n" systemctl stop muster-agent; done
   # shellcheck disable=SC2016 # for the machine's shell
   node exec n2 sh -ec 'systemctl stop kubelet
     printf "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\nkubernetesVersion: $0\ncertificateValidityPeriod: 1s\n" >/tmp/short.yaml
@@ -140,13 +125,12 @@ if [ -n "${RUN_OUT:-}" ]; then
   LAST_END=$(all_certificates | tail -n 1 | cut -d' ' -f1)
   sleep $((LAST_END + 5 - $(date +%s)))
   for n in "${NODES[@]}"; do node exec "$n" pkill -KILL -f '^[^ ]*(etcd|kube-)[^ ]* --'; done # as a reboot would
-  holds "the API is away" "$(kubectl get nodes >/dev/null 2>&1 || echo yes)" yes
+  check "the API is away" "$(kubectl get nodes >/dev/null 2>&1 || echo yes)" yes
   START=$SECONDS
-  for n in "${NODES[@]}"; do agent "$n"; done
-  for n in "${NODES[@]}"; do within 600 own_api "$n" get --raw /readyz; done
+  for n in "${NODES[@]}"; do node exec "$n" systemctl start muster-agent; done
+  for n in "${NODES[@]}"; do retry 600 own_api "$n" get --raw /readyz; done
   echo "all API servers are back after $((SECONDS - START)) s"
   look "${NODES[@]}"
   works "the kubelet of n2 is accepted again" node exec n2 kubectl --kubeconfig /etc/kubernetes/kubelet.conf get node n2
 fi
-[ ! -e "$WORK/failed" ]
-say "done"
+verify_cluster 3 0

@@ -1,28 +1,25 @@
 #!/bin/bash
-# restore.sh: a cluster loses its only control plane with its disk, and comes back on another machine, on real Kubernetes. Needs root.
+# restore.sh: a cluster loses its only control plane with its disk, and comes back on another machine, on real Kubernetes. Requires root.
 #
 # It types the commands of that chapter of docs/operations.md word for word. Only scp is not the real one.
 set -euo pipefail
-HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd)
 # shellcheck source=tests/lab/lab.sh
-. "$HERE/lab.sh"
+. "$(dirname "$0")/lab.sh"
 mapfile -t steps < <(awk '/^## /{ on = /only control plane is lost/ } /^```/{ code = !code; next } on && code' "$TOP/docs/operations.md")
-PLANE=n1
-kubectl() { node exec "$PLANE" kubectl --kubeconfig /etc/kubernetes/admin.conf "$@"; }
-scp() { node exec "$PLANE" sh -c "umask 077; cat >/root/$1" <"$1"; }
+scp() { node exec "$CONTROL_PLANE" sh -c "umask 077; cat >/root/$1" <"$1"; }
 pod_of_worker() { kubectl get pod stays -o jsonpath='{.status.containerStatuses[0].containerID}'; }
 types() { # LINE: a command after its prompt, or a line that the last command has printed
   case $1 in
   'here$ '*) (cd "$WORK" && eval "${1#here$ }") >"$WORK/printed" ;;
-  'cp$ echo mst-…'*) grep -F 'muster-agent run' "$WORK/printed" >"$WORK/line-$PLANE"; agent "$PLANE"; : >"$WORK/printed" ;;
-  'cp$ '*) node exec "$PLANE" sh -c "cd /root; ${1#cp$ }" >"$WORK/printed" ;;
-  *) holds "it prints that" "$(grep -cE "^$(sed 's/  */ +/g; s/…/.*/g' <<<"$1")" "$WORK/printed")" 1; return ;;
+  'cp$ echo mst-…'*) grep -F 'muster-agent run' "$WORK/printed" >"$WORK/line-$CONTROL_PLANE"; agent "$CONTROL_PLANE"; : >"$WORK/printed" ;;
+  'cp$ '*) node exec "$CONTROL_PLANE" sh -c "cd /root; ${1#cp$ }" >"$WORK/printed" ;;
+  *) check "it prints that" "$(grep -cE "^$(sed 's/  */ +/g; s/…/.*/g' <<<"$1")" "$WORK/printed")" 1; return ;;
   esac </dev/null
   sed 's/mst-\([a-z0-9]*\)-[a-z0-9]*/mst-\1-…/' "$WORK/printed"
 }
 
-say "one control plane that encrypts Secrets, and a worker with a Pod"
-machine n1; IMAGES=pause machine n3
+section "one control plane that encrypts Secrets, and a worker with a Pod"
+machine n1; machine n3
 node exec n1 sh -c 'mkdir -p /etc/kubernetes/providers; cat >/etc/kubernetes/providers/providers.yaml' <<M
 apiVersion: apiserver.config.k8s.io/v1
 kind: EncryptionConfiguration
@@ -33,49 +30,51 @@ apply "$HERE/restore.yaml" cp1 n3 n4
 mv "$WORK/line-cp1" "$WORK/line-n1"
 agent n1; agent n3
 muster wait cluster/prod --for control-planes=1,workers=1 --timeout 8m
-kubectl run stays --image "$(node exec n3 ctr -n k8s.io images list -q | grep -m1 /pause:)" --image-pull-policy Never
+kubectl run stays --image "$(image pause)"
 kubectl wait pod/stays --for condition=Ready --timeout 2m
 POD=$(pod_of_worker)
 kubectl create secret generic before --from-literal word=written-before
+wait_for_observer
+# A restore loses what was written after the snapshot, so the observer pauses until then.
+kill -STOP "$OBSERVER"
 stale_keys() { muster cluster snapshot take prod 2>&1 | sed -n 's/.*outdated keys for \([^ ]*\)\. .*/\1/p'; }
 node exec n1 cp /etc/kubernetes/pki/sa.pub /root/sa.pub
 openssl ecparam -genkey -name prime256v1 | openssl pkey -pubout | node exec n1 sh -c 'cat >>/etc/kubernetes/pki/sa.pub'
-holds "a key that Muster does not have is noticed" "$(stale_keys)" sa.pub
+check "a key that Muster does not have is noticed" "$(stale_keys)" sa.pub
 node exec n1 cp /root/sa.pub /etc/kubernetes/pki/sa.pub
-holds "the stored keys are those in use" "$(stale_keys)" ""
+check "the stored keys are those in use" "$(stale_keys)" ""
 kubectl create configmap after
 REVISION=$(kubectl get configmap after -o jsonpath='{.metadata.resourceVersion}')
 node exec n1 cat /etc/kubernetes/admin.conf >"$WORK/old.conf"
-holds "the Secret is encrypted in etcd" "$(node exec n1 grep -rlF written-before /var/lib/etcd || true)" ""
+check "the Secret is encrypted in etcd" "$(node exec n1 grep -rlF written-before /var/lib/etcd || true)" ""
 
-say "the machine is gone, and an empty one gets its address"
+section "the machine is gone, and an empty one gets its address"
 node down n1
-PLANE=n2
-node up n2 192.0.2.11
-node exec n2 sh -c 'cat >/usr/bin/muster-agent; chmod +x /usr/bin/muster-agent' <"$BIN/muster-agent"
-for program in etcd etcdctl etcdutl; do
+CONTROL_PLANE=n2
+machine n2 192.0.2.11
+for program in etcd etcdutl; do
   node exec n2 sh -c "cat >/usr/sbin/$program; chmod +x /usr/sbin/$program" <"$K8S_LAB/bin/$program"
 done
 for step in "${steps[@]}"; do echo "$step"; types "$step"; done
+kill -CONT "$OBSERVER"
 
-say "what Kubernetes says"
-holds "the encrypted Secret is there" "$(kubectl get secret before -o jsonpath='{.data.word}' | base64 -d)" written-before
-holds "what came after the snapshot is not" "$(kubectl get configmap after --ignore-not-found)" ""
-holds "revisions have not gone back" "$(( $(kubectl create configmap new -o jsonpath='{.metadata.resourceVersion}') > REVISION + 1000000 ))" 1
-holds "the old kubeconfig works" "$(in_lab "$K8S_LAB/bin/kubectl" --kubeconfig "$WORK/old.conf" get secret before -o name)" secret/before
-holds "the kubelet's certificate is the one that is renewed" "$(node exec n2 grep -c kubelet-client-current.pem /etc/kubernetes/kubelet.conf)" 2
+section "what Kubernetes says"
+check "the encrypted Secret is there" "$(kubectl get secret before -o jsonpath='{.data.word}' | base64 -d)" written-before
+check "what came after the snapshot is not" "$(kubectl get configmap after --ignore-not-found)" ""
+check "revisions have not gone back" "$(( $(kubectl create configmap new -o jsonpath='{.metadata.resourceVersion}') > REVISION + 1000000 ))" 1
+check "the old kubeconfig works" "$(in_lab "$K8S_LAB/bin/kubectl" --kubeconfig "$WORK/old.conf" get secret before -o name)" secret/before
+check "the kubelet's certificate is the one that is renewed" "$(node exec n2 grep -c kubelet-client-current.pem /etc/kubernetes/kubelet.conf)" 2
 
-say "another worker joins"
-IMAGES=pause machine n4
+section "another worker joins"
+machine n4
 agent n4
 muster wait cluster/prod --for control-planes=1,workers=2 --timeout 5m
-until_ready_nodes 3
-kubectl run later --image "$(kubectl get pod stays -o jsonpath='{.spec.containers[0].image}')" --overrides '{"spec":{"nodeName":"n3"}}' --image-pull-policy Never
-holds "the old worker starts a new Pod" "$(kubectl wait pod/later --for condition=Ready --timeout 3m -o name)" pod/later
-holds "its old Pod was never restarted" "$(pod_of_worker)" "$POD"
-approvals_hold
+wait_for_ready_nodes 3
+kubectl run later --image "$(kubectl get pod stays -o jsonpath='{.spec.containers[0].image}')" --overrides '{"spec":{"nodeName":"n3"}}'
+check "the old worker starts a new Pod" "$(kubectl wait pod/later --for condition=Ready --timeout 3m -o name)" pod/later
+check "its old Pod was never restarted" "$(pod_of_worker)" "$POD"
+check_approvals
 muster cluster snapshot list prod
 muster get nodes
-holds "all is well" "$(muster status >&2; echo $?)" 0
-say "done"
-[ ! -e "$WORK/failed" ]
+check "all is well" "$(muster status >&2; echo $?)" 0
+verify_cluster 1 2

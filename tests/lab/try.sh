@@ -1,110 +1,70 @@
 #!/bin/bash
-# try.sh: from nothing to a cluster of real Kubernetes on this computer, formed by Muster: two control planes and two workers. Wants root, Debian, the
-# package registries, 4 GiB of memory, and Muster built (`cargo build`). The first time it fetches Kubernetes; then it takes a minute or two.
+# try.sh: forms a real Kubernetes cluster on this computer by running the README's quick start. Requires root on Debian (x86_64).
 #
-#   sudo tests/lab/try.sh                      forms the cluster. It stays, in the background, until it is ended
-#   sudo tests/lab/try.sh --machines-only      four machines with nothing on their disks, for README's commands
-#   sudo tests/lab/try.sh desk [COMMAND…]      where you are the operator: muster, kubectl, and `machine n1 [COMMAND…]`
-#   sudo tests/lab/try.sh end                  ends it, and nothing is left but what was fetched, in target/lab
+#   sudo tests/lab/try.sh                    Build Muster, install what the lab needs, and form the cluster. It keeps running
+#   sudo tests/lab/try.sh --machines-only    Boot the machines, so that you can type the quick start yourself
+#   sudo tests/lab/try.sh shell [MACHINE [COMMAND…]]
+#                                            Open root's shell on the server's host (s1), or on n1, n2 or n3
+#   sudo tests/lab/try.sh down               Destroy the machines
 #
-# The machines are namespaces (node.sh), in a network of their own. Nothing is installed on this computer. Kernel modules for containers stay
-# loaded, and controllers of control groups switched on, until its next boot.
+# The machines are containers with systemd in a network of their own. Their images stay in target/lab, which belongs to root.
 set -euo pipefail
-HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd)
-DESK=$TOP/target/lab/desk ME="${SUDO_USER:+sudo }${0#"$PWD/"}"
-[ "$(id -u)" = 0 ] || ME="sudo ${0#"$PWD/"}"
-NODES=(n1 n2 n3 n4)
+HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd) SELF="sudo ${0#"$PWD/"}"
 
-desk() { # COMMAND…: in the machines' network, with programs and context
-  [ -e "$DESK/environment" ] || { echo "error: there is nothing to work on yet: $ME" >&2; exit 1; }
-  # shellcheck source=/dev/null
-  . "$DESK/environment"
-  # Not `ip netns exec`: it mounts /sys anew, and `machine` then finds no control groups.
-  if [ -e "$DESK/hosts" ]; then
-    cd "$DESK"
-    # shellcheck disable=SC2016 # for the inner shell
-    set -- unshare --mount sh -c 'mount --bind hosts /etc/hosts && exec "$@"' desk "$@"
-  fi
-  exec nsenter --net=/run/netns/muster-lab "$@"
-}
-furnish() { # lays down what the desk has
-  mkdir -p "$DESK/bin"
-  ln -s "$BIN/muster" "$DESK/bin/muster"
-  cat >"$DESK/environment" <<M
-export PATH="$DESK/bin:\$PATH" K8S_LAB="$K8S_LAB" PS1='desk:\w# '
-export MUSTER_CONFIG="$DESK/config.toml" MUSTER_DATA_DIR="$DESK/data" KUBECONFIG="$DESK/admin.conf"
-M
-  cat >"$DESK/bin/machine" <<M
-#!/bin/sh
-# machine NAME [COMMAND…]: as root on that machine; a shell without a command
-name=\${1:?which machine: ${NODES[*]}}; shift
-exec "$HERE/node.sh" exec "\$name" "\${@:-bash}"
-M
-  cat >"$DESK/bin/kubectl" <<M
-#!/bin/sh
-# As the administrator whom kubeadm has made on the first control plane.
-machine n1 cat /etc/kubernetes/admin.conf >"$DESK/admin.conf" || exit
-exec "$K8S_LAB/bin/kubectl" "\$@"
-M
-  chmod +x "$DESK/bin/"{machine,kubectl}
-  fitted "$HERE/cluster.yaml" >"$DESK/cluster.yaml"
-}
-typed() { # as at the desk, and seen
-  echo "\$ $*"
-  (desk "$@")
-}
-
-serve() {
-  echo "\$ muster serve"
-  (desk setsid muster serve) </dev/null >"$DESK/server.log" 2>&1 8>&- &
-  for _ in $(seq 300); do
-    ip netns exec muster-lab curl -sf http://192.0.2.1:9080/readyz >/dev/null && return
-    sleep 0.1
-  done
-  tail -n 5 "$DESK/server.log" >&2
-  give_up "muster serve does not get ready: $DESK/server.log"
-}
-form() { # by a cluster file that names each machine
-  local each
-  serve
-  typed muster cluster apply -f "$DESK/cluster.yaml" | tee "$DESK/applied"
-  echo "Each line now runs on its machine."
-  for each in "${NODES[@]}"; do
-    awk -v name="$each" '$1 == "#" && $2 == name { getline; print }' "$DESK/applied" >"$DESK/line-$each"
-    node exec "$each" sh -s <"$DESK/line-$each" >"$DESK/agent-$each.log" 2>&1 8>&- &
-  done
-  typed muster wait cluster/lab --for control-planes=2,workers=2 --timeout 10m || give_up "it did not form; $DESK has what was said: $ME desk muster doctor"
-  typed kubectl get nodes
-}
-undo() { # whatever was begun is taken away, after an error or Ctrl-C
-  trap - EXIT
-  echo "This did not come to an end, so all machines are ended." >&2
-  "$HERE/node.sh" end
-}
-
+[ "$(id -u)" = 0 ] || { echo "error: the lab requires root: $SELF $*" >&2; exit 1; }
 case ${1:-} in
 "" | --machines-only) ;;
-desk) shift; if [ $# = 0 ]; then set -- bash --norc; fi; desk "$@" ;;
-end) "$HERE/node.sh" end; rm -rf "$DESK"; exit ;;
+shell) cd /; [ $# -gt 2 ] || set -- shell "${2:-s1}" bash --login; exec "$HERE/node.sh" exec "$2" sh -c 'cd; exec "$@"' shell "${@:3}" ;;
+down) "$HERE/node.sh" end; exit ;;
 *) sed -n '2,/^set /s/^# \{0,1\}//p' "$0"; exit 2 ;;
 esac
-# shellcheck source=tests/lab/programs.sh
-. "$HERE/programs.sh"
-rm -rf "$DESK"
-trap undo EXIT
-for each in "${NODES[@]}"; do machine "$each"; done
-furnish
+
+if [ -z "${BIN:-}" ]; then
+  # cargo and target/ belong to the user who called sudo.
+  # shellcheck disable=SC2016 # for the inner shell
+  build=(bash -lc 'cd "$0" && PATH=$PATH:$HOME/.cargo/bin cargo build --workspace --bins' "$TOP")
+  if [ "${SUDO_USER:-root}" = root ]; then "${build[@]}"; else sudo -H -u "$SUDO_USER" "${build[@]}"; fi
+fi
+# shellcheck source=tests/lab/lab.sh
+. "$HERE/lab.sh"
+
+# Provides what the quick start lists as prerequisites.
+boot() { # MACHINE
+  node up "$1"
+  [ "$1" = s1 ] || node exec "$1" systemctl start ssh
+}
+set_up_operator() {
+  local name
+  tar -C "$WORK" -c network-plugin.yaml "$(cd "$WORK" && echo muster_*.deb)" | node exec s1 tar -C /root -x
+  node exec s1 ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
+  node exec s1 sh -c 'ssh-keyscan n1 n2 n3 >/root/.ssh/known_hosts 2>/dev/null'
+  for name in n1 n2 n3; do
+    node exec s1 cat /root/.ssh/id_ed25519.pub | node exec "$name" install -D -m 600 /dev/stdin /root/.ssh/authorized_keys
+  done
+}
+quick_start() { awk '/^## / { inside = $0 == "## Quick start" } /^```/ { code = !code; next } inside && code' "$TOP/README.md"; }
+
+section "boot the server's host s1, and the machines n1, n2 and n3"
+cd /
+for_each boot s1 n1 n2 n3
+set_up_operator
 if [ -z "${1:-}" ]; then
-  form
-else
-  # shellcheck source=tests/lab/empty.sh
-  . "$HERE/empty.sh"
-  furnish_for_readme
+  mapfile -t commands < <(quick_start)
+  for command in "${commands[@]}"; do
+    printf '\nroot@s1:~# %s\n' "$command"
+    case $command in
+    *"node approve"*) echo y | node exec s1 sh -c 'cd; script -qec "$0" /dev/null' "$command" ;;
+    *) node exec s1 timeout 10m bash -eo pipefail -c "cd; $command" </dev/null ;;
+    esac
+  done
+  verify_cluster 1 2
+  [ ! -e "$WORK/failed" ]
 fi
 trap - EXIT
-cat <<M
+kill "$OBSERVER"
+rm -r "$WORK"
+cat <<END
 
-$ME desk                     a shell with muster, kubectl and \`machine n1\`; or one command:
-$ME desk muster get nodes
-$ME end                      ends all of it
-M
+$SELF shell    opens root's shell on the server's host, which has muster and kubectl
+$SELF down     destroys the machines
+END

@@ -6,13 +6,11 @@ spec:
   kubernetes:
     version: v1.33.4
     endpoint: "192.0.2.11:6443"
-    podSubnet: 198.19.0.0/16
-    serviceSubnet: 198.18.0.0/20
     access: linked
     csrApproval: muster
     clusterInfo: closed
-  keyAlgorithm: ECDSA-P256
   admission: bound
+  manifests: [service-proxy.yaml, network-plugin.yaml]
   pools:
     - name: cp
       role: control-plane
@@ -27,12 +25,7 @@ spec:
         - { name: n3, address: 192.0.2.13 }
   kubeadm:
     init:
-      skipPhases: [addon]
+      skipPhases: [addon/kube-proxy]
       patches: { directory: /etc/patches }
-      nodeRegistration: { imagePullPolicy: Never, ignorePreflightErrors: [SystemVerification] }
     join:
       patches: { directory: /etc/patches }
-      nodeRegistration: { imagePullPolicy: Never, ignorePreflightErrors: [SystemVerification] }
-    cluster:
-      etcd: { local: { extraArgs: [{ name: unsafe-no-fsync, value: "true" }] } }
-    kubelet: { cgroupDriver: cgroupfs, failCgroupV1: false, failSwapOn: false }

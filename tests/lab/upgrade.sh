@@ -1,18 +1,18 @@
 #!/bin/bash
-# upgrade.sh [VARIANT [FROM TO]]: `muster cluster upgrade` on real Kubernetes, from 1.33.4 to 1.34.3 or between the versions that are named. Needs root.
+# upgrade.sh [VARIANT [FROM TO]]: `muster cluster upgrade` on real Kubernetes, from 1.33.4 to 1.34.3 or between the versions that are named. Requires root.
 #
-#   faults    (the default) three control planes behind a load balancer and four workers, under a client that asks ten times a second. An agent
+#   faults    (the default) three control planes background a load balancer and four workers, under the observer. An agent
 #             is killed within `kubeadm upgrade`, the leader of three servers once, a machine loses power in its turn, a budget allows no
 #             eviction for three minutes (HOLD, in seconds), and a new machine joins in the middle
-#   small     one control plane and one worker, without faults
-#   packages  the same with held packages and a repository of apt, in place of named files
+#   small     one control plane and one worker, without faults. The cluster skips the kube-proxy add-on and runs its own
+#   packages  the same with both add-ons, and with apt and the registry in place of named files
 #   diskless  the same with a worker that has a TPM and no disk, and gets its version by a reboot into another image
 #   race      three control planes and two workers, twice: `by-hand` as Kubernetes' own pages tell it, then `by-muster`. Prints both times
 #   refused   a cluster whose etcd is 3.4.16 is not taken to 1.34
 #
 # ACCESS=linked makes a linked cluster. ETCD=newer begins with an etcd that needs no step of its own before 1.34.
 set -euo pipefail
-HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd) VARIANT=${1:-faults} FROM=${2:-1.33.4} TO=${3:-1.34.3}
+VARIANT=${1:-faults} FROM=${2:-1.33.4} TO=${3:-1.34.3}
 case $VARIANT in
 faults | small | packages | diskless | by-hand | by-muster | refused) ;;
 race)
@@ -24,33 +24,28 @@ race)
   ;;
 *) sed -n '2,/^set /s/^# \{0,1\}//p' "$0"; exit 2 ;;
 esac
-K8S_LAB=$TOP/target/lab/$FROM NEXT=$TOP/target/lab/$TO
-"$HERE/kubernetes.sh" "$TO" "$NEXT"
+K8S_LAB=$(dirname "$0")/../../target/lab/$FROM
 # shellcheck source=tests/lab/lab.sh
-. "$HERE/lab.sh"
+. "$(dirname "$0")/lab.sh"
 # shellcheck source=tests/lab/upgrade/parts.sh
 . "$HERE/upgrade/parts.sh"
-FILES=$WORK/files SOURCE=(--files "$WORK/files.yaml")
+"$HERE/prepare.sh" "$TO"
+NEXT=$(dirname "$K8S_LAB")/$TO FILES=$WORK/files SOURCE=(--files "$WORK/files.yaml")
 
 files() { # the next version as an operator would name it: files.yaml, and a web server that has them
-  local name etcd
+  local name
   mkdir "$FILES"
   ln -s "$(realpath "$NEXT")"/{bin/kube{adm,let,ctl},images/*.tar} "$FILES/"
-  if [ "$(cut -d. -f2 <<<"$TO")" -ge 34 ]; then
-    etcd=$(image etcd "$NEXT")
-    rm "$FILES/etcd.tar"
-    "$HERE/etcd.sh" newer "$etcd" "$FILES/etcd.tar"
-    "$HERE/etcd.sh" newer "${etcd%:*}:3.5.26-0" "$FILES/etcd-between.tar"
-  fi
+  rm "$FILES/tools.tar"
   echo "v$TO:"
   for name in "$FILES"/*; do
     printf '  - { name: %s, url: "http://192.0.2.1:8000/%s", sha256: "%s", controlPlanesOnly: %s }\n' "${name##*/}" "${name##*/}" \
-      "$(openssl sha256 -r "$name" | cut -d' ' -f1)" "$(case ${name##*/} in etcd* | kube-*) echo true ;; *) echo false ;; esac)"
+      "$(openssl sha256 -r "$name" | cut -d' ' -f1)" "$(case ${name##*/} in etcd* | kube-[acs]*) echo true ;; *) echo false ;; esac)"
   done
-  behind python3 -m http.server --bind 192.0.2.1 --directory "$FILES" 8000 >"$WORK/files.log" 2>&1
+  background python3 -m http.server --bind 192.0.2.1 --directory "$FILES" 8000 >"$WORK/files.log" 2>&1
 } >"$WORK/files.yaml"
 upgrade() { muster cluster upgrade lab --to "v$TO" "${SOURCE[@]}" "$@"; }
-begin() { say "muster cluster upgrade"; BEGAN=$SECONDS; upgrade --yes 2>&1 | tee "$WORK/plan"; }
+begin() { section "muster cluster upgrade"; BEGAN=$SECONDS; upgrade --yes 2>&1 | tee "$WORK/plan"; }
 until_done() { # MINUTES
   muster wait cluster/lab --for "version=v$TO" --timeout "$1m" 2>&1 | while read -r line; do printf '%4d s  %s\n' $((SECONDS - BEGAN)) "$line"; done
   echo "upgraded after $((SECONDS - BEGAN)) s"
@@ -66,151 +61,125 @@ second_authority() {
 }
 all_is_new() { # CORDONED: the Nodes that are so
   local planes=${#PLANES[@]} all=$((${#PLANES[@]} + ${#WORKERS[@]})) n
-  say "what Kubernetes says"
-  becomes 60 "all $all Nodes are Ready with v$TO" "$all" count " Ready.* v$TO\$" kubectl get nodes --no-headers
-  for n in "${PLANES[@]}"; do holds "the API server of $n says v$TO" "$(runs_next "$n" && echo yes)" yes; done
-  holds "all static Pods have the new images" "$(count "image: .*(:v$TO|$(image etcd "$NEXT"))\$" on_planes sh -c 'cat /etc/kubernetes/manifests/*')" $((4 * planes))
-  holds "kubeadm-config has the new version" "$(count "kubernetesVersion: v$TO" kubectl -n kube-system get configmap kubeadm-config -o yaml)" 1
-  holds "no cordon is left${1:+ but that of somebody else}" "$(cordoned)/$(marked)" "$1/"
+  section "what Kubernetes says"
+  check_eventually 60 "all $all Nodes are Ready with v$TO" "$all" count " Ready.* v$TO\$" kubectl get nodes --no-headers
+  for n in "${PLANES[@]}"; do check "the API server of $n says v$TO" "$(runs_next "$n" && echo yes)" yes; done
+  check "all static Pods have the new images" "$(count "image: .*(:v$TO|$(image etcd "$NEXT"))\$" on_planes sh -c 'cat /etc/kubernetes/manifests/*')" $((4 * planes))
+  check "kubeadm-config has the new version" "$(count "kubernetesVersion: v$TO" kubectl -n kube-system get configmap kubeadm-config -o yaml)" 1
+  check "no cordon is left${1:+ but that of somebody else}" "$(cordoned)/$(marked)" "$1/"
+  verify_cluster "$planes" "${#WORKERS[@]}" "v$TO"
 }
 all_is_set() {
   local all=$((${#PLANES[@]} + ${#WORKERS[@]}))
-  becomes 30 "the cluster approves nothing by itself" 0 count autoapprove kubectl get clusterrolebindings
-  becomes 30 "cluster-info is closed" 403 cluster_info
-  holds "no add-on runs" "$(count . kubectl -n kube-system get daemonsets,deployments -o name)" 0
-  holds "the workers have their label" "$(count . kubectl get nodes -l rack=r7 -o name)" ${#WORKERS[@]}
-  becomes 30 "all kubelets run with their patch" "$all" count '^77$' kubectl get nodes --no-headers -o custom-columns=P:.status.capacity.pods
-  holds "each API server has its patch, once" "$(count event-ttl on_planes cat /etc/kubernetes/manifests/kube-apiserver.yaml)" ${#PLANES[@]}
-  becomes 60 "admin.conf has both authorities" 2 authorities
-  holds "a snapshot was taken" "$(count '^Snapshot of etcd: .* by n' muster cluster describe lab)" 1
+  check_eventually 30 "the cluster approves nothing by itself" 0 count autoapprove kubectl get clusterrolebindings
+  check_eventually 30 "cluster-info is closed" 403 cluster_info
+  check "CoreDNS has the new image" "$(kubectl -n kube-system get deployment coredns -o 'jsonpath={..image}')" "$(image coredns "$NEXT")"
+  if [ -e "$WORK/service-proxy.yaml" ]; then
+    check "the skipped add-on is still absent" "$(kubectl -n kube-system get daemonset kube-proxy --ignore-not-found -o name)" ""
+  else
+    check "kube-proxy has the new image" "$(kubectl -n kube-system get daemonset kube-proxy -o 'jsonpath={..image}')" "$(image kube-proxy "$NEXT")"
+  fi
+  check "the workers have their label" "$(count . kubectl get nodes -l rack=r7 -o name)" ${#WORKERS[@]}
+  check_eventually 30 "all kubelets run with their patch" "$all" count '^77$' kubectl get nodes --no-headers -o custom-columns=P:.status.capacity.pods
+  check "each API server has its patch, once" "$(count event-ttl on_planes cat /etc/kubernetes/manifests/kube-apiserver.yaml)" ${#PLANES[@]}
+  check_eventually 60 "admin.conf has both authorities" 2 authorities
+  check "a snapshot was taken" "$(count '^Snapshot of etcd: .* by n' muster cluster describe lab)" 1
 }
 
 small() {
-  cluster 1 1; files; second_authority
+  write_service_proxy
+  EDIT='s|^    init:|&\n      skipPhases: [addon/kube-proxy]|; s|network-plugin.yaml|service-proxy.yaml, &|' cluster 1 1
+  files; second_authority
   workload web 1 1
   local before; before=$(pod_of web)
   # The only API that goes between the versions that are here.
   [[ $FROM-$TO != 1.31.*-1.32.* ]] || kubectl annotate flowschemas.v1beta3.flowcontrol.apiserver.k8s.io probes a=b --field-manager old-client
   begin; until_done 10
   all_is_new ''; all_is_set
-  holds "the worker's Pod was evicted" "$(pod_of web | grep -c "$before")" 0
-  [[ $FROM-$TO != 1.31.*-1.32.* ]] || holds "the plan has named an API that goes, and its client" "$(grep -c 'v1beta3 flowschemas.*old-client' "$WORK/plan")" 1
+  check "the worker's Pod was evicted" "$(pod_of web | grep -c "$before")" 0
+  [[ $FROM-$TO != 1.31.*-1.32.* ]] || check "the plan has named an API that goes, and its client" "$(grep -c 'v1beta3 flowschemas.*old-client' "$WORK/plan")" 1
 }
 
-repository() { # VERSION…: adds packages as Kubernetes' own are named, and prints their index
-  local version name tree=$WORK/package file
-  for version; do
-    for name in kubeadm kubelet kubectl; do
-      file=${name}_$version-1.1_amd64.deb
-      install -D "$TOP/target/lab/$version/bin/$name" "$tree/usr/bin/$name"; mkdir "$tree/DEBIAN"
-      printf 'Package: %s\nVersion: %s-1.1\nArchitecture: amd64\nMaintainer: lab\nDescription: of the lab\n' "$name" "$version" | tee "$tree/DEBIAN/control"
-      dpkg-deb -Znone --build "$tree" "$FILES/$file" >/dev/null; rm -r "$tree"
-      printf 'Filename: %s\nSize: %s\nSHA256: %s\n\n' "$file" "$(stat -c %s "$FILES/$file")" "$(openssl sha256 -r "$FILES/$file" | cut -d' ' -f1)"
-    done
-  done
-}
 packages() {
-  local n archive
-  cluster 1 1; files; second_authority
-  repository "$FROM" >"$FILES/Packages"
-  for n in n1 n2; do
-    node exec $n sh -es >>"$WORK/apt.log" 2>&1 <<'M'
-mkdir -p /var/lib/dpkg/info /var/lib/dpkg/updates /var/lib/apt /var/cache/apt /var/log/apt /etc/apt/apt.conf.d /etc/apt/preferences.d; touch /var/lib/dpkg/status
-echo 'deb [trusted=yes] http://192.0.2.1:8000/ ./' >/etc/apt/sources.list
-apt-get update; apt-get install --yes kubeadm kubelet kubectl; apt-mark hold kubeadm kubelet kubectl
-M
-  done
-  repository "$TO" >>"$FILES/Packages" # the machines' lists do not have these yet
-  # The lab has no registry.
-  take n2 "$FILES/pause.tar"; for archive in "$FILES"/*.tar; do take n1 "$archive"; done
+  local n
+  cluster 1 1; second_authority
+  for n in n1 n2; do node exec $n sed -i "s/$FROM/$TO/" /etc/apt/sources.list; done
   SOURCE=(); begin; until_done 10
   all_is_new ''; all_is_set
-  for n in n1 n2; do holds "$n has the new packages, and holds them" "$(count "^hi .* $TO-1.1 " node exec $n dpkg --list)" 3; done
+  for n in n1 n2; do check "$n has the new packages, and holds them" "$(count "^hi .* $TO-1.1 " node exec $n dpkg --list)" 3; done
 }
 
-boots() { # NODE: what its image would have. After its first boot it has no token
-  node exec "$1" sh -c 'cat >/usr/bin/muster-agent; chmod +x /usr/bin/muster-agent
-    mkdir -p /var/lib/muster-agent; mount -t tmpfs -o mode=700 tmpfs /var/lib/muster-agent' <"$BIN/muster-agent"
-  take "$1" "$FILES/pause.tar" # kubeadm's check may run here, and the lab has no registry
-  [ ! -e "$WORK/tpm.pid" ] || kill -KILL "$(<"$WORK/tpm.pid")"
-  local root; root=$(<"/run/muster-lab/$1/disk")/root
-  # In the lab's network, so that it ends with the lab.
-  ( cd "$root"; exec nsenter --net=/run/netns/muster-lab swtpm socket --tpm2 --tpmstate "dir=$WORK/tpm" \
-    --server type=unixio,path=tpm --flags not-need-init,startup-clear ) </dev/null >>"$WORK/tpm.log" 2>&1 8>&- &
-  echo $! >"$WORK/tpm.pid"
-  until [ -S "$root/tpm" ]; do sleep 0.1; done
-  patches "$1"; switch_on "$1"
+boots() { # NODE: provides what its image would have. After its first boot it has no token
+  node exec "$1" sh -c 'mkdir -p /var/lib/muster-agent; mount -t tmpfs -o mode=700 tmpfs /var/lib/muster-agent'
+  install_package "$1" muster-agent
+  attach_tpm "$1"; patches "$1"; agent "$1"
   sed -i 's/^echo [^ ]* | //; s/ --token-file -//' "$WORK/line-$1"
 }
 diskless() {
-  command -v swtpm >/dev/null || give_up "swtpm is missing: apt-get install swtpm"
+  command -v swtpm >/dev/null || die "swtpm is missing: apt-get install swtpm"
   LATE=n2 cluster 1 0; files; second_authority
-  mkdir "$WORK/tpm"; sed -i 's|$| --tpm /tpm|' "$WORK/line-n2"
-  { echo '#!/bin/bash -e'; declare -p HERE BIN WORK FILES; declare -f node take patches switch_on start_agent boots; echo 'boots "$1"'; } >"$WORK/boots"
+  { echo '#!/bin/bash -e'; declare -p HERE WORK; declare -f node retry install_package attach_tpm agent_arguments patches agent boots; echo 'boots "$1"'; } >"$WORK/boots"
   chmod +x "$WORK/boots"; ln -s "$K8S_LAB" "$WORK/image"
-  K8S_LAB=$WORK/image DISKLESS=$WORK/boots IMAGES=pause node up n2 192.0.2.12
+  K8S_LAB=$WORK/image DISKLESS=$WORK/boots node up n2
   muster wait cluster/lab --for control-planes=1,workers=1 --timeout 5m 2>&1 | tail -n 1
   WORKERS=(n2)
   ln -sfn "$(realpath "$NEXT")" "$WORK/image"
   begin; until_done 10
   all_is_new ''; all_is_set
-  holds "it has fetched nothing" "$(grep -c '^192.0.2.12 ' "$WORK/files.log")" 0
+  check "it has fetched nothing" "$(grep -c '^192.0.2.12 ' "$WORK/files.log")" 0
 }
 
 refused() {
   ETCD=older cluster 1 0; files
   local before; before=$(on_planes sh -c 'cat /etc/kubernetes/manifests/* /usr/bin/kubeadm | cksum')
-  say "muster cluster upgrade"
-  holds "it is refused" "$(upgrade --yes >"$WORK/said" 2>&1 || echo yes)" yes
+  section "muster cluster upgrade"
+  check "it is refused" "$(upgrade --yes >"$WORK/said" 2>&1 || echo yes)" yes
   cat "$WORK/said"
-  holds "the reason names the member and what it says" "$(grep -q 'n1.*3\.4\.16\|3\.4\.16.*n1' "$WORK/said" && echo yes)" yes
-  holds "nothing was changed" "$(on_planes sh -c 'cat /etc/kubernetes/manifests/* /usr/bin/kubeadm | cksum')" "$before"
+  check "the reason names the member and what it says" "$(grep -q 'n1.*3\.4\.16\|3\.4\.16.*n1' "$WORK/said" && echo yes)" yes
+  check "nothing was changed" "$(on_planes sh -c 'cat /etc/kubernetes/manifests/* /usr/bin/kubeadm | cksum')" "$before"
+  verify_cluster 1 0
 }
 
 # Both sides of the race begin with the newer etcd, so that they have the same to do, and without patches, which a person would have to name.
-racing() { ETCD=newer EDIT='/patches:/d' cluster 3 2; files; client; }
-by-muster() { racing; begin; until_done 20; all_is_new ''; client_holds; }
+racing() { ETCD=newer EDIT='/patches:/d' cluster 3 2; files; }
+by-muster() { racing; local start=$EPOCHREALTIME; begin; until_done 20; all_is_new ''; check_longest_outage api 6 "$start"; }
 by-hand() { # each command right after the one before, and nothing is drained
-  local n archive ignore=--ignore-preflight-errors=SystemVerification,ImagePull,CoreDNSUnsupportedPlugins,CoreDNSMigration
+  local n
   put() { node exec "$1" sh -c "cat >/usr/bin/$2.new; chmod +x /usr/bin/$2.new; mv /usr/bin/$2.new /usr/bin/$2" <"$FILES/$2"; }
   racing
-  for n in "${PLANES[@]}" "${WORKERS[@]}"; do node exec "$n" pkill -x muster-agent; done
-  kill "$SERVER"
-  say "by hand"; BEGAN=$SECONDS
-  for n in "${PLANES[@]}" "${WORKERS[@]}"; do take "$n" "$FILES/pause.tar"; done
+  for n in "${PLANES[@]}" "${WORKERS[@]}"; do node exec "$n" systemctl stop muster-agent; done
+  kill_server
+  section "by hand"; BEGAN=$SECONDS
   for n in "${PLANES[@]}" "${WORKERS[@]}"; do
-    [[ " ${PLANES[*]} " != *" $n "* ]] || for archive in "$FILES"/{etcd,kube-*}.tar; do take "$n" "$archive"; done
     put "$n" kubeadm
-    if [ "$n" = n1 ]; then node exec n1 kubeadm upgrade apply -y "v$TO" "$ignore"; else node exec "$n" kubeadm upgrade node "$ignore"; fi >"$WORK/upgrade-$n.log" 2>&1
+    if [ "$n" = n1 ]; then node exec n1 kubeadm upgrade apply -y "v$TO"; else node exec "$n" kubeadm upgrade node; fi >"$WORK/upgrade-$n.log" 2>&1
     put "$n" kubelet; node exec "$n" systemctl restart kubelet
     until kubectl get node "$n" --no-headers 2>/dev/null | grep -q " Ready .*v$TO"; do sleep 0.5; done
     printf '%4d s  %s runs v%s\n' $((SECONDS - BEGAN)) "$n" "$TO"
   done
   echo "upgraded after $((SECONDS - BEGAN)) s"
-  slowest_calls
+  verify_cluster 3 2 "v$TO"
 }
 
-settings_of() { if [ "$1" = 1 ]; then echo "$WORK/server.toml"; else echo "$WORK/server-$1.toml"; fi; } # SERVER
-serve_again() { behind env MUSTER_CONFIG="$WORK/operator/config.toml" "$BIN/muster" serve --config "$(settings_of "$1")" >>"$WORK/server-$1.log" 2>&1; }
 three_voters() { [ "$(count 'Leader|Follower' muster server list)" = 3 ]; }
 more_servers() {
   local id line joining
   for id in 2 3; do
-    in_lab ip address add "192.0.2.$id/24" dev br0
-    sed "s|192.0.2.1|192.0.2.$id|; s|/data|/data-$id|; s|/seal.key|/seal-$id.key|" "$WORK/server.toml" >"$(settings_of $id)"
+    server_host "s$id"
+    node exec "s$id" muster server init --no-start >/dev/null 2>&1
     line=$(muster server token create 2>&1 | grep -o 'echo mst-.*')
-    in_lab env PATH="$BIN:$PATH" sh -s <<<"$line --config $(settings_of $id)" >"$WORK/join-$id" 2>&1 & joining=$!
-    within 30 grep 'server approve' "$WORK/join-$id"
+    node exec "s$id" sh -s <<<"${line/muster server join/muster-on-disk server join}" >"$WORK/join-$id" 2>&1 & joining=$!
+    retry 30 grep 'server approve' "$WORK/join-$id"
     muster server approve $id --yes --fingerprint "$(grep -om 1 'sha256:[0-9a-f]*' "$WORK/join-$id")" >/dev/null 2>&1
     wait $joining
-    serve_again $id
+    node exec "s$id" muster server init >/dev/null 2>&1
   done
-  for id in 2 3; do within 60 muster server promote $id; done
-  within 60 three_voters
+  for id in 2 3; do retry 60 muster server promote $id; done
+  retry 60 three_voters
 }
 
 # Each fault waits for its moment beside the upgrade, and says when it has struck.
-struck() { say "$2"; touch "$WORK/struck-$1"; }
+struck() { section "$2"; touch "$WORK/struck-$1"; }
 during_kubeadm_upgrade() { # NODE: returns while it runs there. It is watched from inside the machine, because it may be over soon
   node exec "$1" sh -c 'until pgrep -f "[k]ubeadm.* upgrade (apply|node)" >/dev/null; do sleep 0.05; done; '"${2:-}"
 }
@@ -218,23 +187,22 @@ agent_dies() {
   node exec n2 sh -c "until grep -q :v$TO /etc/kubernetes/manifests/kube-apiserver.yaml; do sleep 0.3; done"
   during_kubeadm_upgrade n2 'pkill -KILL -x muster-agent'
   struck agent "the agent of n2 was killed within kubeadm upgrade"
-  sleep 5; start_agent n2
 }
 leader_dies() {
-  local id process
+  local id
   until runs_next n1 || runs_next n2 || runs_next n3; do sleep 2; done
   id=$(muster server list | awk '/Leader/ { print $1 }')
-  for process in $(ip netns pids muster-lab); do ! grep -qszxF "$(settings_of "$id")" "/proc/$process/cmdline" || kill -KILL "$process"; done
+  kill_server "s$id"
   struck leader "the leader, server $id, was killed"
-  sleep 20; serve_again "$id"
+  sleep 20; node exec "s$id" systemctl start muster
 }
 machine_joins() {
   until runs_next n1 || runs_next n2 || runs_next n3; do sleep 2; done
-  switch_on n8
+  agent n8
   struck join "the new machine n8 was switched on"
 }
 power_fails() {
-  within 1800 test -e "$WORK/all-new"
+  retry 1800 test -e "$WORK/all-new"
   during_kubeadm_upgrade n5
   node off n5
   struck power "n5 has lost power in its turn"
@@ -242,13 +210,13 @@ power_fails() {
 }
 budget_holds() {
   local pod; pod=$(pod_of db)
-  within 1800 test -e "$WORK/all-new"
+  retry 1800 test -e "$WORK/all-new"
   until is_cordoned n6; do sleep 2; done
   struck budget "n6 has its turn, and the budget of its Pod allows no eviction"
   sleep "${HOLD:-180}"
   muster describe node n6 | grep "default/$pod" | tee "$WORK/waits" || true
-  holds "n6 says for which Pod and budget it waits" "$(grep -q 'budget db' "$WORK/waits" && echo yes)" yes
-  holds "its Pod and its kubelet are as they were" "$(pod_of db) $(node exec n6 kubelet --version)" "$pod Kubernetes v$FROM"
+  check "n6 says for which Pod and budget it waits" "$(grep -q 'budget db' "$WORK/waits" && echo yes)" yes
+  check "its Pod and its kubelet are as they were" "$(pod_of db) $(node exec n6 kubelet --version)" "$pod Kubernetes v$FROM"
   kubectl patch poddisruptionbudget db -p '{"spec":{"maxUnavailable":1}}'
 }
 all_api_servers_are_new() { # notes when
@@ -258,29 +226,26 @@ all_api_servers_are_new() { # notes when
 }
 
 faults() {
-  local fault first
+  local fault first start
   ACCESS=${ACCESS:-linked} LATE=n8 cluster 3 4; files; second_authority; more_servers
-  K8S_LAB=$NEXT IMAGES=pause machine n8; take n8 "$K8S_LAB/images/pause.tar"; patches n8
+  K8S_LAB=$NEXT machine n8; import_image n8 "$K8S_LAB/images/pause.tar"; patches n8
   workload web 3 1; workload db 1 0 n6
   kubectl cordon n7
-  client
+  start=$EPOCHREALTIME
   # shellcheck disable=SC2016 # for the inner shell
-  behind bash -c 'while sleep 0.2; do away=0; for n in 1 2 3; do : 2>/dev/null <>/dev/tcp/192.0.2.1$n/2379 || away=$((away + 1)); done; echo $away; done' >"$WORK/away"
-  for fault in all_api_servers_are_new agent_dies leader_dies machine_joins power_fails budget_holds; do "$fault" 8>&- & OTHERS+=($!); done
+  background bash -c 'while sleep 0.2; do away=0; for n in 1 2 3; do : 2>/dev/null <>/dev/tcp/192.0.2.1$n/2379 || away=$((away + 1)); done; echo $away; done' >"$WORK/away"
+  for fault in all_api_servers_are_new agent_dies leader_dies machine_joins power_fails budget_holds; do "$fault" 8>&- & BACKGROUND+=($!); done
   begin; until_done 40
-  holds "all faults have struck" "$(cd "$WORK" && echo struck-* | sed s/struck-//g)" "agent budget join leader power"
+  check "all faults have struck" "$(cd "$WORK" && echo struck-* | sed s/struck-//g)" "agent budget join leader power"
   first=$(for n in "${PLANES[@]}" "${WORKERS[@]}"; do node exec "$n" stat -c %Z /usr/bin/kubelet; done | sort -n | sed -n 1p)
-  holds "all API servers were new before any kubelet" "$((first >= $(stat -c %Y "$WORK/all-new") - 1))" 1
-  holds "one member of etcd was away at a time" "$(sort -n "$WORK/away" | tail -n 1)" 1
+  check "all API servers were new before any kubelet" "$((first >= $(stat -c %Y "$WORK/all-new") - 1))" 1
+  check "one member of etcd was away at a time" "$(sort -n "$WORK/away" | tail -n 1)" 1
   muster wait cluster/lab --for control-planes=3,workers=5 --timeout 5m 2>&1 | tail -n 1
   WORKERS+=(n8)
   all_is_new n7; all_is_set
-  becomes 60 "all Pods run again" "1 3" kubectl get deployments -o 'jsonpath={.items[*].status.readyReplicas}'
-  holds "etcd has its three members" "$(count ' started .* false' etcd_members)" 3
-  client_holds
+  check_eventually 60 "all Pods run again" "1 3" kubectl get deployments -o 'jsonpath={.items[*].status.readyReplicas}'
+  check "etcd has its three members" "$(count ' started .* false' etcd_members)" 3
+  check_longest_outage api 6 "$start"
 }
 
-say "commit $(git -C "$TOP" rev-parse HEAD), $VARIANT, $FROM to $TO"
 "$VARIANT"
-[ ! -e "$WORK/failed" ]
-say "done"

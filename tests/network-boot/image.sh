@@ -1,7 +1,7 @@
 #!/bin/bash
 # image.sh OUT [NODEBASE]: what a machine without a disk boots, as OUT/vmlinuz and OUT/image.cpio.zst: Debian 12 as debootstrap leaves it, with DHCP on
-# every cable, and no agent. With NODEBASE (containerd, runc, kubelet, kubeadm and their settings: see tests/lab) and IMAGES, a folder with the tars of
-# container images, it can join a cluster. Wants root. Packages: debootstrap cpio zstd kmod, and busybox-static openssh-client with NODEBASE. About two
+# every cable, and no agent. With NODEBASE, a machine image of the lab (target/lab/VERSION/root),
+# it can join a cluster. Wants root. Packages: debootstrap cpio zstd kmod, and busybox-static openssh-client with NODEBASE. About two
 # minutes.
 set -euo pipefail
 OUT=${1:?see the head of this file} BASE=${2:-}
@@ -11,7 +11,7 @@ PACKAGES=systemd,systemd-sysv,udev,iproute2,kmod
 [ -z "$BASE" ] || PACKAGES+=,iptables,conntrack,ethtool,socat,ca-certificates,procps,dbus,systemd-resolved,dropbear-bin
 if ! [ -e "$OUT/.debian" ]; then
   rm -rf "$ROOT"
-  debootstrap --variant=minbase --include="$PACKAGES" bookworm "$ROOT" >"$OUT/debootstrap.log"
+  debootstrap --variant=minbase --include="$PACKAGES" "$([ -z "$BASE" ] && echo bookworm || echo trixie)" "$ROOT" >"$OUT/debootstrap.log"
   touch "$OUT/.debian"
 fi
 if ! [ -e "$OUT/vmlinuz" ]; then

@@ -1,19 +1,16 @@
 # Sourced by image.sh: Kubernetes' programs, and a root that containers can pivot in. OUT, ROOT, BASE and the kernel are there.
-mkdir -p "$ROOT"/opt/cni/bin "$ROOT"/etc/{cni/net.d,containerd,kubernetes/manifests} "$ROOT"/{boot,images}
+mkdir -p "$ROOT/usr/lib/cni" "$ROOT"/etc/{containerd,kubernetes/manifests} "$ROOT/boot"
 cp "$BASE"/usr/bin/{containerd,containerd-shim-runc-v2,ctr,kubeadm,kubelet,kubectl} "$ROOT/usr/bin/"
-cp "$BASE/usr/sbin/runc" "$ROOT/usr/sbin/"
-cp "$BASE"/usr/lib/cni/{bridge,host-local,loopback,portmap} "$ROOT/opt/cni/bin/"
-cp "$BASE"/etc/cni/net.d/* "$ROOT/etc/cni/net.d/"
-# Here systemd looks after control groups, so containers are its too.
-sed 's/SystemdCgroup = false/SystemdCgroup = true/' "$BASE/etc/containerd/config.toml" >"$ROOT/etc/containerd/config.toml"
+cp -L "$BASE/usr/sbin/runc" "$ROOT/usr/sbin/"
+cp "$BASE"/usr/lib/cni/{bridge,host-local,loopback,portmap} "$ROOT/usr/lib/cni/"
+cp "$BASE/etc/containerd/config.toml" "$ROOT/etc/containerd/"
+cp "$BASE/etc/ssl/certs/ca-certificates.crt" "$ROOT/etc/ssl/certs/" # with that of the lab's registry
 cp "$OUT"/kernel/boot/config-* "$ROOT/boot/" # kubeadm reads what the kernel can do
 ln -sf ../run/systemd/resolve/stub-resolv.conf "$ROOT/etc/resolv.conf"
-cp "${IMAGES:?folder with the tars of container images}"/*.tar "$ROOT/images/"
 cat >"$ROOT/etc/systemd/system/containerd.service" <<'U'
 [Service]
 Type=notify
 ExecStart=/usr/bin/containerd
-ExecStartPost=/bin/sh -c 'for i in /images/*.tar; do ctr -n k8s.io images import $i && rm $i; done'
 Delegate=yes
 KillMode=process
 Restart=always

@@ -6,13 +6,11 @@ spec:
   kubernetes:
     version: v1.33.4
     endpoint: "ENDPOINT:6443"
-    podSubnet: 198.19.0.0/16
-    serviceSubnet: 198.18.0.0/20
     access: ACCESS
     csrApproval: muster
     clusterInfo: closed
-  keyAlgorithm: ECDSA-P256
   admission: bound
+  manifests: [network-plugin.yaml]
   pools:
     - name: cp
       role: control-plane
@@ -25,12 +23,6 @@ spec:
       nodes: [WORKERS]
   kubeadm:
     init:
-      skipPhases: [addon]
       patches: { directory: /etc/patches }
-      nodeRegistration: { imagePullPolicy: Never, ignorePreflightErrors: [SystemVerification] }
     join:
       patches: { directory: /etc/patches }
-      nodeRegistration: { imagePullPolicy: Never, ignorePreflightErrors: [SystemVerification] }
-    cluster:
-      etcd: { local: { extraArgs: [{ name: unsafe-no-fsync, value: "true" }] } }
-    kubelet: { cgroupDriver: cgroupfs, failCgroupV1: false, failSwapOn: false }

@@ -10,7 +10,7 @@ spec:
     spec:
       nodeSelector: { PLACE }
       automountServiceAccountToken: false
-      containers: [{ name: pause, image: "IMAGE", imagePullPolicy: Never }]
+      containers: [{ name: pause, image: "IMAGE" }]
       volumes: [{ name: scratch, emptyDir: {} }]
 ---
 apiVersion: policy/v1

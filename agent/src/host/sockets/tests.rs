@@ -56,7 +56,7 @@ async fn lab_an_image_for_another_architecture_is_not_present_until_the_right_on
         dir.display()
     );
     fs::write(dir.join("config.toml"), config).unwrap();
-    let mut containerd = Command::new(format!("{lab}/machine/usr/bin/containerd"));
+    let mut containerd = Command::new(format!("{lab}/bin/containerd"));
     containerd.args(["--log-level=fatal", "--config"]).arg(dir.join("config.toml"));
     let mut containerd = containerd.kill_on_drop(true).spawn().unwrap();
     let becomes = async |expected: ImageState| {
@@ -73,7 +73,7 @@ async fn lab_an_image_for_another_architecture_is_not_present_until_the_right_on
     let wrong = ImageState::WrongArchitecture("s390x".to_owned());
     for (architecture, expected) in [("s390x", wrong), (oci_architecture(), ImageState::Present)] {
         write_archive(dir, NAME, architecture).await;
-        let mut ctr = Command::new(format!("{lab}/machine/usr/bin/ctr"));
+        let mut ctr = Command::new(format!("{lab}/bin/ctr"));
         ctr.arg("--address").arg(&socket).args(["--namespace=k8s.io", "images", "import", "--snapshotter=native"]);
         must_run(ctr.arg(dir.join("image.tar"))).await;
         becomes(expected).await;

@@ -1,0 +1,36 @@
+#!/bin/bash
+# all.sh [PATTERN]: runs the lab tests that CI does not run, and the main ones on every Kubernetes version. Requires root.
+#
+# PATTERN is a regular expression for "VERSION SCRIPT ARGUMENT…". Output goes to target/lab/results/REVISION. A test that has passed at
+# this revision is not run again.
+set -euo pipefail
+HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd)
+RESULTS=$TOP/target/lab/results/$(git -C "$TOP" describe --always --dirty)
+
+list_tests() {
+  local version previous='' script
+  for script in ahead external-etcd https installers machines maintenance power-cut "renew 5m" repair restore; do echo "1.34.3 $script"; done
+  printf '1.33.4 upgrade %s\n' packages faults diskless refused
+  printf '1.33.4 upgrade-by-hand %s\n' linked detached
+  while read -r version; do
+    printf "$version %s\n" run linked import
+    [ -z "$previous" ] || echo "$previous upgrade small $previous $version"
+    previous=$version
+  done < <(sed -n 's/.*kubernetes-server-\([0-9.]*\)-.*/\1/p' "$HERE/prepare/conda-forge.sha256")
+}
+
+mkdir -p "$RESULTS"
+status=0
+while read -r version script arguments; do
+  result=$RESULTS/$(xargs <<<"$version $script $arguments" | tr ' ' -)
+  # shellcheck disable=SC2086 # several arguments
+  if [ -e "$result.passed" ] ||
+    { K8S_LAB=$TOP/target/lab/$version timeout --kill-after 2m 1h "$HERE/apart.sh" "$HERE/$script.sh" $arguments </dev/null >"$result.log" 2>&1 &&
+      touch "$result.passed"; }; then
+    echo "passed: $version $script $arguments"
+  else
+    echo "FAILED: $version $script $arguments: see $result.log"
+    status=1
+  fi
+done < <(list_tests | grep -E -- "${1:-}")
+exit $status

@@ -1,0 +1,132 @@
+#!/bin/bash
+# matrix.sh VERSION [STEP…]: injects each fault at each step of kubeadm, on real Kubernetes. Requires root.
+#
+# A cell passes if the node becomes Ready without a command, or stops with advice for the user, and if the cluster keeps its quorum and
+# every acknowledged write, and no node is locked. Results are in target/lab/matrix/VERSION/STEP.FAULT; a cell that has passed is not
+# run again, so delete its file to repeat it. $FAULTS selects faults.
+set -euo pipefail
+HERE=$(cd "$(dirname "$0")" && pwd) VERSION=${1:?name a Kubernetes version, such as 1.34.3}
+RESULTS=$HERE/../../target/lab/matrix/$VERSION
+FAULTS=${FAULTS:-agent-killed agent-restarted kubelet-restarted power-cut servers-down}
+# All of kubeadm's timeouts, in seconds.
+TIMEOUT=45
+# The line of kubeadm's output at which each step is interrupted.
+declare -A TRIGGER=(
+  [init-start]='\[wait-control-plane\] Waiting'
+  [init-configure]='\[upload-config\] Storing'
+  [join-prepare]='\[certs\] Generating'
+  [join-learner]='\[etcd\] Announced new etcd member'
+  [join-voter]='\[etcd\] Waiting for the new etcd member'
+  [join-finish]='\[mark-control-plane\] Marking'
+  [worker]='\[kubelet-start\] Starting the kubelet'
+)
+if [ $# -gt 1 ]; then STEPS=("${@:2}")
+elif [[ $VERSION == 1.33.* ]]; then STEPS=(join-prepare join-learner join-voter join-finish)
+else STEPS=(init-start init-configure join-prepare join-learner join-voter join-finish worker); fi
+mkdir -p "$RESULTS"
+RESULTS=$(realpath "$RESULTS")
+has_passed() { grep -qs ^passed "$RESULTS/$1"; } # CELL
+
+# Runs cells in a separate lab until one fails or uses the cluster up, and then continues in a new lab.
+if [ -z "${MATRIX_CELLS:-}" ]; then
+  cells=()
+  for step in "${STEPS[@]}"; do
+    [ -n "${TRIGGER[$step]:-}" ] || { echo "error: unknown step $step; the steps are: ${!TRIGGER[*]}" >&2; exit 2; }
+    for fault in $FAULTS; do cells+=("$step.$fault"); has_passed "$step.$fault" || rm -f "$RESULTS/$step.$fault"; done
+  done
+  while pending=(); for cell in "${cells[@]}"; do [ -e "$RESULTS/$cell" ] || pending+=("$cell"); done; [ "${#pending[@]}" -gt 0 ]; do
+    MATRIX_CELLS=${pending[*]} K8S_LAB=$HERE/../../target/lab/$VERSION "$HERE/apart.sh" "$HERE/matrix.sh" "$VERSION" || true
+    [ -e "$RESULTS/${pending[0]}" ] || echo "failed: the lab did not start" >"$RESULTS/${pending[0]}"
+  done
+  status=0
+  for cell in "${cells[@]}"; do printf '%-34s %s\n' "$cell" "$(<"$RESULTS/$cell")"; has_passed "$cell" || status=1; done
+  exit $status
+fi
+
+# shellcheck source=tests/lab/lab.sh
+. "$HERE/lab.sh"
+
+# Boots MACHINE, and starts its agent as NODE. Returns with kubeadm suspended at the step, so that the fault cannot miss it.
+run_until_step() { # MACHINE POOL NODE STEP
+  local watcher
+  machine "$1"
+  new_token "$1" "$2" "$3"
+  agent_arguments "$1" -v run
+  # shellcheck disable=SC2016 # for the machine's shell
+  node exec "$1" nice -n -20 timeout 300 bash -c 'grep -qE -- "$0" <(journalctl --follow --no-tail --output cat --unit muster-agent) &&
+    kill -STOP $(grep -lx kubeadm /proc/[0-9]*/comm 2>/dev/null | cut -d/ -f3)' "${TRIGGER[$4]}" >/dev/null 2>&1 &
+  watcher=$!
+  agent "$1"
+  wait "$watcher" || die "kubeadm was not caught at $4"
+}
+
+inject() { # MACHINE FAULT
+  resume() { node exec "$1" pkill -CONT -x kubeadm || true; }
+  case $2 in
+  agent-killed) node exec "$1" systemctl kill --kill-whom main --signal KILL muster-agent; resume "$1" ;;
+  agent-restarted) node exec "$1" systemctl restart --no-block muster-agent; resume "$1" ;;
+  kubelet-restarted) node exec "$1" systemctl restart kubelet; resume "$1" ;;
+  power-cut) node off "$1"; node on "$1" ;;
+  servers-down) kill_server; resume "$1"; sleep $((TIMEOUT + 5)); serve ;;
+  *) die "unknown fault $2" ;;
+  esac
+}
+
+# Prints the node's phase once it needs no more waiting.
+final_phase() { # NODE
+  local deadline=$((SECONDS + 480)) phase
+  until phase=$(muster get nodes "$1" -o json | jq -r '(.items[0] // .) | .phase + (if any(..; .retryAt?) then " (retrying)" else "" end)') &&
+    [[ $phase =~ ^(Ready|Failed|Locked)$ ]] || [ $SECONDS -ge $deadline ]; do sleep 2; done
+  echo "$phase"
+}
+
+remove_node() { # MACHINE NODE
+  node exec "$1" sh -c 'systemctl stop muster-agent; muster-agent reset --yes' >"$WORK/reset.log" 2>&1
+  node down "$1"
+  retry 60 kubectl delete node "$2" --ignore-not-found
+  muster node remove "$2" --yes --force >/dev/null 2>&1
+}
+
+timeouts="timeouts: { $(printf "%s: ${TIMEOUT}s, " controlPlaneComponentHealthCheck kubeletHealthCheck kubernetesAPICall etcdAPICall tlsBootstrap discovery)}"
+cat >"$WORK/given.yaml" <<END
+apiVersion: muster/v1
+kind: Cluster
+metadata: { name: lab }
+spec:
+  kubernetes: { version: $KUBERNETES, endpoint: "192.0.2.11:6443" }
+  manifests: [network-plugin.yaml]
+  pools: [{ name: cp, role: control-plane }, { name: worker, role: worker }]
+  kubeadm: { init: { $timeouts }, join: { $timeouts } }
+END
+serve
+apply "$WORK/given.yaml"
+for cell in $MATRIX_CELLS; do
+  step=${cell%.*} fault=${cell#*.} name=${cell/./-}
+  case $step in
+  init-*) host=n1 pool=cp size=(1 0) ;;
+  join-*) host=n2 pool=cp size=(2 0) ;;
+  worker) host=n2 pool=worker size=(1 1) ;;
+  esac
+  if [ "$host" = n1 ]; then
+    [ ! -e /run/muster-lab/n1 ] || break
+  elif [ ! -e /run/muster-lab/n1 ]; then
+    machine n1; new_token n1 cp; agent n1
+    muster wait node/n1 --for phase=Ready --timeout 5m
+    wait_for_observer
+  fi
+  section "$VERSION $cell"
+  echo "failed: see $WORK/logs" >"$RESULTS/$cell"
+  run_until_step "$host" "$pool" "$name" "$step"
+  start=$SECONDS
+  inject "$host" "$fault"
+  phase=$(final_phase "$name") duration=$((SECONDS - start))
+  muster events | grep -E "Warning.*$name" || true
+  check "no node was locked" "$(count NodeLocked muster events)" 0
+  check "the node is Ready" "$phase" Ready
+  [ ! -e "$WORK/failed" ] || exit 1
+  verify_cluster "${size[@]}"
+  [ ! -e "$WORK/failed" ] || exit 1
+  echo "passed: Ready $duration s after the fault" >"$RESULTS/$cell"
+  [ "$host" != n1 ] || break
+  remove_node "$host" "$name"
+done

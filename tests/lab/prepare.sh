@@ -1,0 +1,203 @@
+#!/bin/bash
+# prepare.sh VERSION…: builds what the lab needs for these Kubernetes versions into target/lab. Requires root on Debian (x86_64).
+#
+#   debian/           Debian with systemd and containerd
+#   tools/            the registry, CoreDNS and two versions of etcd
+#   registry/         the storage of the lab's container registry
+#   VERSION/bin/      Kubernetes, etcd and containerd binaries
+#   VERSION/apt/      an apt repository with kubeadm, kubelet and kubectl
+#   VERSION/images/   the images that kubeadm pulls, as archives
+#   VERSION/root/     the machine image: Debian with those packages installed and held
+#
+# Kubernetes comes from conda-forge, verified by prepare/conda-forge.sha256, or from the directory $PROGRAMS.
+# A stage is skipped if it was built from the same recipe.
+set -euo pipefail
+HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd)
+mkdir -p "$TOP/target/lab"
+LAB=$(realpath "$TOP/target/lab") PARTS=$HERE/prepare PATH=$PATH:/usr/sbin:/sbin
+# shellcheck source=tests/lab/prepare/debian.sh
+. "$PARTS/debian.sh"
+# shellcheck source=tests/lab/prepare/conda-forge.sh
+. "$PARTS/conda-forge.sh"
+
+HOST_PACKAGES=(binutils ca-certificates cpio curl debian-archive-keyring dnsmasq-base dpkg-dev e2fsprogs iproute2 iptables jq mmdebstrap
+  openssl procps python3 skopeo)
+MACHINE_PACKAGES=systemd,systemd-sysv,dbus,procps,iproute2,iptables,conntrack,ethtool,socat,curl,ca-certificates,openssl,sudo
+MACHINE_PACKAGES+=,containerd,runc,containernetworking-plugins,etcd-client,busybox-static,openssh-server
+
+die() { echo "error: $*" >&2; exit 1; }
+
+# Runs a command, and shows its output only if it fails.
+logged() { # ERROR COMMAND…
+  local log status
+  log=$(mktemp)
+  # Bash ignores errexit in a command that is followed by ||.
+  set +e
+  (set -e; "${@:2}") >"$log" 2>&1
+  status=$?
+  set -e
+  [ "$status" = 0 ] || tail -n 20 "$log" >&2
+  rm "$log"
+  [ "$status" = 0 ] || die "$1"
+}
+
+# Runs FUNCTION in an empty directory, which then replaces target/lab/NAME.
+stage() { # NAME FUNCTION INPUT…
+  local directory=$LAB/$1 recipe start=$SECONDS
+  recipe=$({ declare -f "$2"; echo "${@:3}"; } | sha256sum)
+  [ "$(cat "$directory.recipe" 2>/dev/null)" != "$recipe" ] || return 0
+  rm -rf "$directory.new" "$directory.recipe"
+  mkdir -p "$directory.new"
+  cd "$directory.new"
+  logged "cannot build $directory" "$2"
+  cd "$LAB"
+  rm -rf "$directory"
+  mv "$directory.new" "$directory"
+  echo "$recipe" >"$directory.recipe"
+  echo "built target/lab/$1 in $((SECONDS - start)) s" >&2
+}
+digest() { (cd "$PARTS" && find "$@" -type f -print0 | sort -z | xargs -0 sha256sum | sha256sum); } # PATH…
+built() { (cd "$LAB" && stat -c %Y "${@/%/.recipe}"); }                                              # STAGE…
+
+install_host_packages() {
+  local package missing=()
+  command -v micromamba >/dev/null || HOST_PACKAGES+=(python3-venv)
+  for package in "${HOST_PACKAGES[@]}"; do
+    [ "$(dpkg-query -Wf '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || missing+=("$package")
+  done
+  [ "${#missing[@]}" -gt 0 ] || return 0
+  echo "installing ${missing[*]}" >&2
+  logged "apt-get update failed" apt-get update
+  DEBIAN_FRONTEND=noninteractive logged "cannot install ${missing[*]}" \
+    apt-get -o DPkg::Lock::Timeout=600 install --yes --no-install-recommends "${missing[@]}"
+}
+
+build_debian() {
+  mmdebstrap --mode=root --variant=apt --keyring="$KEYRING" --include="$MACHINE_PACKAGES" --dpkgopt=force-unsafe-io \
+    --dpkgopt='path-exclude=/usr/share/locale/*' --dpkgopt='path-exclude=/usr/share/man/*' "$RELEASE" . "deb $(host_mirror) $RELEASE main"
+  rm -f etc/dpkg/dpkg.cfg.d/99mmdebstrap
+}
+
+build_tools() {
+  from_debian "$PWD/stable" "$RELEASE" docker-registry etcd-server
+  # Kubernetes 1.34 requires etcd 3.5.26 or later before an upgrade.
+  from_debian "$PWD/next" "$NEXT_RELEASE" etcd-server
+  from_conda_forge "$PWD/conda" coredns=1.8.4 etcd=3.4.16
+  mv stable/usr/bin/{docker-registry,etcd,etcdutl} .
+  mv next/usr/bin/etcd etcd-newer
+  mv "$(find conda -path '*/bin/etcd' -type f)" etcd-older
+  mv "$(find conda -path '*/bin/coredns' -type f)" coredns
+  rm -r stable next conda
+}
+
+build_binaries() {
+  local source=${PROGRAMS:-$PWD/conda} name
+  [ -n "${PROGRAMS:-}" ] || from_conda_forge "$source" kubernetes-{server,node,client}="$VERSION"
+  for name in kubeadm kubelet kubectl kube-{apiserver,controller-manager,scheduler,proxy}; do
+    install "$(find -L "$source" -path "*/$name" -type f | grep . || die "$source has no $name")" "$name"
+  done
+  rm -rf conda
+  ln "$LAB"/tools/{etcd,etcdutl} "$LAB"/debian/usr/bin/{etcdctl,containerd,ctr} .
+}
+
+# The packages have the names and paths of the upstream ones.
+build_apt() {
+  local name
+  for name in kubeadm kubelet kubectl; do
+    install -D "$LAB/$VERSION/bin/$name" "tree/usr/bin/$name"
+    [ ! -d "$PARTS/packages/$name" ] || cp -r "$PARTS/packages/$name/." tree/
+    mkdir -p tree/DEBIAN
+    chmod -R go=rX tree
+    printf 'Package: %s\nVersion: %s-1.1\nArchitecture: amd64\nMaintainer: Muster lab\nDescription: %s\n' "$name" "$VERSION" "$name" >tree/DEBIAN/control
+    dpkg-deb -Znone --root-owner-group --build tree .
+    rm -r tree
+  done
+  dpkg-scanpackages . >Packages
+}
+
+build_images() {
+  local bin=$LAB/$VERSION/bin shell=/bin/sh=$LAB/debian/usr/bin/busybox image name etcd iptables=()
+  pack() { "$PARTS/images/pack.py" "$@"; }
+  for name in ip{,6}tables{,-save,-restore}; do iptables+=("/usr/bin/$name=/usr/sbin/xtables-nft-multi"); done
+  for name in /usr/lib/x86_64-linux-gnu/xtables/*.so; do iptables+=("$name=$name"); done
+  "$bin/kubeadm" config images list --kubernetes-version "v$VERSION" >names
+  while read -r image; do
+    name=${image##*/}; name=${name%%:*}
+    case $name in
+    pause) set -- "/pause=$PARTS/images/pause" "$shell" ;;
+    coredns) set -- "/start=$PARTS/images/coredns" "/coredns=$LAB/tools/coredns" "$shell" ;;
+    kube-proxy) set -- "/usr/local/bin/$name=$PARTS/images/$name" "/$name=$bin/$name" "$shell" "${iptables[@]}" ;;
+    etcd)
+      etcd=$LAB/tools/etcd
+      if [[ $image == *:3.6* ]]; then # No registry has etcd 3.6. Upgrades to it pass through 3.5.26.
+        etcd=$LAB/tools/etcd-newer
+        pack etcd-between.tar "${image%:*}:3.5.26-0" "/usr/local/bin/etcd=$etcd"
+      fi
+      set -- "/usr/local/bin/etcd=$PARTS/images/etcd" "/usr/local/bin/etcd-of-debian=$etcd" "$shell"
+      ;;
+    *) set -- "/usr/local/bin/$name=$bin/$name" ;;
+    esac
+    pack "$name.tar" "$image" "$@"
+  done <names
+  pack tools.tar "$(sed -n '1s|/.*||p' names)/lab/tools:1" "$shell" /usr/bin/curl=/usr/bin/curl /usr/bin/jq=/usr/bin/jq
+  export LAB
+  unshare --net --pid --fork --kill-child bash -euc "$(declare -f push_images); push_images"
+}
+
+push_images() {
+  local archive name
+  ip link set lo up
+  echo "{ version: 0.1, http: { addr: '127.0.0.1:80' }, storage: { filesystem: { rootdirectory: '$LAB/registry' } } }" |
+    "$LAB/tools/docker-registry" serve /dev/stdin &>/dev/null &
+  curl --silent --noproxy '*' --retry 60 --retry-delay 1 --retry-connrefused http://127.0.0.1/v2/
+  for archive in *.tar; do
+    name=$(tar -xOf "$archive" manifest.json | jq -r '.[0].RepoTags[0]')
+    # Layers stay uncompressed, which saves CPU time on every pull.
+    NO_PROXY=127.0.0.1 skopeo --insecure-policy copy --quiet --preserve-digests --dest-tls-verify=false "docker-archive:$archive" "docker://127.0.0.1/${name#*/}"
+  done
+}
+
+# The lab's DNS and this certificate let its registry answer under kubeadm's default name, so machines need no mirror.
+build_tls() {
+  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=lab -days 3650 \
+    -addext "subjectAltName=DNS:$REGISTRY" -keyout registry.key -out registry.crt
+}
+
+build_root() {
+  cp -al "$LAB/debian/." .
+  # Hard links are safe only in /usr, where dpkg replaces files instead of editing them.
+  rm -r etc var
+  cp -a "$LAB"/debian/{etc,var} .
+  cp -r "$PARTS/root/." .
+  cat "$LAB/tls/registry.crt" >>etc/ssl/certs/ca-certificates.crt
+  sed -i "s|SANDBOX_IMAGE|$(grep /pause: "$LAB/$VERSION/images/names")|" etc/containerd/config.toml
+  dpkg --root=. --log=/dev/null --force-unsafe-io --install "$LAB/$VERSION"/apt/*.deb
+  printf '%s hold\n' kubeadm kubelet kubectl | dpkg --root=. --set-selections
+  case $VERSION in 1.2?.* | 1.30.*) install "$PARTS/crictl" usr/bin/crictl ;; esac
+  chroot . systemctl enable kubelet systemd-networkd
+  chroot . systemctl disable ssh
+  chroot . systemctl mask {apt-daily,apt-daily-upgrade,fstrim}.timer systemd-{binfmt,modules-load,pstore}.service \
+    {console-getty,getty-static,getty@tty1}.service {tmp,sys-kernel-config,sys-kernel-debug,sys-kernel-tracing}.mount
+  rm -f etc/apt/sources.list.d/* etc/apt/apt.conf.d/*proxy* etc/hostname etc/resolv.conf var/lib/dbus/machine-id
+  echo "deb [trusted=yes] http://192.0.2.1/$VERSION/apt /" >etc/apt/sources.list
+  echo 'nameserver 192.0.2.1' >etc/resolv.conf
+  printf '127.0.0.1 localhost\n::1 localhost\n' >etc/hosts
+}
+
+[ $# -gt 0 ] || die "name a Kubernetes version, such as: $0 1.34.3"
+[ "$(id -u)" = 0 ] || die "the lab requires root: sudo $0 $*"
+{ [ "$(uname -m)" = x86_64 ] && [ -e /etc/debian_version ]; } || die "the lab requires Debian on x86_64"
+umask 022
+exec 9>"$LAB/lock"
+flock 9
+install_host_packages
+stage debian build_debian "$RELEASE" "$MACHINE_PACKAGES"
+stage tools build_tools "$RELEASE" "$NEXT_RELEASE"
+for VERSION in "${@#v}"; do
+  stage "$VERSION/bin" build_binaries "$(built debian tools)"
+  stage "$VERSION/apt" build_apt "$(built "$VERSION/bin")" "$(digest packages)"
+  stage "$VERSION/images" build_images "$(built "$VERSION/bin")" "$(digest images)"
+  REGISTRY=$(sed -n '1s|/.*||p' "$LAB/$VERSION/images/names")
+  stage tls build_tls "$REGISTRY"
+  stage "$VERSION/root" build_root "$(built tls "$VERSION/apt")" "$(digest root crictl)"
+done
