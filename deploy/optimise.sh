@@ -1,17 +1,15 @@
 #!/bin/bash
-# optimise.sh FOLDER: builds the static program FOLDER/muster with profile-guided optimisation, and keeps the profile as FOLDER/muster.profdata.
-# It builds a program that counts its branches, runs a rehearsal and a benchmark with it on loopback, and builds again with the counts.
+# optimise.sh DIR [PROFILE]: builds the static binary DIR/muster with profile-guided optimisation, and keeps the profile as DIR/muster.profdata.
+# It builds an instrumented binary, runs the demo and a benchmark with it on loopback, and builds again with the counts.
 # That needs llvm-profdata of the compiler's LLVM: from `rustup component add llvm-tools`, or on the PATH. It takes an hour of two cores.
-# PROFILE=FILE builds once, with the profile of an earlier run. PROFILE=none builds once, without any.
+# With PROFILE, the .profdata of an earlier run, it builds only once.
 set -euo pipefail
-[ $# -eq 1 ] || { echo "error: no folder was given. Next: deploy/optimise.sh FOLDER" >&2; exit 2; }
+[ $# -eq 1 ] || [ $# -eq 2 ] || { echo "error: expected one or two arguments. Next: deploy/optimise.sh DIR [PROFILE]" >&2; exit 2; }
 mkdir -p "$1"; out=$(cd "$1" && pwd); profile=$out/muster.profdata
-case ${PROFILE:-} in
-  '') ;;
-  none) rm -f "$profile" ;;
-  *) [ -f "$PROFILE" ] || { echo "error: PROFILE: $PROFILE is no file. Next: name a .profdata, or none" >&2; exit 2; }
-     [ "$PROFILE" -ef "$profile" ] || cp "$PROFILE" "$profile" ;;
-esac
+if [ $# -eq 2 ]; then
+  [ -f "$2" ] || { echo "error: $2 is not a file. Next: name the .profdata of an earlier run" >&2; exit 2; }
+  [ "$2" -ef "$profile" ] || cp "$2" "$profile"
+fi
 cd "$(dirname "$0")/.."
 . deploy/packages/static.sh
 
@@ -24,11 +22,11 @@ make_profile() {
   llvm=$(rustc -vV | sed -n 's/^LLVM version: \([0-9]*\).*/\1/p')
   # The format of the counts changes with the version.
   if ! [[ $(llvm-profdata --version 2>&1) == *"version $llvm."* ]]; then
-    echo "error: there is no llvm-profdata $llvm. Next: rustup component add llvm-tools, or build with PROFILE=none" >&2; exit 1
+    echo "error: there is no llvm-profdata $llvm. Next: rustup component add llvm-tools, or package without --pgo" >&2; exit 1
   fi
   ulimit -n "$(ulimit -Hn)"
   if [ "$(ulimit -n)" -lt $((2 * AGENTS)) ]; then
-    echo "error: $((2 * AGENTS)) open files are needed. Next: raise \`ulimit -Hn\`, or build with PROFILE=none" >&2; exit 1
+    echo "error: $((2 * AGENTS)) open files are needed. Next: raise \`ulimit -Hn\`, or package without --pgo" >&2; exit 1
   fi
   # Always the same folder: its name is a flag, and cargo builds again for other flags.
   local work=$out/training
@@ -43,9 +41,5 @@ make_profile() {
   rm -rf "$work"
 }
 
-[ -n "${PROFILE:-}" ] || make_profile
-if [ -e "$profile" ]; then
-  build_static muster release "$out" "-Cprofile-use=$profile"
-else
-  build_static muster release "$out"
-fi
+[ $# -eq 2 ] || make_profile
+build_static muster release "$out" "-Cprofile-use=$profile"

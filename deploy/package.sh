@@ -1,40 +1,92 @@
 #!/bin/bash
-# package.sh [FOLDER]: everything that users install, in FOLDER (default: target/packages): deb, rpm, a container image, an archive of static programs,
-# what is inside (CycloneDX), and SHA256SUMS. The version is that of Cargo.toml with time and commit, unless the commit has the tag vVERSION.
-# BIN=DIR takes the static programs `muster` and `muster-agent` from there and builds nothing.
-# Otherwise optimise.sh builds `muster`; it says what that needs, and what PROFILE does.
-# Packages: rpm jq cpio git, and dpkg-deb. A build takes an hour of two cores, or half of that with PROFILE.
+# Builds Muster's packages. See usage below, and deploy/README.md.
 set -euo pipefail
-top=$(cd "$(dirname "$0")/.." && pwd); cd "$top"
-out=${1:-target/packages}; mkdir -p "$out"; out=$(cd "$out" && pwd)
-for tool in dpkg-deb rpmbuild jq cpio git; do
-  command -v $tool >/dev/null || { echo "error: $tool is missing. Next: apt install dpkg rpm jq cpio git" >&2; exit 1; }
-done
-. deploy/packages/contents.sh
-. deploy/packages/static.sh
 
-revision=$(git rev-parse HEAD)
+usage() {
+  cat <<'END'
+Usage: deploy/package.sh [--out DIR] [--pgo | --pgo-profile FILE | --from-binaries DIR]
+
+Build static release binaries and package them as deb, rpm, container image and tar archive,
+with a CycloneDX bill of materials and SHA256SUMS. Requires dpkg-deb, rpmbuild, jq, cpio and git.
+
+  --out DIR            Write to DIR (default: target/packages)
+  --pgo                Build the server with profile-guided optimisation; see deploy/optimise.sh
+  --pgo-profile FILE   Like --pgo, but reuse the .profdata of an earlier run
+  --from-binaries DIR  Build nothing: package DIR/muster and DIR/muster-agent, for example from
+                       target/debug, as two uncompressed debs for testing. Takes seconds, works
+                       offline, and requires only dpkg-deb, cpio and strip
+END
+}
+fail() { echo "error: $*" >&2; exit 2; }
+require() { # APT_PACKAGES TOOL...
+  local packages=$1 tool; shift
+  for tool; do command -v "$tool" >/dev/null || fail "$tool is missing. Next: apt install $packages"; done
+}
+
+top=$(cd "$(dirname "$0")/.." && pwd)
+out=$top/target/packages mode='' input=''
+while [ $# -gt 0 ]; do
+  case $1 in --out | --pgo-profile | --from-binaries) [ -n "${2:-}" ] || fail "$1 needs a value. Next: deploy/package.sh --help" ;; esac
+  case $1 in
+    --out) out=$(realpath -m -- "$2"); shift ;;
+    --pgo | --pgo-profile | --from-binaries)
+      [ -z "$mode" ] || fail "$1 cannot be combined with $mode"
+      mode=$1
+      [ "$mode" = --pgo ] || { input=$(realpath -m -- "$2"); shift; } ;;
+    -h | --help) usage; exit ;;
+    *) fail "unknown argument $1. Next: deploy/package.sh --help" ;;
+  esac
+  shift
+done
+
+cd "$top"
+. deploy/packages/contents.sh
 version=$(sed -n '/^\[workspace.package\]/,/^$/s/^version = "\(.*\)"/\1/p' Cargo.toml)
+machine=$(uname -m)
+case $machine in x86_64) architecture=amd64 ;; aarch64) architecture=arm64 ;; *) fail "no packages for $machine" ;; esac
+mkdir -p "$out"
+work=$(mktemp -d); trap 'rm -rf "$work"' EXIT
+umask 022
+
+if [ "$mode" = --from-binaries ]; then
+  require 'dpkg cpio binutils' dpkg-deb cpio strip
+  BIN=$work/bin; mkdir "$BIN"
+  for program in muster muster-agent; do
+    [ -x "$input/$program" ] || fail "$input/$program is missing. Next: cargo build --workspace --bins"
+    strip -o "$BIN/$program" "$input/$program"
+  done
+  # The binaries may be of any commit, so the version names none. It is constant, so that a second run replaces the files of the first.
+  version+='~dev' revision=unknown maintainer='Local build <root@localhost>' compression=none
+  SOURCE_DATE_EPOCH=$(date +%s); export SOURCE_DATE_EPOCH TZ=UTC LC_ALL=C GZIP_LEVEL=1
+  echo 'This is a test package. Only release packages list the licences of their dependencies.' >"$work/licences.txt"
+  lay_out "$work/laid-out"
+  for package in muster muster-agent; do deb "$package"; done
+  ls "$out"/muster{,-agent}_"$version-1_$architecture.deb"
+  exit
+fi
+
+require 'dpkg rpm jq cpio git' dpkg-deb rpmbuild jq cpio git
+. deploy/packages/static.sh
+revision=$(git rev-parse HEAD) maintainer=$(git log -1 --format='%cn <%ce>') compression=xz
 changed=$(git diff --quiet HEAD || echo .changed)
 # Sorts before the release, and after every commit before it.
 [ "$(git tag --points-at HEAD "v$version")$changed" = "v$version" ] || version+="~git$(date -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).${revision:0:10}$changed"
-maintainer=$(git log -1 --format='%cn <%ce>')
-machine=$(uname -m)
-case $machine in x86_64) architecture=amd64 ;; aarch64) architecture=arm64 ;; *) echo "error: no packages for $machine" >&2; exit 1 ;; esac
 
-if [ -z "${BIN:-}" ]; then
-  BIN=${CARGO_TARGET_DIR:-target}/packaged; mkdir -p "$BIN"
-  deploy/optimise.sh "$BIN"
-  build_static muster-agent agent "$BIN"
+BIN=${CARGO_TARGET_DIR:-target}/packaged; mkdir -p "$BIN"
+profile=$out/muster-$version-$machine.profdata
+if [ -n "$mode" ]; then
+  deploy/optimise.sh "$BIN" ${input:+"$input"}
+  cp "$BIN/muster.profdata" "$profile"
+else
+  build_static muster release "$BIN"
+  rm -f "$profile"
 fi
-rm -f "$out/muster-$version-$machine.profdata"
-[ ! -e "$BIN/muster.profdata" ] || cp "$BIN/muster.profdata" "$out/muster-$version-$machine.profdata"
+build_static muster-agent agent "$BIN"
 for program in muster muster-agent; do
-  if ldd "$BIN/$program" 2>/dev/null | grep -q '=>'; then echo "error: $BIN/$program is not static" >&2; exit 1; fi
+  if ldd "$BIN/$program" 2>/dev/null | grep -q '=>'; then fail "$BIN/$program is not static"; fi
 done
 
-work=$(mktemp -d); trap 'rm -rf "$work"' EXIT
-umask 022
+inside
 lay_out "$work/laid-out"
 find "$work/laid-out" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
 for package in muster muster-agent; do deb "$package"; done

@@ -33,7 +33,7 @@ for agent; do
   install -D -m 644 "$here/initramfs-tools.conf" "$root/conf/conf.d/muster"
   install -D -m 755 "$here/initramfs-tools-hook.sh" "$root/scripts/init-bottom/muster"
   find "$root" -exec touch -h -d @0 {} +
-  (cd "$root" && find . -mindepth 1 | LC_ALL=C sort | cpio --quiet --reproducible -o -H newc -R 0:0) | gzip -9n >"$out/$architecture.cpio.gz"
+  (cd "$root" && find . -mindepth 1 | LC_ALL=C sort | cpio --quiet --reproducible -o -H newc -R 0:0) | gzip "-${GZIP_LEVEL:-9}n" >"$out/$architecture.cpio.gz"
   install -m 755 "$agent" "$out/muster-agent-$architecture"
 done
 install -m 644 "$here/../systemd/muster-agent.service" "$out/"

@@ -19,7 +19,6 @@ documents() { # PROGRAM: what every package says of itself
 }
 
 lay_out() { # FOLDER: the files of both packages as they will lie on a machine
-  inside "$1.inside"
   local root=$1/muster manual=$work/manual
   "$BIN/muster" manual "$manual"
   put 755 "$BIN/muster" usr/bin/muster
@@ -81,15 +80,17 @@ deb() { # PACKAGE
   sed -e "s/@VERSION@/$version/; s/@ARCHITECTURE@/$architecture/; s/@SIZE@/$(du -sk --apparent-size "$root" | cut -f1)/" -e "s/@MAINTAINER@/$maintainer/" \
     "deploy/packages/deb/$1/control" >"$root/DEBIAN/control"
   find "$root" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
-  dpkg-deb --root-owner-group -Zxz --build "$root" "$out/$1_$version-1_$architecture.deb" >/dev/null
+  dpkg-deb --root-owner-group -Z"$compression" --build "$root" "$out/$1_$version-1_$architecture.deb" >/dev/null
 }
 
 rpms() {
   local package
   for package in muster muster-agent; do
+    # Only here: a deb refers to the copy in /usr/share/common-licenses.
+    install -D -m 644 LICENSE "$work/laid-out/$package/usr/share/licenses/$package/LICENSE"
     # Folders of its own, too: rpm removes no others.
     (cd "$work/laid-out/$package" && find . -type d -path '*/muster*' -printf '%%dir /%P\n' -o -type f -printf '/%P\n' | sort |
-      sed 's|^/etc/|%config(noreplace) &|; s|^/usr/share/doc/|%doc &|') >"$work/laid-out/$package.files"
+      sed 's|^/etc/|%config(noreplace) &|; s|^/usr/share/doc/|%doc &|; s|^/usr/share/licenses/|%license &|') >"$work/laid-out/$package.files"
   done
   rpmbuild --quiet -bb --define "_topdir $work/rpm" --define "_rpmdir $out" --define "_rpmfilename %%{name}-%%{version}-%%{release}.%%{arch}.rpm" \
     --define "laid_out $work/laid-out" --define "muster_version $version" --define "packager_of_muster $maintainer" \
@@ -103,7 +104,7 @@ packed() { # FOLDER: as a tar whose bytes depend on nothing but the files
 archive() { # the static programs, with what is inside them
   local name=muster-$version-$machine
   mkdir -p "$work/archive/$name"
-  cp "$BIN/muster" "$BIN/muster-agent" "$sbom" "$work/licences.txt" README.md CHANGELOG.md "$work/archive/$name/"
+  cp "$BIN/muster" "$BIN/muster-agent" "$sbom" "$work/licences.txt" LICENSE README.md CHANGELOG.md "$work/archive/$name/"
   packed "$work/archive" | gzip -9n >"$out/$name.tar.gz"
   cp "$sbom" "$out/"
 }
@@ -113,7 +114,7 @@ image() { # what `podman load`, `docker load`, `ctr images import` and `skopeo` 
   local own=(run/muster-operator var/lib/muster var/lib/muster-seal)
   mkdir -p "$root"/{etc,tmp,usr} "${own[@]/#/$root/}" "$layout/blobs/sha256"
   (cd "$work/laid-out/muster" && cp -a --parents usr/bin/muster usr/lib/muster "$root/")
-  install -D -m 644 "$work/licences.txt" "$root/usr/share/doc/muster/licences.txt"
+  install -D -m 644 -t "$root/usr/share/doc/muster" LICENSE "$work/licences.txt"
   echo 'muster:x:65532:65532:Muster server:/run/muster-operator:/' >"$root/etc/passwd"
   blob() { # prints the descriptor of standard input, which it keeps
     local file; file=$(mktemp "$work/blob-XXXXXX"); cat >"$file"
