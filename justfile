@@ -17,9 +17,9 @@ fix:
 deny:
     cargo deny check
 
-# A whole fleet on loopback: the real agent, TLS, gRPC, Raft and disk; only the kubeadm call is rehearsed.
-rehearse *arguments:
-    cargo run --bin muster -- rehearse {{arguments}}
+# A whole fleet on loopback: the real agent, TLS, gRPC, Raft and disk; only the kubeadm call is simulated.
+demo *arguments:
+    cargo run --bin muster -- demo {{arguments}}
 
 # The tests that ask a real kubeadm. K8S_LAB is a directory with bin/kubeadm in it.
 lab:

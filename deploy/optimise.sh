@@ -32,7 +32,7 @@ make_profile() {
   local work=$out/training
   rm -rf "$work"; mkdir -p "$work/counts"
   build_static muster release "$work" "-Cprofile-generate=$work/counts"
-  "$work/muster" rehearse --nodes 1000 --fault none </dev/null
+  "$work/muster" demo --nodes 1000 --fault none </dev/null
   # The benchmark wants both programs to be there, and starts no agent. A server that is killed writes no counts.
   : >"$work/muster-agent"
   MUSTER_PROGRAMS=$work cargo bench --locked --profile dev -p muster-tests --bench fleet -- \

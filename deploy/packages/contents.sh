@@ -30,7 +30,7 @@ lay_out() { # FOLDER: the files of both packages as they will lie on a machine
   deploy/boot/build.sh "$root/usr/lib/muster/boot" "$BIN/muster-agent"
   completions muster
   documents muster
-  for page in README.md deploy/{README.md,prometheus/*,grafana/*,kubernetes/*/*} docs/*.md; do put 644 "$page" "usr/share/doc/muster/$page"; done
+  for page in README.md SECURITY.md deploy/{README.md,prometheus/*,grafana/*,kubernetes/*/*} docs/*.md; do put 644 "$page" "usr/share/doc/muster/$page"; done
   mkdir -p "$root"/usr/share/man/man{1,8}
   for page in "$manual"/*; do
     case ${page##*/} in muster-agent*) ;; *) gzip -9n <"$page" >"$root/usr/share/man/man1/${page##*/}.gz" ;; esac

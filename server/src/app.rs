@@ -63,6 +63,9 @@ const OPERATOR_EVERY: Duration = Duration::from_secs(10);
 /// How long streams may take to end before the process does.
 const GRACE: Duration = Duration::from_secs(5);
 
+/// The start of the status that a sealed server reports to systemd; the reason follows.
+pub const SEALED_STATUS: &str = "Sealed: ";
+
 /// Callbacks for the stages of a server's start.
 pub trait Progress: Send + Sync {
     /// A key file was made by a first start.
@@ -111,6 +114,7 @@ pub async fn serve(
         never = web::stand_in(&operators, &health) => match never {},
     };
     stage.unsealed();
+    let _ = sd_notify::notify(&[sd_notify::NotifyState::Status("")]);
     let group = group::open(&config, id).await?;
     stage.opened(&group.ledger);
     let (own, mut server) = own_place(&config, &group, id, unlocked, sessions, &shutdown).await?;

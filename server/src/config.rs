@@ -212,13 +212,26 @@ impl Config {
         config.overridden_by(process_variable)
     }
 
-    /// The command that starts a server with these settings. It is a `systemctl` command if this
+    /// Checks whether the seal key comes from a systemd credential.
+    #[must_use]
+    pub fn uses_seal_credential(&self) -> bool {
+        self.seal.kind == SealKind::Credential && self.seal.path.is_none()
+    }
+
+    /// Checks whether the seal key is a systemd credential and this process was given none. Such a
+    /// process can never get the key, and must stop before it creates files for the wrong user.
+    #[must_use]
+    pub fn lacks_seal_credential(&self) -> bool {
+        self.uses_seal_credential() && process_variable("CREDENTIALS_DIRECTORY").is_none()
+    }
+
+    /// The command that starts a server with these settings. It starts the packaged service if this
     /// process runs under systemd and no file was named.
     #[must_use]
     pub fn start_command(&self) -> String {
         match &self.file {
             Some(file) => format!("muster serve --config {}", file.display()),
-            None if process_variable("INVOCATION_ID").is_some() => "systemctl enable --now muster".to_owned(),
+            None if process_variable("INVOCATION_ID").is_some() => "muster server init".to_owned(),
             None => "muster serve".to_owned(),
         }
     }

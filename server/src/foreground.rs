@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 
 use muster_cli::{
     args::ServeArgs,
-    context::default_path,
+    context::{HOST_CONTEXT, default_path},
     exit::{Exit, Failure},
 };
 use parking_lot::Mutex;
@@ -19,15 +19,18 @@ use crate::{
     operations::Server,
 };
 
-/// Name of the context that a first start writes.
-const CONTEXT: &str = "local";
-
 /// Runs a server until SIGTERM or Ctrl-C; a second signal ends it at once.
 pub async fn run(args: ServeArgs) -> anyhow::Result<()> {
     let config = Config::load(args.config.as_deref()).map_err(Failure::invalid)?;
     if args.print_config {
         print!("{}", config.print());
         return Ok(());
+    }
+    if config.lacks_seal_credential() {
+        let why = "these settings take the seal key from a systemd credential, which only muster.service is given";
+        return Err(Failure::new(Exit::Invalid, why)
+            .with_next("start the service, as root: muster server init")
+            .into());
     }
     let traces = crate::logging::traces(&config.log)?;
     crate::logging::start(&config.log, traces.as_ref())?;
@@ -127,13 +130,13 @@ impl Progress for Words {
 
     fn operator(&self, context: &FirstContext<'_>) {
         let Some(path) = default_path(None) else { return };
-        let written = context.write(&path, CONTEXT).map_err(|err| format!("{err:#}"));
+        let written = context.write(&path, HOST_CONTEXT).map_err(|err| format!("{err:#}"));
         let mut said = self.operator.lock();
         if said.as_ref() == Some(&written) {
             return;
         }
         match &written {
-            Ok(()) => tracing::info!(config = %path.display(), context = CONTEXT, "this host's operator context"),
+            Ok(()) => tracing::info!(config = %path.display(), context = HOST_CONTEXT, "this host's operator context"),
             Err(err) => tracing::warn!(err, "no operator context was written for this host"),
         }
         *said = Some(written);

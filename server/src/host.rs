@@ -1,6 +1,8 @@
 //! Measures this host for `muster doctor`: thin probes, each of which leaves nothing behind. What
 //! follows from them is said in `muster_cli::doctor::host`.
 
+pub mod init;
+
 use std::{
     error::Error,
     fs,

@@ -62,6 +62,7 @@ pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
         eprintln!("This machine is a server already.");
         return Ok(());
     }
+    seal_key::require_credential(&config)?;
     check_ports(&config)?;
     crate::logging::start(&config.log, None)?;
     let token = token_file.as_deref().map(read_token).transpose()?;

@@ -16,6 +16,7 @@ fn main() -> ExitCode {
     let runners = Runners {
         serve: |args| Box::pin(foreground::run(args)),
         rehearse: |args, fleet| Box::pin(rehearse::run(args, fleet)),
+        init: host::init::run,
         join: |args| Box::pin(joining::run(args)),
         storage: |command| Box::pin(offline::storage(command)),
         backup: |args, public| Box::pin(offline::backup(args, public)),

@@ -1,4 +1,4 @@
-//! `muster rehearse`: takes thousands of simulated machines from power-on to Ready, with a fault
+//! `muster demo`: takes thousands of simulated machines from power-on to Ready, with a fault
 //! half-way. The machines run in this process; the servers are separate processes, or those of an
 //! existing fleet. Everything is real (sockets, TLS, Raft, disks, the agents' own loop, journal and
 //! enrolment) except the kubeadm call itself.
@@ -81,7 +81,7 @@ fn fault_of(args: &RehearseArgs) -> Result<Fault, Failure> {
         None if can_lose_leader => Ok(Fault::LeaderKilled),
         None => Ok(Fault::None),
         Some(Fault::LeaderKilled | Fault::LeaderFrozen) if !can_lose_leader => {
-            let why = "only a rehearsal that starts three servers or more can kill or freeze the one that leads";
+            let why = "only a demo that starts three servers or more can kill or freeze the one that leads";
             Err(Failure::new(Exit::Usage, why).with_next("leave out --on-fleet and --servers"))
         }
         Some(fault) => Ok(fault),
@@ -96,7 +96,7 @@ fn allow_files_for(nodes: u32) -> anyhow::Result<()> {
     if let Some(most) = limit.maximum.filter(|most| *most < needed) {
         let why = format!("{nodes} machines need {needed} open files, and a process may have {most} here");
         return Err(Failure::new(Exit::Usage, why)
-            .with_next("raise the limit (`ulimit -Hn`), or rehearse fewer machines")
+            .with_next("raise the limit (`ulimit -Hn`), or simulate fewer machines")
             .into());
     }
     Ok(setrlimit(Resource::Nofile, rustix::process::Rlimit { current: limit.maximum, ..limit })?)
@@ -146,9 +146,9 @@ async fn on_own_servers(
     let rehearsal = async {
         let context = servers.found_fleet(args.servers).await?;
         let number = if args.servers == 1 { "One server".to_owned() } else { format!("{} servers", args.servers) };
-        eprintln!("{number}, {} machines, all on loopback. kubeadm is rehearsed; everything else is real.", args.nodes);
+        eprintln!("{number}, {} machines, all on loopback. kubeadm is simulated; everything else is real.", args.nodes);
         let (pages, serving) = RehearsalPages::open(context.clone()).await?;
-        pages.say(&format!("This is a rehearsal: {} simulated machines form a cluster.", args.nodes));
+        pages.say(&format!("This is a demo: {} simulated machines form a cluster.", args.nodes));
         eprintln!("Watch it: {}", pages.link());
         let show = async {
             if is_watched {
@@ -158,7 +158,7 @@ async fn on_own_servers(
                     machines.phase = phase;
                 }
             }
-            play(args, fault, ("rehearsal", &context), Some(&pages), servers, machines).await?;
+            play(args, fault, ("demo", &context), Some(&pages), servers, machines).await?;
             is_over.set(true);
             if args.keep || is_watched {
                 let path = servers.context_file();
@@ -190,9 +190,9 @@ async fn on_fleet(
     machines: &mut Machines,
 ) -> anyhow::Result<()> {
     let session = Session::of_context(context, None)?;
-    let cluster = format!("rehearsal-{}", &request_id()[..8]);
+    let cluster = format!("demo-{}", &request_id()[..8]);
     eprintln!(
-        "{} machines from this host, in cluster {cluster}. kubeadm is rehearsed; everything else is real.\n\
+        "{} machines from this host, in cluster {cluster}. kubeadm is simulated; everything else is real.\n\
          The cluster is deleted at the end. If this is killed: muster cluster delete {cluster} --force",
         args.nodes
     );
@@ -203,7 +203,7 @@ async fn on_fleet(
     machines.stop().await;
     let delete = DeleteClusterRequest {
         request_id: request_id(),
-        reason: "the rehearsal has ended".into(),
+        reason: "the demo has ended".into(),
         force: true,
         cluster: cluster.clone(),
     };
@@ -244,7 +244,7 @@ async fn play(
     }
     let mut progress = Progress::new(session, cluster, args.nodes, pages);
     machines.start();
-    let mut over = format!("The rehearsal is over: {0} of {0} machines are Ready", args.nodes);
+    let mut over = format!("The demo is over: {0} of {0} machines are Ready", args.nodes);
     if fault != Fault::None && !args.upgrade {
         machines.meanwhile(progress.until(progress::is_half_way)).await?;
         let before = nodes(patient, cluster).await?;

@@ -29,7 +29,7 @@ on() { # MACHINE LINE: typed there by root, and printed without what is secret
   run "$1" "$2" | blanked
 }
 blanked() { sed -u 's/\(mst-[a-z0-9]*\)-[a-z0-9]\{8,\}/\1-…/g; /^debconf: delaying/d; /^(Reading database/d; /^Preparing to unpack/d; /^Selecting/d'; }
-fleet() { run first "sudo -u muster muster -q $1"; }
+fleet() { run first "muster -q $1"; }
 boots() { # NAME ADDRESS: a fresh machine
   local root=$WORK/$1
   if [ "$1 $FIRST" != "first here" ]; then
@@ -55,22 +55,23 @@ pid_of() { # the first process of the machine that this nspawn runs
   local child; child=$(pgrep --parent "$1" | head -n 1)
   [ "$(cat "/proc/$child/comm")" = systemd ] && echo "$child"
 }
-seal() { # MACHINE: as deploy/README.md says
-  on "$1" 'apt-get install --yes -qq /packages/muster_*.deb'
-  on "$1" '(umask 077; head -c 32 /dev/urandom >seal.key); systemd-creds encrypt --name=seal-key seal.key /etc/muster/seal-key.cred'
-}
+install_server() { on "$1" 'apt-get install --yes -qq /packages/muster_*.deb'; }
 ip link set lo up; ip link add br0 type bridge; ip address add 192.0.2.254/24 dev br0; ip link set br0 up
 [ -z "$FIRST" ] || ip address add 192.0.2.1/24 dev br0
 
 say "a server"
 boots first 192.0.2.1
-seal first
+install_server first
 on first 'systemctl is-active muster' && { echo "it was started"; exit 1; }
-on first 'systemctl enable --now muster'
-on first 'sudo -u muster muster status'
+on first 'muster serve' && { echo "it ran without its key"; exit 1; }
+on first 'muster server init'
+on first 'before=$(cat /etc/muster/seal-key.cred; systemctl show -p MainPID muster); muster server init &&
+  [ "$before" = "$(cat /etc/muster/seal-key.cred; systemctl show -p MainPID muster)" ]'
+on first 'mv /etc/muster/seal-key.cred .; ! muster server init && [ ! -e /etc/muster/seal-key.cred ] && mv seal-key.cred /etc/muster/'
+on first 'muster status'
 on first 'systemd-analyze security --no-pager muster.service | tail -n 1'
 on first 'curl -s http://localhost:9080/boot/'
-on first 'sudo -u muster muster cluster create prod --endpoint k8s.prod:6443 --kubernetes v1.36.2'
+on first 'muster cluster create prod --endpoint k8s.prod:6443 --kubernetes v1.36.2'
 pin=$(fleet 'snippet kernel-args' | grep -o 'sha256:[0-9a-f]*')
 
 say "a machine that is to join"
@@ -80,51 +81,55 @@ on node 'systemctl is-enabled muster-agent; systemctl is-active muster-agent' ||
 on node "muster-agent install --server 192.0.2.1:9443 --ca-hash $pin"
 waits() { fleet 'get nodes' | grep PendingApproval; }
 until_true 600 waits
-on first 'sudo -u muster muster get nodes'
+on first 'muster get nodes'
 key=$(run node 'journalctl -u muster-agent -o cat' | grep -om1 'sha256:[0-9a-f]\{64\}')
-on first "sudo -u muster muster node approve $(waits | awk '{print $1}') --role control-plane --fingerprint $key"
+on first "muster node approve $(waits | awk '{print $1}') --role control-plane --fingerprint $key"
 admitted() { ! waits; }
 until_true 600 admitted
-on first 'sudo -u muster muster get nodes'
+on first 'muster get nodes'
 
 say "machines that are not there"
-on first 'sudo -u muster muster rehearse --on-fleet --nodes 5'
+on first 'muster demo --on-fleet --nodes 5'
 
 say "two more servers"
 joins() { # MACHINE NUMBER ADDRESS
   local token joining
   boots "$1" "$3"
-  seal "$1"
+  install_server "$1"
+  on "$1" 'muster server init --no-start'
   token=$(fleet 'server token create' | grep -om1 'mst-[a-z0-9]*-[a-z0-9]*')
   on "$1" "echo $token | muster-on-disk server join https://192.0.2.1:9443 --ca $pin --token-file -" &
   joining=$!
   asks() { fleet 'server list' | grep Pending; }
   until_true 600 asks
-  on first "sudo -u muster muster server approve $2 --yes --fingerprint $(fleet "describe server $2" | grep -om1 'sha256:[0-9a-f]\{64\}')"
+  on first "muster server approve $2 --yes --fingerprint $(fleet "describe server $2" | grep -om1 'sha256:[0-9a-f]\{64\}')"
   wait $joining
-  on "$1" 'systemctl enable --now muster'
+  on "$1" 'muster server init'
 }
 joins second 2 192.0.2.2
 joins third 3 192.0.2.3
-on first 'sudo -u muster muster server promote 2; sudo -u muster muster server promote 3'
+on first 'muster server promote 2; muster server promote 3'
 all_serve() { [ "$(fleet 'server list' | grep -cE ' (Leader|Follower) ')" = 3 ]; }
 until_true 600 all_serve
-on first 'sudo -u muster muster server list'
+on first 'muster server list'
 
 say "a backup, and a fleet that is restored from it"
-on first 'install -d -o muster -m 0700 /srv/backup; cd /srv/backup; sudo -u muster muster backup fleet.muster --key-file backup.key'
-on first 'cd /srv/backup; sudo -u muster muster backup verify fleet.muster --key-file backup.key'
+on first 'install -d -m 0700 /srv/backup; cd /srv/backup; muster backup fleet.muster --key-file backup.key'
+on first 'cd /srv/backup; muster backup verify fleet.muster --key-file backup.key'
 boots restored 192.0.2.13
-seal restored
+install_server restored
+on restored 'muster server init --no-start'
 run first 'tar -C /srv -c backup | base64 -w0' | base64 -d >"$WORK/backup.tar"
 nsenter --all --target "${PIDS[restored]}" tar -C /srv -x <"$WORK/backup.tar"
 on restored 'chown -R muster: /srv/backup; cd /srv/backup; muster-on-disk restore fleet.muster --key-file backup.key'
-on restored 'systemctl enable --now muster; sudo -u muster muster get clusters'
+on restored 'muster server init && muster get clusters'
+
+on first '[ -z "$(find /run/muster-operator /var/lib/muster /var/lib/muster-seal ! -user muster)" ]'
 
 say "the next revision on one server after the other, while operators and machines are at work"
-run first 'while [ ! -e /srv/rest ]; do sudo -u muster muster -q token create --cluster prod --pool worker || echo "refused: $?"; done >/srv/tokens' &
+run first 'while [ ! -e /srv/rest ]; do muster -q token create --cluster prod --pool worker || echo "refused: $?"; done >/srv/tokens' &
 operators=$!
-run first 'until [ -e /srv/rest ]; do sudo -u muster muster rehearse --on-fleet --nodes 20 --fault machines-restart || exit; done >/srv/rehearsed 2>&1' &
+run first 'until [ -e /srv/rest ]; do muster demo --on-fleet --nodes 20 --fault machines-restart || exit; done >/srv/rehearsed 2>&1' &
 machines=$!
 pid() { run "$1" 'systemctl show --value -p MainPID muster'; }
 leader=$(fleet 'server list' | awk '/ Leader / {print $1}'); servers=(first second third)
@@ -138,8 +143,8 @@ done
 run first 'touch /srv/rest'
 wait $operators; wait $machines
 on first 'grep -hE "^[0-9]+ of|Nothing was lost" /srv/rehearsed | sort | uniq -c'
-on first 'sudo -u muster muster server list'
-run first 'sudo -u muster muster token list' >"$WORK/tokens"
+on first 'muster server list'
+run first 'muster token list' >"$WORK/tokens"
 acknowledged=$(run first "sed -n 's/^\(mst-[a-z0-9]*\)-.*/\1/p' /srv/tokens")
 while read -r token; do
   grep -q "${token#mst-}" "$WORK/tokens" || { echo "$token is lost"; exit 1; }

@@ -11,7 +11,7 @@ system=$work/system
 if ! [ -e "$work/.debian" ]; then
   rm -rf "$system"
   debootstrap --variant=minbase \
-    --include=systemd,systemd-sysv,systemd-container,udev,dbus,iproute2,kmod,linux-image-cloud-amd64,initramfs-tools,zstd,curl,sudo,procps \
+    --include=systemd,systemd-sysv,systemd-container,udev,dbus,iproute2,kmod,linux-image-cloud-amd64,initramfs-tools,zstd,curl,procps \
     bookworm "$system" >"$work/debootstrap.log"
   rm -rf "$system"/var/cache/apt/archives/*.deb "$system/dev"/*
   touch "$work/.debian"

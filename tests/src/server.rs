@@ -386,13 +386,13 @@ impl Server {
     }
 }
 
-/// Runs `muster rehearse` with these arguments to its end, without a terminal.
+/// Runs `muster demo` with these arguments to its end, without a terminal.
 ///
 /// # Errors
 /// If it can't be started.
 pub fn rehearse(args: &[&str]) -> Result<Output> {
     let home = tempfile::tempdir()?;
     let mut muster = command(&binaries()?.muster, home.path());
-    muster.arg("rehearse").args(args);
+    muster.arg("demo").args(args);
     run(muster, "")
 }

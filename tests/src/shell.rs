@@ -9,10 +9,11 @@ use crate::process::{Output, Process, command, run};
 use crate::server::INSTALLED;
 use crate::{Background, binaries};
 
-/// What a packaged server's host has and a test does not: other users, and the alias of
-/// deploy/README.md. Everything that is printed comes in its order.
+/// What a packaged server's host has and a test does not: root's use of the service's context,
+/// other users, and `muster-on-disk`. Everything that is printed comes in its order.
 const HOST: &str = r#"exec 2>&1
-sudo() { [ "$1 $2" = "-u muster" ] && shift 2 && MUSTER_CONFIG=$HOME/operator/config.toml "$@"; }
+[ ! -e "$HOME/server.toml" ] || export MUSTER_CONFIG=$HOME/operator/config.toml
+sudo() { [ "$1 $2" = "-u muster" ] && shift 2 && "$@"; }
 journalctl() { cat "$HOME/server.log"; }
 muster-on-disk() { muster "$@" --config "$HOME/server.toml"; }
 "#;

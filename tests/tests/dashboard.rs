@@ -46,7 +46,7 @@ async fn an_operator_sees_machines_come_while_the_leader_is_killed_and_lets_one_
     let Some(browser) = Browser::start(host.home()).await? else { return Ok(()) };
     let axe = axe_core();
     let log = host.home().join("rehearsal.log");
-    let _rehearsal = host.begin(&["rehearse", "--keep", "--nodes", MACHINES], &log)?;
+    let _rehearsal = host.begin(&["demo", "--keep", "--nodes", MACHINES], &log)?;
     let said = |what: &str| {
         eventually(what, 3 * WHILE, || {
             let text = std::fs::read_to_string(&log).unwrap_or_default();

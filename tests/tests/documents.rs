@@ -7,7 +7,7 @@ use std::path::Path;
 use muster_tests::house::rust::{code, functions};
 use muster_tests::house::tracked::{Tracked, all, root};
 
-const REHEARSAL: &str = "cargo run --bin muster -- rehearse";
+const REHEARSAL: &str = "cargo run --bin muster -- demo";
 const TESTS: &str = "cargo test --workspace";
 
 fn document(path: &str) -> String {

@@ -1,4 +1,4 @@
-//! `muster rehearse`: what a newcomer types first, and an operator before the machines come.
+//! `muster demo`: what a newcomer types first, and an operator before the machines come.
 
 use std::fs;
 use std::path::Path;
@@ -18,7 +18,7 @@ fn assert_ready(output: &Output, all: usize) {
 fn eleven_machines_become_ready_although_the_leader_is_killed_and_the_rehearsal_ends_by_itself() -> Result<()> {
     let output = rehearse(&[])?;
     assert_ready(&output, 11);
-    assert!(output.stderr.contains("kubeadm is rehearsed; everything else is real"), "{output:?}");
+    assert!(output.stderr.contains("kubeadm is simulated; everything else is real"), "{output:?}");
     assert!(output.stderr.contains("Killed server "), "{output:?}");
     assert!(output.stdout.contains("Nothing was lost"), "{output:?}");
     assert!(output.stdout.contains("processor time of the servers for each machine"), "{output:?}");
@@ -53,7 +53,7 @@ fn one_machine_becomes_ready_and_two_do() -> Result<()> {
 #[test]
 fn a_fleet_has_neither_the_cluster_nor_its_machines_after_a_rehearsal_whose_machines_restarted() -> Result<()> {
     let fleet = Fleet::of(1)?;
-    let output = fleet.muster(&["rehearse", "--on-fleet", "--nodes", "5", "--fault", "machines-restart"])?;
+    let output = fleet.muster(&["demo", "--on-fleet", "--nodes", "5", "--fault", "machines-restart"])?;
     assert_ready(&output, 5);
     assert!(output.stderr.contains("All machines restart."), "{output:?}");
     assert_eq!(fleet.json(&["get", "nodes"])?["items"].as_array().map(Vec::len), Some(0));
@@ -72,7 +72,7 @@ fn processes_of(folder: &Path) -> usize {
 fn a_rehearsal_that_is_ended_by_a_signal_leaves_no_server_behind() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut rehearsal = Command::new(&binaries()?.muster)
-        .args(["rehearse", "--keep"])
+        .args(["demo", "--keep"])
         .env("TMPDIR", folder.path())
         .stdin(Stdio::null())
         .stdout(Stdio::null())

@@ -139,7 +139,7 @@ async fn two_thousand_tiles_fit_a_telephone_take_few_bytes_and_answer_a_tap_whil
     let opening: usize = wire.lock().unwrap().drain(..).map(|(_, bytes)| bytes).sum();
     let (began, light) = (Instant::now(), tokio::spawn(come(server.clone(), token, THERE..THERE + COMING)));
     let host = server.clone();
-    let rehearsed = tokio::task::spawn_blocking(move || host.done(&["rehearse", "--on-fleet", "--nodes", REHEARSED]));
+    let rehearsed = tokio::task::spawn_blocking(move || host.done(&["demo", "--on-fleet", "--nodes", REHEARSED]));
     let (mut taps, mut pace) = (Vec::new(), tokio::time::interval(Duration::from_millis(400)));
     // Quicker taps would be taken for a double tap.
     pace.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);

@@ -46,8 +46,8 @@ pub use options::parse;
 pub use read::{DescribeArgs, EventsArgs, GetArgs, Kind, LogsArgs, WaitArgs};
 pub use server::{
     AddOperatorArgs, ApproveServerArgs, AuthorityCommand, CreateServerTokenArgs, FinishRotationArgs, FinishUpgradeArgs,
-    JoinServerArgs, ListServersArgs, OperatorCommand, OperatorRole, RemoveServerArgs, RevokeOperatorArgs, SealCommand,
-    ServerArgs, ServerCommand, ServerTokenCommand, TransferLeaderArgs,
+    InitServerArgs, JoinServerArgs, ListServersArgs, OperatorCommand, OperatorRole, RemoveServerArgs,
+    RevokeOperatorArgs, SealCommand, ServerArgs, ServerCommand, ServerTokenCommand, TransferLeaderArgs,
 };
 pub use token::{CreateTokenArgs, RenewTokenArgs, RevokeTokenArgs, TokenCommand};
 pub use values::{Condition, LabelQuery, Since, Subject};
@@ -134,10 +134,10 @@ pub enum Format {
 /// One command, or a group of them.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Run a server; the first start makes a one-server fleet
+    /// Run a server in the foreground; for the packaged service, use `server init`
     Serve(ServeArgs),
     /// Watch simulated machines form a cluster; needs no machines and no root
-    #[command(alias = "demo")]
+    #[command(name = "demo")]
     Rehearse(RehearseArgs),
     /// Work on the disk of a server that does not run
     #[command(subcommand)]
@@ -170,7 +170,7 @@ pub enum Command {
     /// The fleets that this machine commands: take an operator's folder in, list them, choose one
     #[command(subcommand)]
     Context(ContextCommand),
-    /// Add servers to the fleet; list, approve, promote and remove them
+    /// Set up this host's server; add, list, approve, promote and remove servers
     #[command(subcommand)]
     Server(ServerCommand),
     /// A plain kubeadm join line that works now, for a machine without an agent (it holds a secret)

@@ -40,7 +40,8 @@ mod tests;
 use muster_trust::Pin;
 
 use crate::args::{
-    AuditCommand, BackupArgs, BackupCommand, ClusterCommand, Command, GetArgs, Globals, ImportArgs, Kind, PermitCommand,
+    AuditCommand, BackupArgs, BackupCommand, ClusterCommand, Command, ContextCommand, GetArgs, Globals, ImportArgs,
+    Kind, PermitCommand,
 };
 use crate::client::{Accept, Session, renewal};
 use crate::console::Console;
@@ -69,6 +70,9 @@ pub(super) async fn run(
             cluster::import::print_cluster_file(&file, name, console)
         }
         Command::Audit(AuditCommand::Verify(args)) => audit::verify(&args, globals, environment, console),
+        Command::Context(command @ ContextCommand::Add { .. }) => {
+            contexts::run(&command, &context::own_file(globals, environment)?, console)
+        }
         Command::Context(command) => contexts::run(&command, &context::file(globals, environment)?, console),
         Command::Completion(args) => completion::run(&args, environment, console),
         Command::Help(args) => help::run(&args, console),

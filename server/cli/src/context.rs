@@ -4,6 +4,7 @@
 mod edit;
 mod first;
 mod learn;
+mod service;
 mod several;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,10 +19,14 @@ use crate::exit::{Exit, Failure};
 pub use edit::EditError;
 pub use first::{FirstContext, write_first_context};
 pub(super) use learn::{follow_root, learn};
+pub(super) use service::ServiceContext;
 pub(super) use several::{add, all, make_current};
 
 /// Where contexts are, below the home directory.
 const DEFAULT_PATH: &str = ".config/muster/config.toml";
+
+/// The name of the context that a server writes for its own host.
+pub const HOST_CONTEXT: &str = "local";
 
 /// The configuration file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize, Serialize)]
@@ -81,10 +86,24 @@ impl Context {
 ///
 /// For the server, which writes the file on its first start.
 pub fn default_path(explicit: Option<&Path>) -> Option<PathBuf> {
-    path_of(explicit, &Environment::of_process())
+    own_path(explicit, &Environment::of_process())
 }
 
+/// Returns the file that commands read: the user's own, or root's copy of the service's context if
+/// root names no file and has none.
 fn path_of(explicit: Option<&Path>, environment: &Environment) -> Option<PathBuf> {
+    let own = own_path(explicit, environment);
+    let is_named = explicit.is_some() || environment.config.is_some();
+    let has_own = is_named || own.as_ref().is_some_and(|path| path.symlink_metadata().is_ok());
+    environment.service.as_ref().filter(|service| !has_own && service.exists()).map(ServiceContext::path).or(own)
+}
+
+/// Returns the service's context if `path` is root's copy of it. A kubeconfig names that path.
+fn service_at<'a>(path: &Path, environment: &'a Environment) -> Option<&'a ServiceContext> {
+    environment.service.as_ref().filter(|service| service.path() == path)
+}
+
+fn own_path(explicit: Option<&Path>, environment: &Environment) -> Option<PathBuf> {
     explicit
         .map(Path::to_owned)
         .or_else(|| environment.config.clone())
@@ -93,7 +112,8 @@ fn path_of(explicit: Option<&Path>, environment: &Environment) -> Option<PathBuf
 
 /// Whether there is a file of contexts at all, also one that this user may not read.
 pub(super) fn is_there(globals: &Globals, environment: &Environment) -> bool {
-    path_of(globals.config.as_deref(), environment).is_some_and(|path| path.try_exists().unwrap_or(true))
+    path_of(globals.config.as_deref(), environment)
+        .is_some_and(|path| service_at(&path, environment).is_some() || path.try_exists().unwrap_or(true))
 }
 
 /// Whether a context is expected to be there: there is a file of contexts, or an option names a
@@ -131,13 +151,28 @@ pub(super) fn choose(globals: &Globals, environment: &Environment) -> Result<Con
     Ok(context.in_file(&path))
 }
 
-/// Where the configuration file of this command is.
+/// Returns the configuration file of this command, and refreshes it if it is root's copy of the
+/// service's context.
 ///
 /// # Errors
-/// If nothing says.
+/// If no file is known, or the copy cannot be refreshed.
 pub(super) fn file(globals: &Globals, environment: &Environment) -> Result<PathBuf, Failure> {
-    path_of(globals.config.as_deref(), environment)
-        .ok_or_else(|| invalid("HOME is not set, so there is no configuration file; give one with --config"))
+    let path = path_of(globals.config.as_deref(), environment).ok_or_else(no_home)?;
+    service_at(&path, environment).map(ServiceContext::refresh).transpose()?;
+    Ok(path)
+}
+
+/// Returns the file to which new contexts are added. Root's copy of the service's context would
+/// lose them at the next boot.
+///
+/// # Errors
+/// If no file is known.
+pub(super) fn own_file(globals: &Globals, environment: &Environment) -> Result<PathBuf, Failure> {
+    own_path(globals.config.as_deref(), environment).ok_or_else(no_home)
+}
+
+fn no_home() -> Failure {
+    invalid("HOME is not set, so there is no configuration file; give one with --config")
 }
 
 /// The name of the context that this command uses.
@@ -162,8 +197,9 @@ fn read(path: &Path) -> Result<Config, Failure> {
         let failure = invalid(&format!("cannot read the contexts: {}: {error}", path.display()));
         match error.kind() {
             std::io::ErrorKind::NotFound => failure.with_next(
-                "type this on a server's host, where `muster serve` has written such a file; or take in a folder that \
-                 `muster operator add` has made: muster context add NAME FOLDER",
+                "on a voting server's host, run this as root, or as the user who runs `muster serve`; to set up a new \
+                 server: muster server init. Elsewhere, import the directory that `muster operator add` created: \
+                 muster context add NAME FOLDER",
             ),
             _ => failure,
         }

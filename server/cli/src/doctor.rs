@@ -118,12 +118,15 @@ impl Diagnosis {
     fn without_fleet(&mut self, NoContext { failure, is_wanted }: &NoContext) {
         match self.this_host {
             HostRole::NewServer if !is_wanted => {
-                let why = "there is none before the first start. An operator's own machine needs a context; on a server's host: muster operator \
+                let why = "there is none before the first start (muster server init). An operator's own machine needs a context; on a server's host: muster operator \
                            add NAME --role ROLE --to FOLDER, and what is in FOLDER goes into ~/.config/muster here";
                 self.not_seen("fleet", why);
             }
             HostRole::Server | HostRole::StoppedServer | HostRole::RunningServer if !is_wanted => {
-                self.not_seen("fleet", "this user has no context; the server's has one: sudo -u muster muster doctor");
+                self.not_seen(
+                    "fleet",
+                    "this user has no context; root has one while a voting server runs here: sudo muster doctor",
+                );
             }
             _ => {
                 let next = failure.next.clone().unwrap_or_else(|| "mend that, then: muster doctor".to_owned());

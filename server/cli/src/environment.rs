@@ -3,6 +3,8 @@
 
 use std::path::PathBuf;
 
+use crate::context::ServiceContext;
+
 /// The variables that matter. `MUSTER_SERVER` is read by clap.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Environment {
@@ -10,6 +12,8 @@ pub(super) struct Environment {
     pub(super) home: Option<PathBuf>,
     /// `MUSTER_CONFIG`: where the contexts are.
     pub(super) config: Option<PathBuf>,
+    /// The context of the packaged service; `None` unless this process runs as root.
+    pub(super) service: Option<ServiceContext>,
     /// The first file of `KUBECONFIG`.
     pub(super) kubeconfig: Option<PathBuf>,
     /// `NO_COLOR` is set to something, or `TERM` is `dumb`.
@@ -27,6 +31,7 @@ impl Environment {
         Self {
             home: set("HOME").map(PathBuf::from),
             config: set("MUSTER_CONFIG").map(PathBuf::from),
+            service: rustix::process::geteuid().is_root().then(ServiceContext::packaged),
             kubeconfig: set("KUBECONFIG")
                 .and_then(|files| std::env::split_paths(&files).find(|file| !file.as_os_str().is_empty())),
             no_colour: set("NO_COLOR").is_some() || is_dumb,

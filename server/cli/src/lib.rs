@@ -35,8 +35,8 @@ use muster_trust::sealing::SealingPublicKey;
 use tokio::runtime::Builder;
 
 use crate::args::{
-    Cli, Command, DoctorArgs, JoinServerArgs, RehearseArgs, RestoreArgs, ServeArgs, ServerCommand, StoppedArgs,
-    StorageCommand,
+    Cli, Command, DoctorArgs, InitServerArgs, JoinServerArgs, RehearseArgs, RestoreArgs, ServeArgs, ServerCommand,
+    StoppedArgs, StorageCommand,
 };
 use crate::console::Console;
 use crate::context::Context;
@@ -58,6 +58,8 @@ pub struct Runners {
     pub serve: fn(ServeArgs) -> Task,
     /// Brings rehearsed machines to Ready, on the fleet of a context if there is one.
     pub rehearse: fn(RehearseArgs, Option<Context>) -> Task,
+    /// Initialises and starts the packaged service.
+    pub init: fn(&InitServerArgs) -> Result<(), Failure>,
     /// Asks a fleet to take this host in as a server.
     pub join: fn(JoinServerArgs) -> Task,
     /// Works on the disk of a server that does not run.
@@ -95,6 +97,7 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
             let mut threads = Builder::new_multi_thread();
             fleet.and_then(|fleet| done(block_on(threads.worker_threads(64), (runners.rehearse)(args, fleet))))
         }
+        Command::Server(ServerCommand::Init(args)) => done((runners.init)(&args)),
         Command::Server(ServerCommand::Join(args)) => done(block_on_all_cores((runners.join)(args))),
         Command::Storage(StorageCommand::Backup(args)) => command::backup::of_stopped(&args, &mut console, |public| {
             block_on_all_cores((runners.backup)(args.server.clone(), public))

@@ -7,7 +7,7 @@ use anyhow::Context as _;
 use muster_secrets::seal::{OwnKeys, SealKey, UnwrapError};
 use muster_storage::directory::DataDirectory;
 
-use super::{Progress, observe::Stage, start_mode::Start};
+use super::{Progress, SEALED_STATUS, observe::Stage, start_mode::Start};
 use crate::{
     config::{Config, SealKind},
     identity::{Identity, IdentityError, MembershipStatus, Private, seal_key},
@@ -47,6 +47,8 @@ pub(super) async fn wait(
         if why != told {
             tracing::error!(why, "this server is sealed: it serves nobody until its seal key is there");
             progress.sealed(&why);
+            let status = format!("{SEALED_STATUS}{}", why.replace('\n', " "));
+            let _ = sd_notify::notify(&[sd_notify::NotifyState::Status(&status)]);
             told = why;
         }
         tokio::time::sleep(PAUSE).await;

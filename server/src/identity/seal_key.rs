@@ -57,6 +57,19 @@ pub fn find(config: &Config, first: bool, made: impl FnOnce(&Path)) -> anyhow::R
     }
 }
 
+/// Refuses to work on the disk of a packaged server without the service's credential.
+///
+/// # Errors
+/// If the seal key is a systemd credential and this process was given none.
+pub fn require_credential(config: &Config) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        !config.lacks_seal_credential(),
+        "this command needs the service's seal key: run it as root with `muster-on-disk` in place of `muster`. On a \
+         new host, create the key first: muster server init --no-start"
+    );
+    Ok(())
+}
+
 /// The key from before, while it is being changed.
 ///
 /// # Errors

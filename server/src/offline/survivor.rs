@@ -33,6 +33,7 @@ impl Survivor {
     /// keys: a relay.
     pub(super) async fn open(args: &StoppedArgs) -> anyhow::Result<Self> {
         let mut config = Config::load(args.config.as_deref()).map_err(muster_cli::exit::Failure::invalid)?;
+        seal_key::require_credential(&config)?;
         if let Some(directory) = &args.data_dir {
             config = config.with_data_dir(std::path::absolute(directory)?)?;
         }

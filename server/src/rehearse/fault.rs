@@ -22,7 +22,7 @@ pub(super) async fn strike(
     if fault == Fault::MachinesRestart {
         progress.say("All machines restart.");
         let at = progress.mark("all machines restart");
-        progress.tell_pages("The rehearsal has restarted all machines, on purpose.");
+        progress.tell_pages("The demo has restarted all machines, on purpose.");
         machines.stop().await;
         machines.start();
         return Ok(format!("all of them restarted after {at:.1} s"));
@@ -37,7 +37,7 @@ pub(super) async fn strike(
     };
     let (began, at) = (Instant::now(), progress.mark(&format!("leader {done}")));
     progress.say(&format!("{verb} server {}, which led in term {}.", old.leader_id, old.raft_term));
-    let struck = format!("The rehearsal has {done} the leader, server {}, on purpose.", old.leader_id);
+    let struck = format!("The demo has {done} the leader, server {}, on purpose.", old.leader_id);
     progress.tell_pages(&struck);
     let new = first(session, Kind::Status, "another server leads", |item| led_after(old.raft_term, item)).await?;
     let gap = began.elapsed().as_secs_f64();

@@ -159,7 +159,7 @@ impl Servers {
         let servers = session.call(async |mut client| client.list_servers(request).await).await?.items;
         let servers = servers.into_iter().flat_map(|server| server.operator_urls).collect();
         let context = Context { servers, ..first };
-        context::write_first_context(&self.context_file(), "rehearsal", &context, None)?;
+        context::write_first_context(&self.context_file(), "demo", &context, None)?;
         Ok(context)
     }
 
@@ -198,7 +198,7 @@ impl Servers {
 
     fn process(&mut self, id: u64) -> anyhow::Result<&mut Process> {
         let process = self.processes.iter_mut().find(|process| process.id == id);
-        process.with_context(|| format!("server {id} was not started by this rehearsal"))
+        process.with_context(|| format!("server {id} was not started by this demo"))
     }
 
     /// SIGKILL: the server cannot clean up, as in a power cut.

@@ -1,4 +1,4 @@
-//! `muster rehearse --upgrade`: the next minor version on all machines, with faults.
+//! `muster demo --upgrade`: the next minor version on all machines, with faults.
 
 use std::time::Instant;
 
@@ -65,12 +65,12 @@ impl Upgrade<'_> {
                 said = Instant::now();
             }
             if let Some(wait) = now.waits.iter().find(|wait| is_blocked && wait.contains("allows no eviction")) {
-                self.progress.say(&format!("{wait}. The rehearsal lets that Pod go."));
+                self.progress.say(&format!("{wait}. The demo lets that Pod go."));
                 machines.set_faults(CUSTODIANS, "")?;
                 is_blocked = false;
             }
             if let Some(node) = failing.take_if(|_| !now.stopped.is_empty()) {
-                self.progress.say(&format!("It has stopped, on purpose: {}. The rehearsal retries.", now.stopped));
+                self.progress.say(&format!("It has stopped, on purpose: {}. The demo retries.", now.stopped));
                 machines.set_faults(&node, "")?;
                 self.retry(&node).await?;
             }
@@ -103,7 +103,7 @@ impl Upgrade<'_> {
         ensure!(plan.reasons_against.is_empty(), "the upgrade can't begin: {}", plan.reasons_against.join("; "));
         self.session.call(async |mut client| client.upgrade_cluster(request.clone()).await).await?;
         self.progress.say(&format!("The upgrade from {} to {TO} begins.", plan.from));
-        self.progress.tell_pages(&format!("The rehearsal upgrades all machines to {TO}."));
+        self.progress.tell_pages(&format!("The demo upgrades all machines to {TO}."));
         Ok(())
     }
 

@@ -40,7 +40,7 @@ fn every_graph_shows_something_and_every_alert_is_about_a_metric_that_exists() -
     let tested = prometheus.promtool(&["test", "rules", &rules.to_string_lossy()])?;
     ensure!(tested.code == 0, "{tested:?}");
 
-    let output = fleet.muster(&["rehearse", "--on-fleet", "--nodes", "30"])?;
+    let output = fleet.muster(&["demo", "--on-fleet", "--nodes", "30"])?;
     ensure!(output.code == 0, "{output:?}");
     let dashboard = serde_json::from_slice(&std::fs::read(Path::new(DEPLOY).join("grafana/muster.json"))?)?;
     let expressions = expressions(&dashboard)?;

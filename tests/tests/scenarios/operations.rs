@@ -106,7 +106,9 @@ impl Scenario {
         }
         match &step.does {
             Action::Settings(settings) => self.sets(settings),
-            Action::Command { host, text, .. } if text.starts_with("systemctl ") => self.systemctl(host, text),
+            Action::Command { host, text, .. } if text.starts_with("systemctl ") || text == "muster server init" => {
+                self.systemctl(host, text)
+            }
             Action::Command { host, text, comment, shown } => {
                 let shell = self.shell(host)?;
                 let text = filled_in(text, &self.printed)?;
@@ -143,7 +145,7 @@ impl Scenario {
         match text {
             "systemctl stop muster" => return server.stop(),
             "systemctl restart muster" => server.stop()?,
-            "systemctl start muster" | "systemctl enable --now muster" => {}
+            "systemctl start muster" | "muster server init" => {}
             other => bail!("{other} is not known here"),
         }
         server.start()?;

@@ -127,3 +127,21 @@ fn a_second_server_on_a_live_data_directory_ends_and_names_it() -> Result<()> {
     TcpStream::connect(address)?;
     Ok(())
 }
+
+#[test]
+fn the_packaged_settings_are_refused_outside_the_service_before_any_file_is_created() -> Result<()> {
+    let host = Server::prepared("info")?;
+    let (settings, data_dir) = (host.home().join("packaged.toml"), host.home().join("packaged-data"));
+    fs::write(&settings, format!("[server]\ndata_dir = {data_dir:?}\n[seal]\nkind = \"credential\"\n"))?;
+    let pin = format!("sha256:{}", "0".repeat(64));
+    for (command, fix) in [
+        (&["serve"][..], "Next: start the service, as root: muster server init"),
+        (&["server", "join", "https://127.0.0.1:1", "--ca", &pin], "`muster-on-disk`"),
+        (&["storage", "lead-alone"], "`muster-on-disk`"),
+    ] {
+        let output = host.muster(&[command, &["--config", &settings.to_string_lossy()]].concat())?;
+        assert!(output.code != 0 && output.stderr.contains(fix), "{output:?}");
+        assert!(!data_dir.exists(), "{command:?} created the data directory");
+    }
+    Ok(())
+}

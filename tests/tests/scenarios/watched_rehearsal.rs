@@ -1,4 +1,4 @@
-//! `muster rehearse` with somebody at its terminal. `tests/tests/rehearse.rs` has it without one.
+//! `muster demo` with somebody at its terminal. `tests/tests/rehearse.rs` has it without one.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -12,7 +12,7 @@ use muster_tests::{SOON, Server, Terminal, eventually};
 const WHILE: Duration = Duration::from_secs(180);
 const CTRL_C: &str = "\u{3}";
 const WAITS: &str = "It begins when you have opened the page";
-const BEGINS: &str = "Cluster rehearsal has its CA";
+const BEGINS: &str = "Cluster demo has its CA";
 
 /// A rehearsal in a terminal. Dropping it ends the rehearsal in order, so that its servers end too.
 struct Watched {
@@ -24,7 +24,7 @@ struct Watched {
 impl Watched {
     fn start(options: &str) -> Result<Self> {
         let host = Server::prepared("info")?;
-        let args: Vec<&str> = ["rehearse"].into_iter().chain(options.split(' ')).collect();
+        let args: Vec<&str> = ["demo"].into_iter().chain(options.split(' ')).collect();
         Ok(Self { terminal: Terminal::of(&host, &args)?, host })
     }
 
@@ -76,7 +76,7 @@ fn a_rehearsal_begins_when_its_page_is_opened_shows_the_leaders_death_and_stays_
     };
     let config = watched.word_after("MUSTER_CONFIG=", "muster get nodes")?;
     ensure!(began.elapsed() > Duration::from_secs(10), "too quick to follow: {:?}", began.elapsed());
-    let page = shows("/", "The rehearsal is over: 2 of 2 machines are Ready, the leader was killed after ")?;
+    let page = shows("/", "The demo is over: 2 of 2 machines are Ready, the leader was killed after ")?;
     ensure!(page.contains("nothing was lost") && !page.contains("has lost its dashboard"), "{page}");
     shows("/time.svg", "leader killed")?;
 

@@ -10,7 +10,7 @@ use super::Cli;
 
 /// Every command that is not hidden, in the order in which help shows it.
 const GROUPS: &[(&str, &[&str])] = &[
-    ("Start", &["rehearse", "serve"]),
+    ("Start", &["demo", "serve"]),
     ("Clusters", &["cluster", "kubeconfig", "etcd", "permit"]),
     ("Machines", &["node", "token", "snippet", "join-command", "job"]),
     ("Look", &["status", "get", "describe", "dashboard", "wait", "events", "logs"]),

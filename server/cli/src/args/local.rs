@@ -1,4 +1,4 @@
-//! Commands that mostly run without a server: serve, rehearse, storage, pin, snippet, completion,
+//! Commands that mostly run without a server: serve, demo, storage, pin, snippet, completion,
 //! manual, version, help.
 
 use std::path::PathBuf;
@@ -39,7 +39,7 @@ pub struct RehearseArgs {
     /// too, and a Pod's budget holds a machine
     #[arg(long)]
     pub upgrade: bool,
-    /// Start no servers: rehearse on the fleet of the context, in a cluster of its own that is
+    /// Start no servers: run the demo on the context's fleet, in a cluster of its own that is
     /// deleted at the end
     #[arg(long, conflicts_with_all = ["servers", "keep"])]
     pub on_fleet: bool,
@@ -122,6 +122,8 @@ pub struct PinArgs {
 /// The kinds of configuration that `muster snippet` prints.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum SnippetKind {
+    /// One shell line that installs the agent on a machine that already runs Linux
+    Shell,
     /// Parameters for the kernel command line, of an image that has the agent
     KernelArgs,
     /// Lines for an iPXE script

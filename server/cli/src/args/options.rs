@@ -201,6 +201,7 @@ fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> Accepted {
 
 fn for_server(command: &ServerCommand) -> Accepted {
     match command {
+        ServerCommand::Init(_) => accepts(&["timeout"], TEXT),
         ServerCommand::Join(_) => accepts(HOST, TEXT),
         ServerCommand::List(_) => accepts(CLIENT, TABLE).stale(),
         ServerCommand::Token(_) | ServerCommand::Ca | ServerCommand::FinishUpgrade(_) => accepts(CLIENT, DOCUMENT),

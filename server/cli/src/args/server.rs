@@ -10,6 +10,11 @@ use super::values;
 /// Commands on Muster's own servers.
 #[derive(Debug, Clone, Subcommand)]
 pub enum ServerCommand {
+    /// Initialise and start the packaged service on this host (as root)
+    ///
+    /// Creates the encrypted seal key if there is none, enables and starts muster.service, and
+    /// waits until it is ready. A server without data creates a new fleet. Safe to repeat.
+    Init(InitServerArgs),
     /// Make this host ask to become one of a fleet's servers, and wait until an operator approves
     /// it
     Join(JoinServerArgs),
@@ -57,6 +62,14 @@ pub struct FinishRotationArgs {
     /// Do not ask
     #[arg(short, long)]
     pub yes: bool,
+}
+
+/// Options of `muster server init`.
+#[derive(Debug, Clone, Args)]
+pub struct InitServerArgs {
+    /// Create only the seal key, so that this host can first join a fleet or restore a backup
+    #[arg(long)]
+    pub no_start: bool,
 }
 
 /// A host that asks.

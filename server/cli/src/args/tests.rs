@@ -42,14 +42,12 @@ fn serve_takes_its_own_configuration_file() {
 
 #[test]
 fn a_rehearsal_has_eleven_machines_unless_told_and_starts_no_servers_beside_a_fleet() {
-    let Command::Rehearse(args) = command("rehearse") else { panic!() };
+    let Command::Rehearse(args) = command("demo") else { panic!() };
     assert_eq!((args.nodes, args.control_planes, args.servers, args.fault), (11, 3, 3, None));
-    let Command::Rehearse(args) = command("rehearse --nodes 1000 --on-fleet --fault machines-restart") else {
-        panic!()
-    };
+    let Command::Rehearse(args) = command("demo --nodes 1000 --on-fleet --fault machines-restart") else { panic!() };
     assert_eq!((args.nodes, args.on_fleet, args.fault), (1000, true, Some(Fault::MachinesRestart)));
-    check_refused("rehearse --nodes 0", "0 is not in 1..=20000");
-    check_refused("rehearse --on-fleet --servers 3", "cannot be used with");
+    check_refused("demo --nodes 0", "0 is not in 1..=20000");
+    check_refused("demo --on-fleet --servers 3", "cannot be used with");
 }
 
 #[test]

@@ -115,7 +115,7 @@ pub(super) async fn next_machines(cluster: &Cluster, session: &Session) -> Strin
     let spec = show::spec(cluster);
     let can_boot = EnrolmentEndpoint::of(session).await.is_ok_and(|endpoint| !endpoint.boot().release.is_empty());
     let boot = if can_boot {
-        "muster snippet ipxe for machines that boot from the network"
+        "muster snippet shell for machines that run Linux, muster snippet ipxe for machines that boot from the network"
     } else {
         "muster snippet kernel-args for machines whose image has muster-agent"
     };

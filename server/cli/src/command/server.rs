@@ -29,8 +29,10 @@ const WITHOUT_MAJORITY: &str = "muster status; if a majority of the voters is lo
 
 pub(super) async fn run(command: ServerCommand, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     match command {
-        // Runs on the host that asks; `main` gave it a runner.
-        ServerCommand::Join(_) => return Err(Failure::new(Exit::Failed, "this command is not one of a client")),
+        // These act on this host; `main` gave them runners.
+        ServerCommand::Init(_) | ServerCommand::Join(_) => {
+            return Err(Failure::new(Exit::Failed, "this command is not one of a client"));
+        }
         ServerCommand::List(args) => list(&args, session, console).await?,
         ServerCommand::Token(ServerTokenCommand::Create(args)) => create_token(&args, session, console).await?,
         ServerCommand::Approve(args) => approve(&args, session, console).await?,
@@ -106,7 +108,10 @@ async fn create_token(args: &CreateServerTokenArgs, session: &Session, console: 
     };
     let stored = session.call(async |mut client| client.create_server_token(request.clone()).await).await?;
     print_token("ServerToken", &token, &endpoint.server_line(&token), &stored, console)?;
-    console.next("paste the line on the new server's machine, where it works once; then, here: muster server list");
+    console.next(
+        "paste the line on the new server's host, where it works once; then, here: muster server list. With the \
+         package, first run `muster server init --no-start` there, and write muster-on-disk for muster",
+    );
     Ok(())
 }
 

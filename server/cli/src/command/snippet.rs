@@ -63,6 +63,7 @@ impl SnippetInputs<'_> {
         }
         Ok(match kind {
             SnippetKind::KernelArgs => self.kernel_args().join(" "),
+            SnippetKind::Shell => system::shell_line(self),
             SnippetKind::Ipxe => boot::ipxe(self),
             SnippetKind::Grub => boot::grub(self),
             SnippetKind::Matchbox => boot::matchbox(self),
@@ -88,7 +89,8 @@ fn shows_token(kind: SnippetKind) -> Option<&'static str> {
         | SnippetKind::Terraform
         | SnippetKind::Dracut => Some("every process of the machine can read muster.token in /proc/cmdline"),
         SnippetKind::Credentials => Some("on this host, everybody can read the arguments of the virtual machine"),
-        SnippetKind::CloudInit
+        SnippetKind::Shell
+        | SnippetKind::CloudInit
         | SnippetKind::Ignition
         | SnippetKind::Ansible
         | SnippetKind::Tinkerbell
@@ -112,10 +114,10 @@ pub(super) async fn run(args: &SnippetArgs, session: &Session, console: &mut Con
     if let Some(who) = shows_token(args.kind).filter(|_| token.is_some()) {
         console.warn(&format!("warning: {who}"));
     }
-    console.next(match token {
-        Some(_) => "boot the machines, then: muster get nodes -w",
-        None => "boot the machines, then: muster get nodes -w, and muster node approve ID for each",
-    });
+    let start =
+        if args.kind == SnippetKind::Shell { "run the line as root on each machine" } else { "boot the machines" };
+    let approve = if token.is_some() { "" } else { ", and muster node approve ID for each" };
+    console.next(&format!("{start}, then: muster get nodes -w{approve}"));
     Ok(Exit::Done)
 }
 

@@ -63,7 +63,7 @@ pub(super) struct Records {
     /// The latest, oldest first.
     pub(super) events: VecDeque<Event>,
     pub(super) status: Status,
-    /// Only on the pages of `muster rehearse`.
+    /// Only on the pages of `muster demo`.
     pub(super) rehearsal: Option<super::rehearsal::Rehearsal>,
     /// While no server answers: the time of the last data, and the last error.
     pub(super) silent: Option<(Timestamp, String)>,

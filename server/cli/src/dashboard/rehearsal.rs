@@ -1,4 +1,4 @@
-//! The pages of `muster rehearse`: the usual ones, and what only the rehearsal knows. That is one
+//! The pages of `muster demo`: the usual ones, and what only the rehearsal knows. That is one
 //! sentence on how far it is, and the time of its fault.
 
 use std::rc::Rc;

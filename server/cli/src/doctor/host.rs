@@ -19,7 +19,7 @@ const SYNC_GOOD: Duration = Duration::from_millis(10);
 /// One descriptor for each agent and each log file, and some to spare.
 const OPEN_FILES_ENOUGH: u64 = 4096;
 /// The advice for a user who may not read a server's files.
-pub const AS_SERVER: &str = "type this as root, or as the server's user: sudo -u muster muster doctor";
+pub const AS_SERVER: &str = "run this as root: sudo muster doctor";
 
 /// The result of inspecting this host.
 #[derive(Debug, Clone)]
@@ -246,9 +246,11 @@ fn before_start(host: &Host, diagnosis: &mut Diagnosis) {
     if let Some(path) = &host.missing_credential {
         let path = path.display();
         let why = "muster.service wants it, and systemd does not start the service without it";
-        let fix = format!(
-            "(umask 077; head -c 32 /dev/urandom > seal.key) && systemd-creds encrypt --name=seal-key seal.key {path}; keep seal.key elsewhere"
-        );
+        let fix = if host.has_data {
+            format!("restore the seal key from your copy: systemd-creds encrypt --name=seal-key seal.key {path}")
+        } else {
+            "muster server init; to join an existing fleet instead: muster server init --no-start".to_owned()
+        };
         return diagnosis.saw("seal key", [Finding::problem("seal key", format!("{path} is missing"), why, fix)]);
     }
     diagnosis.check("seal key", &host.sealed, |what| {

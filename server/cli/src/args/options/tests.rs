@@ -55,7 +55,7 @@ fn only_commands_that_read_accept_stale() {
 
 #[test]
 fn commands_that_call_no_server_refuse_the_options_of_a_client() {
-    let without_config = "backup verify, cluster import, completion, help, manual, pin, rehearse";
+    let without_config = "backup verify, cluster import, completion, help, manual, pin, demo, server init";
     let without_context = format!(
         "{without_config}, context add, context list, context use, restore, serve, server join, storage backup, \
          storage lead-alone"
@@ -70,7 +70,7 @@ fn commands_that_call_no_server_refuse_the_options_of_a_client() {
 
 #[test]
 fn commands_refuse_output_options_that_they_do_not_implement() {
-    let without_console = "manual, rehearse, serve, server join, storage lead-alone";
+    let without_console = "manual, demo, serve, server init, server join, storage lead-alone";
     check("--quiet", false, without_console);
     check("--no-color", false, without_console);
     let text = format!("{without_console}, completion, dashboard, help, restore");

@@ -142,6 +142,12 @@ pub(super) fn tinkerbell(told: &SnippetInputs<'_>) -> String {
 
 /// In a template: `<%= snippet 'muster' %>`, where it runs a shell in the new system.
 pub(super) fn foreman(told: &SnippetInputs<'_>) -> String {
-    let token = told.token.map(|token| format!("(umask 077; echo {} >{TOKEN_PATH})\n", token.expose()));
-    format!("<%#\nkind: snippet\nname: muster\n-%>\n{}({})", token.unwrap_or_default(), shell(told))
+    format!("<%#\nkind: snippet\nname: muster\n-%>\n{}", shell_line(told))
+}
+
+/// Returns a line to paste into root's shell. The subshells keep `set -e` and `cd` from affecting
+/// that shell, and `echo` is a built-in, so the token is in no process's arguments.
+pub(super) fn shell_line(told: &SnippetInputs<'_>) -> String {
+    let token = told.token.map(|token| format!("(umask 077; echo {} >{TOKEN_PATH}); ", token.expose()));
+    format!("{}({})", token.unwrap_or_default(), shell(told))
 }

@@ -78,6 +78,17 @@ fn a_cloud_config_fetches_the_agent_checks_it_and_makes_it_a_service() {
     assert!(yaml(&text(SnippetKind::CloudInit, None)).get("write_files").is_none());
 }
 
+#[test]
+fn the_shell_snippet_is_one_valid_line_that_installs_the_agent() {
+    for token in [None, Some(&mk_token())] {
+        let line = text(SnippetKind::Shell, token);
+        assert!(std::process::Command::new("sh").args(["-n", "-c", &line]).status().unwrap().success(), "{line}");
+        assert!(!line.contains('\n') && line.contains("sha256sum -c"), "{line}");
+        assert_eq!(line.matches("/run/muster-token").count(), if token.is_some() { 2 } else { 0 });
+        check_install(line.trim_end_matches(')').rsplit("; ").next().unwrap().split(' '));
+    }
+}
+
 /// What a file gets from its own URL. Ignition refuses more than these letters in one.
 fn data(file: &Value) -> String {
     let text = file["contents"]["source"].as_str().unwrap().strip_prefix("data:,").unwrap();

@@ -64,7 +64,7 @@ pub(super) fn page(title: &str, view: &View<'_>, content: &Markup) -> Markup {
                     }
                     p.lost #connection role="status" hidden {
                         @if view.operator.is_some() { "This page does not hear from its server any more. " }
-                        @else if view.rehearsal.is_some() { "The rehearsal was ended, and its servers are gone. " }
+                        @else if view.rehearsal.is_some() { "The demo was ended, and its servers are gone. " }
                         @else { "This page has lost its dashboard: the command that served it has ended, or can't be reached. " }
                         "What you see is from " time {} "."
                     }

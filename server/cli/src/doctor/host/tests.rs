@@ -120,7 +120,12 @@ fn what_would_end_a_start_is_said_before_it() {
         |host, _| host.missing_credential = Some("/etc/muster/seal-key.cred".into()),
         Problem,
         "/etc/muster/seal-key.cred is missing",
-        "systemd-creds encrypt --name=seal-key seal.key /etc/muster/seal-key.cred",
+        "muster server init",
+    );
+    let lost = found(|host, _| (host.has_data, host.missing_credential) = (true, Some("/k.cred".into())));
+    assert!(
+        lost.iter().any(|finding| finding.fix.ends_with("systemd-creds encrypt --name=seal-key seal.key /k.cred")),
+        "{lost:?}"
     );
 }
 

@@ -1,0 +1,273 @@
+//! `muster server init`: creates the seal key of the packaged service, and starts the service.
+
+use std::{
+    fs,
+    io::{ErrorKind, Write as _},
+    path::Path,
+    process::{Command, Stdio},
+    time::{Duration, Instant},
+};
+
+use muster_cli::{
+    args::InitServerArgs,
+    exit::{Exit, Failure},
+};
+use muster_common::files;
+use zeroize::Zeroizing;
+
+use crate::{
+    app::SEALED_STATUS,
+    config::{self, Config},
+};
+
+const UNIT: &str = "muster.service";
+/// The file that the unit names in `LoadCredentialEncrypted=`.
+const CREDENTIAL: &str = "/etc/muster/seal-key.cred";
+/// The exit status with which systemd reports that it could not load a credential.
+const EXIT_CREDENTIALS: &str = "243";
+const START_TIMEOUT: Duration = Duration::from_secs(120);
+/// Well below the unit's `RestartSec`, so that a failed start is seen before the next one.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Runs a command line with the given standard input. Returns its standard output, or why it failed.
+type Run<'a> = &'a dyn Fn(&[&str], &[u8]) -> Result<String, String>;
+
+/// Initialises and starts `muster.service`, and prints the next steps. Can be repeated.
+///
+/// # Errors
+/// If the caller is not root, the unit is not installed, existing data has lost its seal key, or the
+/// service does not become ready.
+pub fn run(args: &InitServerArgs) -> Result<(), Failure> {
+    if !rustix::process::geteuid().is_root() {
+        return Err(Failure::new(Exit::NotAllowed, "only root can set up the service")
+            .with_next("run this command again with sudo"));
+    }
+    // Not `Config::load`: the service does not see this shell's environment variables.
+    let file = Path::new(config::DEFAULT_FILE);
+    let config = if file.exists() { Config::read(file).map_err(Failure::invalid)? } else { Config::default() };
+    let service = Service { config, credential: Path::new(CREDENTIAL), run: &run_command, timeout: START_TIMEOUT };
+    eprintln!("{}", service.init(args)?);
+    Ok(())
+}
+
+struct Service<'a> {
+    config: Config,
+    credential: &'a Path,
+    run: Run<'a>,
+    timeout: Duration,
+}
+
+/// The output of `systemctl show`.
+struct UnitState(String);
+
+impl UnitState {
+    fn get(&self, property: &str) -> &str {
+        self.0.lines().find_map(|line| line.strip_prefix(property)?.strip_prefix('=')).unwrap_or_default()
+    }
+
+    /// The unit has `Type=notify`, so it is active only once the server serves.
+    fn is_ready(&self) -> bool {
+        self.get("ActiveState") == "active"
+    }
+}
+
+impl Service<'_> {
+    /// Returns the text to print.
+    fn init(&self, args: &InitServerArgs) -> Result<String, Failure> {
+        let unit = self.state()?;
+        match unit.get("LoadState") {
+            "loaded" => {}
+            "not-found" => {
+                return Err(Failure::new(Exit::Invalid, format!("{UNIT} is not installed")).with_next(
+                    "install Muster's deb or rpm package, or run a server in the foreground: muster serve",
+                ));
+            }
+            other => {
+                return Err(Failure::new(Exit::Invalid, format!("systemd cannot load {UNIT}: it is {other}"))
+                    .with_next("systemctl status muster says why; if it is masked: systemctl unmask muster"));
+            }
+        }
+        let has_state = self.has_state()?;
+        if self.config.uses_seal_credential() {
+            self.ensure_credential(has_state)?;
+        }
+        if args.no_start {
+            return Ok(format!(
+                "The service is prepared; this command did not start it.\n\n{}\n\n\
+                 Next: join a fleet (muster-on-disk server join …) or restore a backup (muster-on-disk restore …),\n\
+                 then start the service: muster server init",
+                self.backup_advice()
+            ));
+        }
+        self.systemctl(&["enable", "--quiet", UNIT])?;
+        if !unit.is_ready() {
+            self.start()?;
+        }
+        let (outcome, next) = if has_state {
+            ("", "muster status")
+        } else {
+            (
+                " It is the first server of a new fleet.",
+                "muster cluster create NAME --endpoint HOST:6443 --kubernetes VERSION --manifest NETWORK-PLUGIN.yaml",
+            )
+        };
+        Ok(format!(
+            "{UNIT} is running, and starts at boot.{outcome}\n\n{}\n\
+             Back up the fleet regularly; it holds the CA keys of all clusters:\n  \
+             muster backup fleet.backup --key-file backup.key\n\nNext: {next}",
+            self.backup_advice()
+        ))
+    }
+
+    fn backup_advice(&self) -> String {
+        let how = match (self.config.uses_seal_credential(), self.credential.display()) {
+            (true, path) => format!("(umask 077; systemd-creds decrypt --name=seal-key {path} seal.key)"),
+            (false, _) => format!("[seal] in {} says where it is", config::DEFAULT_FILE),
+        };
+        let data_dir = self.config.server.data_dir.display();
+        format!("Copy the seal key to a safe place off this host; {data_dir} cannot be decrypted without it:\n  {how}")
+    }
+
+    /// Checks for anything in the data directory, except what a new file system has.
+    fn has_state(&self) -> Result<bool, Failure> {
+        let data_dir = &self.config.server.data_dir;
+        match fs::read_dir(data_dir) {
+            Ok(mut entries) => Ok(entries.any(|entry| !entry.is_ok_and(|entry| entry.file_name() == "lost+found"))),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
+            Err(error) => Err(Failure::new(Exit::Failed, format!("cannot read {}: {error}", data_dir.display()))
+                .with_next(format!("check data_dir in {}", config::DEFAULT_FILE))),
+        }
+    }
+
+    fn ensure_credential(&self, has_state: bool) -> Result<(), Failure> {
+        if self.credential.symlink_metadata().is_ok() {
+            return Ok(());
+        }
+        let (path, data_dir) = (self.credential.display(), self.config.server.data_dir.display());
+        if has_state {
+            let why = format!("{path} is missing, and a new seal key would not decrypt the data in {data_dir}");
+            return Err(Failure::new(Exit::Conflict, why).with_next(format!(
+                "{}. If the key is lost, move the data away and run: muster server init --no-start",
+                self.restore_key()
+            )));
+        }
+        let failed = |why: String| Failure::new(Exit::Failed, format!("cannot create {path}: {why}"));
+        let mut key = Zeroizing::new([0; 32]);
+        aws_lc_rs::rand::fill(key.as_mut_slice()).map_err(|_| failed("no random numbers".to_owned()))?;
+        let encrypted = (self.run)(&["systemd-creds", "encrypt", "--name=seal-key", "-", "-"], key.as_slice());
+        let encrypted = encrypted.map_err(|why| failed(why).with_next(USE_KEY_FILE))?;
+        create_file(self.credential, encrypted.as_bytes()).map_err(|error| failed(error.to_string()))?;
+        eprintln!("Created the encrypted seal key {path}.");
+        Ok(())
+    }
+
+    fn restore_key(&self) -> String {
+        let path = self.credential.display();
+        format!("restore the seal key from your copy: systemd-creds encrypt --name=seal-key seal.key {path}")
+    }
+
+    fn start(&self) -> Result<(), Failure> {
+        // A sealed server never gets a corrected credential, and an earlier failure must not be
+        // taken for the result of this start.
+        self.systemctl(&["stop", UNIT])?;
+        // Fails if systemd has unloaded the unit, which resets it too.
+        let _ = self.systemctl(&["reset-failed", UNIT]);
+        // A blocking start would never return for a sealed server.
+        self.systemctl(&["start", "--no-block", UNIT])?;
+        eprintln!("Waiting for {UNIT} to become ready.");
+        let deadline = Instant::now() + self.timeout;
+        loop {
+            let unit = self.state()?;
+            if unit.is_ready() {
+                return Ok(());
+            }
+            if let Some((exit, what, fix)) = self.diagnose(&unit, Instant::now() >= deadline) {
+                return Err(Failure::new(exit, format!("{UNIT} {what}. Its log:\n{}", self.log()))
+                    .with_next(format!("{fix}; then run this command again")));
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+    }
+
+    /// Returns the exit code, the problem and the fix for a unit that is not worth waiting for.
+    fn diagnose(&self, unit: &UnitState, timed_out: bool) -> Option<(Exit, String, String)> {
+        let has_failed = unit.get("ActiveState") == "failed" || unit.get("SubState").starts_with("auto-restart");
+        let key_fix = |otherwise: &str| {
+            if self.config.uses_seal_credential() { self.restore_key() } else { otherwise.to_owned() }
+        };
+        if has_failed && unit.get("ExecMainStatus") == EXIT_CREDENTIALS {
+            let what = format!("failed to start: systemd cannot load {}", self.credential.display());
+            Some((Exit::Failed, what, key_fix(USE_KEY_FILE)))
+        } else if has_failed {
+            let fix = "fix the cause that the log names (muster doctor checks ports, settings and disk)";
+            Some((Exit::Failed, "failed to start".to_owned(), fix.to_owned()))
+        } else if unit.get("StatusText").starts_with(SEALED_STATUS) {
+            let fix = key_fix("restore the seal key that [seal] in the server's settings names");
+            Some((Exit::Sealed, "cannot decrypt its data".to_owned(), fix))
+        } else if timed_out {
+            let what = format!("is not ready after {} s, and keeps trying", self.timeout.as_secs());
+            let fix = "start the fleet's other servers if it has any, and run muster doctor";
+            Some((Exit::TimedOut, what, fix.to_owned()))
+        } else {
+            None
+        }
+    }
+
+    /// Returns the last lines that the unit logged since its latest start, indented.
+    fn log(&self) -> String {
+        // Without this, the lines that explain the failure may not be in the journal yet.
+        let _ = (self.run)(&["journalctl", "--sync"], &[]);
+        let log = (self.run)(&["journalctl", "--unit", UNIT, "--lines=15", "--output=cat", "--no-pager"], &[]);
+        let log = log.unwrap_or_else(|why| why);
+        let lines: Vec<&str> = log.lines().collect();
+        let start = lines.iter().rposition(|line| line.starts_with("Starting ")).unwrap_or(0);
+        // The service's user writes these lines, and root's terminal shows them.
+        let shown = lines[start..].iter().map(|line| format!("  {}", line.replace(char::is_control, " ")));
+        shown.collect::<Vec<_>>().join("\n")
+    }
+
+    fn state(&self) -> Result<UnitState, Failure> {
+        self.systemctl(&["show", "--property=LoadState,ActiveState,SubState,ExecMainStatus,StatusText", UNIT])
+            .map(UnitState)
+    }
+
+    fn systemctl(&self, arguments: &[&str]) -> Result<String, Failure> {
+        (self.run)(&[&["systemctl"], arguments].concat(), &[]).map_err(|why| {
+            Failure::new(Exit::Failed, why)
+                .with_next("check systemd: systemctl status muster. On a host without systemd, use: muster serve")
+        })
+    }
+}
+
+/// The fix for a host that cannot use encrypted credentials.
+const USE_KEY_FILE: &str = "to use a key file instead of a credential (which needs systemd 250), set kind = \"file\" under \
+                            [seal] in /etc/muster/server.toml, and add the lines [Service] and LoadCredentialEncrypted= \
+                            with `systemctl edit muster`";
+
+/// Creates a file with mode 0600, atomically and durably. Fails if it exists.
+fn create_file(path: &Path, content: &[u8]) -> std::io::Result<()> {
+    let directory = files::folder_of(path);
+    let mut file = tempfile::NamedTempFile::new_in(directory)?;
+    file.write_all(content)?;
+    file.as_file().sync_all()?;
+    file.persist_noclobber(path)?;
+    files::sync_directory(directory)
+}
+
+fn run_command(words: &[&str], input: &[u8]) -> Result<String, String> {
+    let failed = |why: &dyn std::fmt::Display| format!("`{}` failed: {why}", words.join(" "));
+    let mut command = Command::new(words[0]);
+    command.args(&words[1..]).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = command.spawn().map_err(|error| failed(&error))?;
+    // The input fits a pipe's buffer. If the write fails, the child's own error says more.
+    let written = child.stdin.take().map_or(Ok(()), |mut stdin| stdin.write_all(input));
+    let output = child.wait_with_output().map_err(|error| failed(&error))?;
+    if !output.status.success() {
+        return Err(failed(&format_args!("{} ({})", String::from_utf8_lossy(&output.stderr).trim(), output.status)));
+    }
+    written.map_err(|error| failed(&error))?;
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,148 @@
+use std::{cell::RefCell, os::unix::fs::MetadataExt as _, path::PathBuf};
+
+use super::*;
+
+const STOPPED: &str = "LoadState=loaded\nActiveState=inactive\nSubState=dead";
+const STARTING: &str = "LoadState=loaded\nActiveState=activating\nSubState=start";
+const READY: &str = "LoadState=loaded\nActiveState=active\nSubState=running";
+const CRASHED: &str = "LoadState=loaded\nActiveState=activating\nSubState=auto-restart\nExecMainStatus=1";
+const JOURNAL: &str = "error: an old failure\nStarting muster.service - Muster server...\nerror: port \x1b[2Jin use\n";
+
+/// A host with the packaged settings and a scripted systemd.
+struct TestHost {
+    top: tempfile::TempDir,
+    config: Config,
+    timeout: Duration,
+    missing_program: &'static str,
+    /// The `systemctl` verbs of the last run that change something.
+    verbs: RefCell<Vec<String>>,
+}
+
+impl TestHost {
+    fn new() -> Self {
+        let top = tempfile::tempdir().unwrap();
+        let config = Config::parse(Path::new("server.toml"), include_str!("../../../../deploy/config/server.toml"));
+        let config = config.unwrap().with_data_dir(top.path().join("data")).unwrap();
+        Self { top, config, timeout: START_TIMEOUT, missing_program: "", verbs: RefCell::default() }
+    }
+
+    fn credential(&self) -> PathBuf {
+        self.top.path().join("seal-key.cred")
+    }
+
+    fn add_data(&self, name: &str) {
+        fs::create_dir_all(self.config.server.data_dir.join(name)).unwrap();
+    }
+
+    /// Runs the command while the unit goes through `states`.
+    fn init(&self, no_start: bool, states: &[&str]) -> Result<String, Failure> {
+        self.verbs.take();
+        let states = RefCell::new(states.iter());
+        let run = |words: &[&str], input: &[u8]| match words {
+            [program, ..] if *program == self.missing_program => Err(format!("{program}: not found")),
+            ["systemd-creds", ..] => Ok(hex::encode(input)),
+            ["journalctl", ..] => Ok(JOURNAL.to_owned()),
+            ["systemctl", "show", ..] => Ok((*states.borrow_mut().next().expect("polled too often")).to_owned()),
+            _ => {
+                self.verbs.borrow_mut().push(words[1].to_owned());
+                Ok(String::new())
+            }
+        };
+        let credential = self.credential();
+        let service =
+            Service { config: self.config.clone(), credential: &credential, run: &run, timeout: self.timeout };
+        let outcome = service.init(&InitServerArgs { no_start });
+        assert_eq!(states.borrow().len(), 0, "returned too early: {outcome:?}");
+        outcome
+    }
+}
+
+#[test]
+fn creates_a_key_once_and_waits_for_the_service() {
+    let host = TestHost::new();
+    host.add_data("lost+found");
+    let printed = host.init(false, &[STOPPED, STOPPED, STARTING, READY]).unwrap();
+    assert_eq!(*host.verbs.borrow(), ["enable", "stop", "reset-failed", "start"]);
+    let key = fs::read_to_string(host.credential()).unwrap();
+    assert_eq!((key.len(), host.credential().metadata().unwrap().mode() & 0o777), (64, 0o600));
+    assert!(printed.contains("systemd-creds decrypt") && printed.contains("Next: muster cluster create"), "{printed}");
+    assert!(!printed.contains(&key));
+
+    host.add_data("log");
+    assert!(host.init(false, &[READY]).unwrap().ends_with("Next: muster status"));
+    assert_eq!(*host.verbs.borrow(), ["enable"], "a running server is not restarted");
+    assert_eq!(fs::read_to_string(host.credential()).unwrap(), key);
+}
+
+#[test]
+fn no_start_creates_only_the_key_and_each_host_gets_its_own() {
+    let keys = [TestHost::new(), TestHost::new()].map(|host| {
+        assert!(host.init(true, &[STOPPED]).unwrap().contains("muster-on-disk server join"));
+        assert!(host.verbs.borrow().is_empty());
+        fs::read(host.credential()).unwrap()
+    });
+    assert_ne!(keys[0], keys[1]);
+}
+
+#[test]
+fn existing_data_never_gets_a_new_key() {
+    let host = TestHost::new();
+    host.add_data("log");
+    for no_start in [false, true] {
+        let failure = host.init(no_start, &[STOPPED]).unwrap_err();
+        assert_eq!(failure.exit, Exit::Conflict);
+        assert!(failure.next.unwrap().contains("systemd-creds encrypt"));
+        assert!(!host.credential().exists() && host.verbs.borrow().is_empty());
+    }
+}
+
+#[test]
+fn a_missing_prerequisite_changes_nothing() {
+    for (missing_program, states, fix) in [
+        ("", &["LoadState=not-found"][..], "deb or rpm"),
+        ("", &["LoadState=masked"], "unmask"),
+        ("systemctl", &[], "without systemd"),
+        ("systemd-creds", &[STOPPED], "kind = \"file\""),
+    ] {
+        let host = TestHost { missing_program, ..TestHost::new() };
+        let next = host.init(false, states).unwrap_err().next.unwrap();
+        assert!(next.contains(fix), "{next}");
+        assert!(!host.credential().exists() && host.verbs.borrow().is_empty());
+    }
+}
+
+#[test]
+fn a_failed_start_shows_the_current_log_and_a_fix() {
+    let host = TestHost { timeout: Duration::ZERO, ..TestHost::new() };
+    for (state, exit, fix) in [
+        (CRASHED.to_owned(), Exit::Failed, "that the log names"),
+        (CRASHED.replace("=1", "=243"), Exit::Failed, "systemd-creds encrypt"),
+        (format!("{STARTING}\nStatusText={SEALED_STATUS}wrong key"), Exit::Sealed, "systemd-creds encrypt"),
+        (STARTING.to_owned(), Exit::TimedOut, "other servers"),
+    ] {
+        let Failure { exit: found, message, next, .. } = host.init(false, &[STOPPED, &state]).unwrap_err();
+        assert!(message.ends_with("\n  error: port  [2Jin use") && !message.contains("old failure"), "{message}");
+        assert!(found == exit && next.unwrap().contains(fix), "{state}");
+    }
+    host.init(false, &[CRASHED, READY]).expect("an earlier failure does not count");
+}
+
+#[test]
+fn a_server_with_a_key_file_gets_no_credential() {
+    let mut host = TestHost::new();
+    host.config.seal = config::Seal::default();
+    let failure = host.init(false, &[STOPPED, &CRASHED.replace("=1", "=243")]).unwrap_err();
+    assert!(failure.next.unwrap().contains("systemctl edit muster") && !host.credential().exists());
+}
+
+#[test]
+fn the_packaged_unit_loads_the_credential() {
+    let unit = include_str!("../../../../deploy/systemd/muster.service");
+    assert!(unit.contains(&format!("\nLoadCredentialEncrypted=seal-key:{CREDENTIAL}\n")));
+}
+
+#[test]
+fn a_command_gets_its_input_and_reports_its_error() {
+    assert_eq!(run_command(&["cat"], b"key").unwrap(), "key");
+    assert!(run_command(&["sh", "-c", "printf 'no %s' TPM >&2; exit 1"], b"key").unwrap_err().contains("no TPM"));
+}
