@@ -75,7 +75,7 @@ inject() { # MACHINE FAULT
 # Prints the node's phase once it needs no more waiting.
 final_phase() { # NODE
   local deadline=$((SECONDS + 480)) phase
-  until phase=$(muster get nodes "$1" -o json | jq -r '(.items[0] // .) | .phase + (if any(..; .retryAt?) then " (retrying)" else "" end)') &&
+  until phase=$(muster get nodes "$1" -o json | jq -r '(.items[0] // .) | .phase + (if .phase == "Failed" and any(..; .retryAt?) then " (retrying)" else "" end)') &&
     [[ $phase =~ ^(Ready|Failed|Locked)$ ]] || [ $SECONDS -ge $deadline ]; do sleep 2; done
   echo "$phase"
 }
