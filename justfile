@@ -4,9 +4,21 @@
 default:
     @just --list
 
-# Everything that CI checks.
+# Run everything that CI runs. Needs root.
 verify:
     ./.ci/run
+
+# Run the default tier.
+test:
+    cargo test --workspace
+
+# Run the end-to-end tier. Needs root.
+e2e:
+    tests/run e2e
+
+# Run or resume the long tier, or the given parts of it. Needs root.
+long *parts:
+    tests/run long {{parts}}
 
 # Makes the work tree as `verify` wants it, where a machine can.
 fix:
@@ -20,11 +32,6 @@ deny:
 # A whole fleet on loopback: the real agent, TLS, gRPC, Raft and disk; only the kubeadm call is rehearsed.
 rehearse *arguments:
     cargo run --bin muster -- rehearse {{arguments}}
-
-# The tests that ask a real kubeadm. K8S_LAB is a directory with bin/kubeadm in it.
-lab:
-    @test -x "${K8S_LAB:?is the directory whose bin/ holds kubeadm}/bin/kubeadm"
-    cargo test --workspace -- lab
 
 # Durable commands per second on the disk of DIRECTORY (default: the temporary one). Figures go to docs/performance.md.
 bench directory="":

@@ -186,6 +186,7 @@ pub(crate) mod tests {
     }
 
     #[tokio::test]
+    #[ignore = "e2e: slow"]
     async fn a_collector_that_does_not_answer_is_named_once() {
         let lines = Lines::default();
         let sink = lines.clone();

@@ -1,5 +1,5 @@
 #!/bin/bash
-# prepare.sh [OUT]: what tests/tests/network_boot.rs boots, in target/network-boot: a Debian image and, with RELEASE=yes, files as a package brings them,
+# prepare.sh [OUT]: what tests/tests/e2e/network_boot.rs boots, in target/network-boot: a Debian image and, with RELEASE=yes, files as a package brings them,
 # with a small static agent; without them the test takes its own agent. Wants root. Packages: debootstrap cpio zstd kmod gzip. One minute, or five.
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd)

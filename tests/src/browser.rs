@@ -12,8 +12,6 @@ use serde_json::{Value, json};
 use crate::eventually::eventually_async;
 use crate::process::{Process, command, tool};
 
-/// Debian's packages `chromium` and `chromium-driver` have them here.
-const PROGRAMS: [&str; 2] = ["chromium", "chromedriver"];
 /// A browser starts within this.
 const STARTS_WITHIN: Duration = Duration::from_secs(30);
 /// What every browser is told: to be a guest that asks nobody else for anything.
@@ -66,26 +64,22 @@ impl WebDriverCompatibleCommand for DevTools {
 }
 
 impl Browser {
-    /// Starts one; none, with a word on standard error, where there is none. Where
-    /// `MUSTER_TESTS_REQUIRE` names `browser`, as in CI, that is an error.
+    /// Starts a headless Chromium.
     ///
     /// # Errors
-    /// See above; and if it does not start.
-    pub async fn start(home: &Path) -> Result<Option<Self>> {
+    /// If Chromium is not installed or does not start.
+    pub async fn start(home: &Path) -> Result<Self> {
         Self::start_with(home, &[]).await
     }
 
     /// Like [`Browser::start`], with more arguments for Chromium.
     ///
     /// # Errors
-    /// If Chromium does not start, or is missing although `MUSTER_TESTS_REQUIRE` names `browser`.
-    pub async fn start_with(home: &Path, more: &[&str]) -> Result<Option<Self>> {
-        if let Some(missing) = PROGRAMS.into_iter().find(|name| tool(name).is_none()) {
-            crate::skip_part("browser", &format!("`{missing}` is not installed"))?;
-            return Ok(None);
-        }
+    /// If Chromium is not installed or does not start.
+    pub async fn start_with(home: &Path, more: &[&str]) -> Result<Self> {
+        tool("chromium")?;
         let port = std::net::TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
-        let mut driver = command(&tool("chromedriver").context("no chromedriver")?, home);
+        let mut driver = command(&tool("chromedriver")?, home);
         // Chromium leaves folders where temporary files go.
         driver.arg(format!("--port={port}")).env("TMPDIR", home);
         let driver = Process::start(driver, "", &home.join("chromedriver.log"))?;
@@ -94,13 +88,13 @@ impl Browser {
         // Chromium does not start as root with its sandbox, and nobody else needs to do without.
         arguments.extend(rustix::process::geteuid().is_root().then(|| "--no-sandbox".to_owned()));
         let wanted = json!({"goog:chromeOptions": {"args": arguments}, "goog:loggingPrefs": {"browser": "ALL"}});
-        let Value::Object(wanted) = wanted else { return Ok(None) };
+        let Value::Object(wanted) = wanted else { unreachable!("the literal is an object") };
         let client = eventually_async("a browser", STARTS_WITHIN, async || {
             let mut builder = ClientBuilder::new(HttpConnector::new());
             builder.capabilities(Capabilities::from(wanted.clone()));
             builder.connect(&format!("http://127.0.0.1:{port}")).await.map_err(|error| error.to_string())
         });
-        Ok(Some(Self { client: client.await?, home: home.to_owned(), _driver: driver }))
+        Ok(Self { client: client.await?, home: home.to_owned(), _driver: driver })
     }
 
     /// Opens a page.

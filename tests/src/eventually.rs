@@ -12,20 +12,22 @@ pub const SOON: Duration = Duration::from_secs(30);
 /// What takes several back-offs, such as a fleet that is killed again and again.
 pub const WHILE: Duration = Duration::from_secs(120);
 
-/// Between two looks.
-const PAUSE: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Blocking polls back off to this, because most of them start a `muster` process, which takes
+/// about 30 ms of CPU time.
+const POLL_INTERVAL_MAX: Duration = Duration::from_millis(250);
 
 /// Looks again and again until `look` gives a value; while it does not, it gives a status in words.
 ///
 /// # Errors
 /// If the deadline passes; the error holds the last status.
 pub fn eventually<T>(what: &str, within: Duration, mut look: impl FnMut() -> Result<T, String>) -> Result<T> {
-    let deadline = Instant::now() + within;
+    let start = Instant::now();
     loop {
         match look() {
             Ok(value) => return Ok(value),
-            Err(status) if Instant::now() >= deadline => bail!("{what}: not within {within:?}; last seen: {status}"),
-            Err(_) => sleep(PAUSE),
+            Err(status) if start.elapsed() >= within => bail!("{what}: not within {within:?}; last seen: {status}"),
+            Err(_) => sleep((start.elapsed() / 4).clamp(POLL_INTERVAL, POLL_INTERVAL_MAX)),
         }
     }
 }
@@ -39,12 +41,12 @@ pub async fn eventually_async<T>(
     within: Duration,
     mut look: impl AsyncFnMut() -> Result<T, String>,
 ) -> Result<T> {
-    let deadline = Instant::now() + within;
+    let start = Instant::now();
     loop {
         match look().await {
             Ok(value) => return Ok(value),
-            Err(status) if Instant::now() >= deadline => bail!("{what}: not within {within:?}; last seen: {status}"),
-            Err(_) => tokio::time::sleep(PAUSE).await,
+            Err(status) if start.elapsed() >= within => bail!("{what}: not within {within:?}; last seen: {status}"),
+            Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
         }
     }
 }

@@ -38,12 +38,10 @@ fn labs_at_once() -> usize {
 }
 
 impl Kubernetes {
-    /// That version, if it is there and machines can be made here; else none, with a word on
-    /// standard error. Where `MUSTER_TESTS_REQUIRE` names `kubernetes`, as in CI, that is an error.
-    /// It waits until a lab is free.
+    /// Waits until a lab is free and returns that version.
     ///
     /// # Errors
-    /// See above.
+    /// If this is not root, or the version is not installed.
     pub fn version(version: &str) -> Result<Option<Self>> {
         let folder = root().join("target/lab").join(version);
         let why = if !rustix::process::geteuid().is_root() {
@@ -55,8 +53,7 @@ impl Kubernetes {
             *LABS.1.wait_while(in_use, |in_use| *in_use >= most).unwrap_or_else(PoisonError::into_inner) += 1;
             return Ok(Some(Self { folder }));
         };
-        crate::skip_part("kubernetes", &why)?;
-        Ok(None)
+        anyhow::bail!(why)
     }
 
     /// Runs a script of `tests/lab` with this version and the programs under test, in a lab of its

@@ -8,10 +8,12 @@
 //! insists while a [`FailOverTest`] kills servers, an [`Archive`] is fetched by a thousand machines
 //! at once, [`network`] is a network with faults, and [`secrets`] looks for every secret of a fleet
 //! where it must not be. [`Kubernetes`] is the real one. A [`Terminal`] is what a dashboard is seen
-//! in, and a [`HttpsClient`] knows nothing of fleets. [`house`] reads the repository itself, and
+//! in, and a [`HttpsClient`] knows nothing of fleets. [`repository`] reads the source tree, and
 //! [`percentile`] is for the benches.
 //!
-//! Deliberately absent: expectations. What must hold is said in the scenarios (`tests/*.rs`).
+//! Deliberately absent: expectations. What must hold is said in the scenarios (`tests/`).
+
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod binaries;
 mod browser;
@@ -23,7 +25,6 @@ mod downloads;
 mod eventually;
 mod fail_over_test;
 mod fleet;
-pub mod house;
 mod https;
 mod kubernetes;
 mod liar;
@@ -35,6 +36,7 @@ mod percentile;
 mod process;
 mod prometheus;
 pub mod raw;
+pub mod repository;
 pub mod runbook;
 mod sampler;
 pub mod secrets;
@@ -73,18 +75,4 @@ pub fn report(words: &str) {
     use std::io::Write as _;
     // The word must not fail a test.
     let _ = writeln!(std::io::stderr(), "{words}");
-}
-
-/// Says what this machine does not allow to be tried.
-pub fn skipped(what: &str) {
-    report(&format!("skipped: {what}"));
-}
-
-/// Says that a part of this machine is missing, which a test needs. Where `MUSTER_TESTS_REQUIRE`
-/// names that part, as in CI, that is an error.
-fn skip_part(part: &str, why: &str) -> anyhow::Result<()> {
-    let required = std::env::var("MUSTER_TESTS_REQUIRE").unwrap_or_default();
-    anyhow::ensure!(required.split(',').all(|name| name != part), "{part}: {why}");
-    skipped(&format!("{part}: {why}"));
-    Ok(())
 }

@@ -21,14 +21,14 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 
 use crate::process::{command, tool};
 
 pub use boot::{BootFiles, Firmware, PoweredOn, boot_files};
 pub use direct::{Board, SmallImage};
 pub use faults::Faults;
-use tools::{ip, is_process, nft, tc, why_not};
+use tools::{ip, is_process, nft, tc};
 
 /// Networks that this machine has at a time, at most: the third byte of their addresses.
 const NETWORKS_MAX: u8 = 250;
@@ -55,20 +55,16 @@ pub struct Network {
 }
 
 impl Network {
-    /// A network of so many hosts; none, with the reason on standard error, on a machine that does
-    /// not allow it.
+    /// Creates a network with `hosts` hosts.
     ///
     /// # Errors
-    /// If it should be allowed and does not work.
-    pub fn new(hosts: usize) -> Result<Option<Self>> {
-        if let Some(why) = why_not() {
-            crate::skipped(&format!("faults of a real network: {why}"));
-            return Ok(None);
-        }
+    /// If this is not root, `ip` or `nft` is missing, or the kernel refuses.
+    pub fn new(hosts: usize) -> Result<Self> {
+        ensure!(rustix::process::geteuid().is_root(), "network namespaces need root");
         remove_leftovers()?;
         let network = Self::named(hosts)?;
         network.build().with_context(|| format!("the network {}", network.name))?;
-        Ok(Some(network))
+        Ok(network)
     }
 
     /// Takes a number that nobody has: making a network device is exclusive.
@@ -128,15 +124,14 @@ impl Network {
     }
 
     /// Slows all lines down: 40 ± 20 ms for each packet with the kernel's `netem`, and where it has
-    /// none, with a word on standard error, a line of two megabits on which packets wait for those
-    /// before them.
+    /// none, a line of two megabits on which packets wait for those before them.
     ///
     /// # Errors
     /// If the kernel knows neither.
     pub fn slow_down(&self) -> Result<()> {
         let netem = ["netem", "delay", "40ms", "20ms"];
         if self.queue(&netem).is_err() {
-            crate::skipped("delay by netem: this kernel has none; a slow line takes its place");
+            println!("this kernel has no netem; limiting the rate instead");
             self.queue(&SLOW_LINE)?;
         }
         Ok(())
@@ -171,7 +166,7 @@ impl Drop for Network {
 
 /// A program in a namespace, with a clean environment.
 pub(crate) fn command_in(namespace: &str, program: &Path, home: &Path) -> Result<Command> {
-    let mut command = command(&tool("ip").context("no `ip`")?, home);
+    let mut command = command(&tool("ip")?, home);
     command.args(["netns", "exec", namespace]).arg(program);
     Ok(command)
 }

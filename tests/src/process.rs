@@ -35,11 +35,12 @@ impl Output {
     }
 }
 
-/// Where a program of this machine is; those of root are often not on the path.
-pub(crate) fn tool(name: &str) -> Option<PathBuf> {
+/// Finds an installed program. Also searches `sbin`, which is often not on `PATH`.
+pub(crate) fn tool(name: &str) -> Result<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let folders = std::env::split_paths(&path).chain(["/usr/sbin", "/sbin"].map(PathBuf::from));
-    folders.map(|folder| folder.join(name)).find(|program| program.is_file())
+    let found = folders.map(|folder| folder.join(name)).find(|program| program.is_file());
+    found.with_context(|| format!("`{name}` is not installed; run this test with `tests/run`, which installs it"))
 }
 
 /// A command with a clean environment: only what programs need to run at all, and `home` as the

@@ -8,9 +8,6 @@ use anyhow::{Context as _, Result, ensure};
 use crate::process::{Process, command, run, tool};
 use crate::{Output, Server, WHILE, eventually};
 
-/// Debian's, which `.ci/run` unpacks where it starts no service.
-const UNPACKED: &str = "../target/prometheus/usr/bin";
-
 /// Scrapes servers once a second, as the job `muster`.
 pub struct Prometheus {
     tool: PathBuf,
@@ -20,16 +17,12 @@ pub struct Prometheus {
 }
 
 impl Prometheus {
-    /// Starts one, with its data below `home`; none, with a word on standard error, where it is not
-    /// installed. Where `MUSTER_TESTS_REQUIRE` names `prometheus`, as in CI, that is an error.
+    /// Starts Prometheus with its data below `home`.
     ///
     /// # Errors
-    /// See above; and if it does not start.
-    pub fn start(home: &Path, servers: &[Server]) -> Result<Option<Self>> {
-        let [Some(program), Some(tool)] = ["prometheus", "promtool"].map(find) else {
-            crate::skip_part("prometheus", "it is not installed")?;
-            return Ok(None);
-        };
+    /// If it is not installed or does not start.
+    pub fn start(home: &Path, servers: &[Server]) -> Result<Self> {
+        let (program, tool) = (tool("prometheus")?, tool("promtool")?);
         let targets: Vec<String> = servers.iter().map(|server| format!("'{}:9080'", server.address())).collect();
         let scrape = format!(
             "global: {{scrape_interval: 1s}}\nscrape_configs: [{{job_name: muster, static_configs: [{{targets: [{}]}}]}}]\n",
@@ -48,7 +41,7 @@ impl Prometheus {
             Ok(up) if up.len() == servers.len() => Ok(()),
             other => Err(format!("{other:?}")),
         })?;
-        Ok(Some(prometheus))
+        Ok(prometheus)
     }
 
     /// The values that an expression has now; those that are no number are left out.
@@ -71,9 +64,4 @@ impl Prometheus {
         tool.args(args);
         run(tool, "").context("promtool")
     }
-}
-
-fn find(name: &str) -> Option<PathBuf> {
-    let unpacked = Path::new(env!("CARGO_MANIFEST_DIR")).join(UNPACKED);
-    tool(name).or_else(|| Some(unpacked.join(name)).filter(|program| program.is_file()))
 }

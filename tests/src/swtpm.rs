@@ -19,22 +19,12 @@ pub struct Swtpm {
 }
 
 impl Swtpm {
-    /// Whether swtpm is there; if not, that is said on standard error.
-    ///
-    /// # Errors
-    /// If it is missing, and `MUSTER_TESTS_REQUIRE` names `tpm`, as in CI.
-    pub fn is_installed() -> Result<bool> {
-        if tool("swtpm").is_none() {
-            crate::skip_part("tpm", "`swtpm` is not installed (package swtpm)")?;
-        }
-        Ok(tool("swtpm").is_some())
-    }
-
     /// A TPM that has never been on.
     ///
     /// # Errors
-    /// If there is no folder for it.
+    /// If swtpm is not installed, or its directory cannot be created.
     pub fn new() -> Result<Self> {
+        tool("swtpm")?;
         Ok(Self { process: None, dir: tempfile::Builder::new().prefix("muster-tpm-").tempdir()? })
     }
 
@@ -73,7 +63,7 @@ impl Swtpm {
         self.process = None;
         let (dir, log) = (self.dir.path(), self.dir.path().join("log"));
         let _absent = [fs::remove_file(self.socket()), fs::remove_file(&log)];
-        let mut swtpm = command(&tool("swtpm").context("no swtpm")?, dir);
+        let mut swtpm = command(&tool("swtpm")?, dir);
         swtpm.args(["socket", "--tpm2", "--tpmstate", &format!("dir={}", dir.display())]);
         swtpm.args(["--log", &format!("file={},level=2", log.display())]);
         swtpm.args(options).arg(format!("type=unixio,path={}", self.socket()));

@@ -29,11 +29,8 @@ struct Lab {
 
 impl Lab {
     #[expect(clippy::disallowed_methods, reason = "a test looks for the lab")]
-    fn new() -> Option<Self> {
-        let Some(programs) = std::env::var("K8S_LAB").ok().filter(|_| rustix::process::geteuid().is_root()) else {
-            eprintln!("skipped: it needs root, and K8S_LAB");
-            return None;
-        };
+    fn new() -> Self {
+        let programs = std::env::var("K8S_LAB").expect("K8S_LAB is not set; run this test with `tests/run`");
         let lab = Self { root: tempfile::tempdir().unwrap(), programs: programs.into() };
         // A port looks free until its program has started.
         static STARTING: Mutex<()> = Mutex::new(());
@@ -49,7 +46,7 @@ impl Lab {
         host.lay("/usr/bin/kubectl", 0o755, &fs::read(lab.programs.join("bin/kubectl")).unwrap()).unwrap();
         host.lay(LOADER, 0o755, &fs::read(LOADER).unwrap()).unwrap();
         fs::create_dir(lab.root.path().join("run")).unwrap();
-        Some(lab)
+        lab
     }
 
     fn script(&self, name: &str) -> Command {
@@ -149,8 +146,9 @@ fn fill(lab: &Lab) {
 }
 
 #[tokio::test]
+#[ignore = "e2e: needs root and an API server"]
 async fn a_real_cluster_is_surveyed_and_drained_by_its_budgets_and_keeps_the_cordons_of_others() {
-    let Some(lab) = Lab::new() else { return };
+    let lab = Lab::new();
     fill(&lab);
     let survey: Survey = lab.job(None).await;
     assert_eq!(survey.budgets, ["default/db", "default/one", "default/two"]);
@@ -180,8 +178,9 @@ async fn a_real_cluster_is_surveyed_and_drained_by_its_budgets_and_keeps_the_cor
 }
 
 #[tokio::test]
+#[ignore = "e2e: needs root and an API server"]
 async fn a_wave_of_a_hundred_nodes_with_ten_pods_each_takes_few_rounds() {
-    let Some(lab) = Lab::new() else { return };
+    let lab = Lab::new();
     fill(&lab);
     let names: Vec<String> = (0..100).map(|number| format!("w{number}")).collect();
     let mut objects: Vec<Value> = names.iter().map(|name| mk_node(name)).collect();

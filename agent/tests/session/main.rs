@@ -1,5 +1,7 @@
 //! The agent's whole session against scripted servers on loopback, with a rehearsed kubeadm.
 
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
+
 mod fake;
 mod machine;
 mod stopping;
@@ -213,6 +215,7 @@ async fn a_rehearsal_reports_the_clusters_version_once_it_is_known() {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_certificate_is_renewed_with_a_new_key_before_it_ends() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     // Of ninety minutes seventy have passed.
@@ -249,6 +252,7 @@ async fn a_machine_whose_certificate_has_expired_proves_itself_anew_with_the_sam
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_machine_whose_certificate_no_listener_accepts_proves_itself_anew() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     fleet.change(|world| world.stranger = true);
@@ -292,6 +296,7 @@ fn files(dir: &Path) -> Vec<std::path::PathBuf> {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_machine_that_was_removed_and_let_in_again_is_ready_only_after_it_was_cleaned_and_has_joined_again() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     let machine = Arc::new(MachineInMemory::default());

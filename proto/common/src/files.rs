@@ -118,11 +118,9 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "e2e: needs root"]
     fn what_root_replaces_goes_on_belonging_to_its_owner() {
         const NOBODY: u32 = 65_534;
-        if !rustix::process::geteuid().is_root() {
-            return;
-        }
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("config");
         replace(&path, 0o600, b"one").unwrap();

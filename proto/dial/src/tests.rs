@@ -151,6 +151,7 @@ async fn the_last_of_many_addresses_has_its_turn_within_the_time() {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn if_no_address_works_each_is_named_and_a_rejected_certificate_is_the_source() {
     let ((hole, _kept), (stranger, _too)) = (There::BlackHole.start().await, There::Stranger.start().await);
     name("none.test:1", &[hole, stranger, "224.0.0.1:1".parse().unwrap(), "224.0.0.2:1".parse().unwrap()]);

@@ -1,6 +1,8 @@
 //! The code in `proto/src/generated` is what the .proto files give now. `MUSTER_BLESS=1` writes it
 //! anew.
 
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;

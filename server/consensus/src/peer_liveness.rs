@@ -177,6 +177,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    #[ignore = "e2e: slow"]
     async fn a_peer_that_is_lost_is_told_of_once_with_the_reason_and_again_when_it_is_back() {
         let liveness = PeerLiveness::new(1);
         liveness.heard(2);

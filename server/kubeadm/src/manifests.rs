@@ -170,6 +170,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "e2e: slow"]
     fn definitions_as_large_and_deep_as_a_plugins_fit_and_what_is_too_large_says_its_limit() {
         let mut text = "apiVersion: v1\nkind: CustomResourceDefinition\nmetadata: { name: a }\n".to_owned();
         (0..40).for_each(|depth| writeln!(text, "{:depth$}properties:", "").unwrap());

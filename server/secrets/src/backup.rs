@@ -19,6 +19,7 @@ mod error;
 pub mod file;
 pub mod key;
 #[cfg(any(test, feature = "testing"))]
+#[allow(clippy::unwrap_used, reason = "only tests use it")]
 pub mod testing;
 
 pub use archive::{Archive, Contents, Head, Opening};

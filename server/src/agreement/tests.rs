@@ -156,6 +156,7 @@ fn spoil(server: &Server, by: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn replicas_with_the_same_state_go_on() {
     let group = mk_group(3).await;
     group.write(0, 3).await;
@@ -193,16 +194,19 @@ async fn goes_another_way_and_is_stopped(wrong_leads: bool) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_follower_that_goes_another_way_is_stopped_and_no_other() {
     goes_another_way_and_is_stopped(false).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_leader_that_goes_another_way_is_stopped_and_no_other() {
     goes_another_way_and_is_stopped(true).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn one_that_hears_the_verdict_together_with_its_window_still_says_that_it_differs() {
     let group = mk_group(3).await;
     group.mesh.isolate(3);
@@ -217,6 +221,7 @@ async fn one_that_hears_the_verdict_together_with_its_window_still_says_that_it_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn where_no_majority_agrees_all_stop() {
     let group = mk_group(3).await;
     spoil(&group.servers[0], 1);

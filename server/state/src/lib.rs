@@ -23,7 +23,13 @@ pub mod etcd_snapshots;
 pub mod facts;
 pub mod failure;
 #[cfg(any(test, feature = "testing"))]
-#[allow(missing_docs, clippy::missing_panics_doc, clippy::must_use_candidate, reason = "its readers are tests")]
+#[allow(
+    missing_docs,
+    clippy::missing_panics_doc,
+    clippy::must_use_candidate,
+    clippy::unwrap_used,
+    reason = "its readers are tests"
+)]
 pub mod fixture;
 mod hash;
 mod health;

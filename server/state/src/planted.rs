@@ -5,6 +5,8 @@
 //! program. With it one bug at a time is chosen, for the whole process. Never enable it in a build
 //! that is kept.
 
+use std::sync::atomic::{AtomicU8, Ordering};
+
 /// A bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::VariantArray)]
 pub enum Bug {
@@ -53,25 +55,16 @@ pub enum Bug {
     NotOnOwnDisk,
 }
 
-#[cfg(feature = "planted-bugs")]
-static CHOSEN: std::sync::atomic::AtomicU8 = std::sync::atomic::AtomicU8::new(0);
+static CHOSEN: AtomicU8 = AtomicU8::new(0);
 
-/// Chooses the bug of this process, or none.
-#[cfg(feature = "planted-bugs")]
+/// Chooses the bug of this process, or none. Has no effect without the feature `planted-bugs`.
 pub fn plant(bug: Option<Bug>) {
-    CHOSEN.store(bug.map_or(0, |bug| bug as u8), std::sync::atomic::Ordering::Relaxed);
+    CHOSEN.store(bug.map_or(0, |bug| bug as u8), Ordering::Relaxed);
 }
 
-/// Whether that bug is to be made here.
-#[cfg(feature = "planted-bugs")]
+/// Returns whether `bug` is planted: never, in a normal build.
+#[inline]
 #[must_use]
 pub fn is_planted(bug: Bug) -> bool {
-    CHOSEN.load(std::sync::atomic::Ordering::Relaxed) == bug as u8
-}
-
-/// Whether that bug is to be made here: never, in a normal build.
-#[cfg(not(feature = "planted-bugs"))]
-#[must_use]
-pub const fn is_planted(_: Bug) -> bool {
-    false
+    cfg!(feature = "planted-bugs") && CHOSEN.load(Ordering::Relaxed) == bug as u8
 }

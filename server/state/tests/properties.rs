@@ -333,6 +333,7 @@ proptest! {
     #![proptest_config(config(48))]
 
     #[test]
+    #[ignore = "e2e: slow"]
     fn equal_history_gives_equal_bytes_and_a_snapshot_at_any_point_changes_nothing(
         choices in choices(160),
         at in any::<prop::sample::Index>(),
@@ -356,6 +357,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "e2e: slow"]
     fn whatever_happened_the_fleet_goes_on_when_everybody_does_what_is_next(choices in choices(120)) {
         let mut world = World::busy();
         play(&mut world, &choices);

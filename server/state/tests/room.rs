@@ -93,6 +93,7 @@ fn weighings(version: Version, strangers: u8) -> usize {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn changes_have_the_state_measured_less_often_only_while_no_limit_is_near() {
     assert!(weighings(RARE_WEIGHING, 1) < weighings(COMPRESSED_HISTORY, 1));
     assert_eq!(weighings(RARE_WEIGHING, u8::MAX), weighings(COMPRESSED_HISTORY, u8::MAX));

@@ -1,6 +1,8 @@
 //! The rules of the replicated state, from outside: what is refused, what always holds, what is
 //! stored.
 
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
+
 mod auditing;
 mod certificates;
 mod comparing;

@@ -330,6 +330,7 @@ proptest! {
     /// Whatever happens in which order, who is approved is the only one who ever came with the
     /// token, after nobody else can have.
     #[test]
+    #[ignore = "e2e: slow"]
     fn nobody_is_approved_while_another_may_hold_the_token(actions in prop::collection::vec((0_u8..20, 0_u64..16_000), 1..60)) {
         let (mut world, id, token) = mk_joining();
         let claim = honest(&node_name(&world, &id), &token);

@@ -22,7 +22,7 @@ pub(crate) async fn measure(muster: &Muster, machines: usize, pages: usize, seco
     // The first time is dearer than all others.
     load(muster, seconds).await?;
     let before = load(muster, seconds).await?;
-    let Some(browser) = Browser::start(server.home()).await? else { return Ok(()) };
+    let browser = Browser::start(server.home()).await?;
     let log = server.home().join("dashboard.log");
     let dashboard = server.begin(&["dashboard", "--web"], &log)?;
     let link = eventually("a link", MOMENT, || {

@@ -16,11 +16,6 @@ use crate::process::{Process, tool};
 
 /// Of the one who hands out addresses, kernel and image, in the middle of the network.
 const HOST: u8 = 200;
-/// Programs that this takes, by their Debian packages.
-const TOOLS: [(&str, &str); 3] =
-    [("qemu-system-x86_64", "qemu-system-x86"), ("dnsmasq", "dnsmasq-base"), ("busybox", "busybox-static")];
-/// For machines that start by UEFI, by their Debian packages.
-const FILES: [(&str, &str); 2] = [(OVMF, "ovmf"), (IPXE, "ipxe")];
 pub(super) const OVMF: &str = "/usr/share/OVMF/OVMF_CODE_4M.fd";
 const IPXE: &str = "/usr/lib/ipxe/ipxe.efi";
 
@@ -35,33 +30,34 @@ pub struct BootFiles {
     _made: Option<TempDir>,
 }
 
-/// The files, if they are there and this machine can boot others; else none, with a word on
-/// standard error. Where `MUSTER_TESTS_REQUIRE` names `network-boot`, as in CI, that is an error.
+/// Returns the files that machines boot.
 ///
 /// # Errors
-/// See above.
-pub fn boot_files() -> Result<Option<BootFiles>> {
-    let folder = prepared();
-    let files = BootFiles { image: folder.join("image"), release: folder.join("release"), _made: None };
-    let missing = TOOLS
-        .iter()
-        .find(|(name, _)| tool(name).is_none())
-        .or_else(|| FILES.iter().find(|(path, _)| !Path::new(path).exists()));
-    let why = match missing {
-        Some((name, package)) => format!("`{name}` is not installed (package {package})"),
-        None if !files.image.join("image.cpio.zst").exists() => "run tests/network-boot/prepare.sh first".to_owned(),
-        None if files.release.join("SHA256SUMS").exists() => return Ok(Some(files)),
-        None => {
-            let made = release_of_tests()?;
-            return Ok(Some(BootFiles { release: made.path().join("release"), _made: Some(made), ..files }));
-        }
-    };
-    crate::skip_part("network-boot", &why)?;
-    Ok(None)
+/// If a program, the firmware or the image is missing.
+pub fn boot_files() -> Result<BootFiles> {
+    let image = prepared_image()?;
+    let release = prepared().join("release");
+    if release.join("SHA256SUMS").exists() {
+        return Ok(BootFiles { image, release, _made: None });
+    }
+    let made = release_of_tests()?;
+    Ok(BootFiles { image, release: made.path().join("release"), _made: Some(made) })
+}
+
+/// Checks the prerequisites of a QEMU machine and returns the directory of its kernel and image.
+pub(super) fn prepared_image() -> Result<PathBuf> {
+    for name in ["qemu-system-x86_64", "dnsmasq", "busybox"] {
+        tool(name)?;
+    }
+    let image = prepared().join("image");
+    for file in [Path::new(OVMF), Path::new(IPXE), &image.join("image.cpio.zst")] {
+        ensure!(file.exists(), "{} is missing; run this test with `tests/run long qemu`", file.display());
+    }
+    Ok(image)
 }
 
 /// The folder that `tests/network-boot/prepare.sh` fills.
-pub(super) fn prepared() -> PathBuf {
+fn prepared() -> PathBuf {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/network-boot");
     std::env::var_os("MUSTER_NETWORK_BOOT").map_or(folder, PathBuf::from)
 }
@@ -132,7 +128,7 @@ impl Network {
         ip(&["-n", hub, "tuntap", "add", "machine", "mode", "tap"])?;
         ip(&["-n", hub, "link", "set", "machine", "master", "bridge", "up"])?;
         let start = |program: &str, args: &[&str]| {
-            let path = tool(program).with_context(|| format!("no {program}"))?;
+            let path = tool(program)?;
             let mut command = command_in(hub, &path, home)?;
             command.args(args);
             Process::start(command, "", &home.join(format!("{program}.log")))

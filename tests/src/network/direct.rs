@@ -9,7 +9,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 use tempfile::TempDir;
 
-use super::boot::{OVMF, prepared};
+use super::boot::{OVMF, prepared_image};
 use super::{NetworkHost, PoweredOn, command_in};
 use crate::process::{Process, tool};
 use crate::{EnrolmentEndpoint, Swtpm, binaries};
@@ -30,21 +30,17 @@ pub enum Board<'a> {
 pub struct SmallImage(TempDir);
 
 impl SmallImage {
-    /// Makes it; none, with a word on standard error, if this machine can't boot it.
+    /// Builds the image.
     ///
     /// # Errors
     /// As [`super::boot_files`].
-    pub fn new() -> Result<Option<Self>> {
-        let has_tools = ["qemu-system-x86_64", "busybox"].into_iter().all(|name| tool(name).is_some());
-        if !has_tools || !Path::new(OVMF).exists() || !prepared().join("image/vmlinuz").exists() {
-            let why = "install qemu-system-x86, ovmf and busybox-static, and run tests/network-boot/prepare.sh";
-            return crate::skip_part("network-boot", why).map(|()| None);
-        }
+    pub fn new() -> Result<Self> {
+        let image = prepared_image()?;
         let folder = tempfile::Builder::new().prefix("muster-small-image-").tempdir()?;
         let mut make = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("network-boot/small.sh"));
-        make.arg(folder.path()).arg(prepared().join("image")).arg(&binaries()?.agent);
+        make.arg(folder.path()).arg(image).arg(&binaries()?.agent);
         ensure!(make.status()?.success(), "{make:?} failed");
-        Ok(Some(Self(folder)))
+        Ok(Self(folder))
     }
 
     /// Turns on a machine beside `host`. `name` tells its console from others.
@@ -60,7 +56,7 @@ impl SmallImage {
     ) -> Result<PoweredOn> {
         let home = self.0.path();
         let console: PathBuf = home.join(format!("{name}.console"));
-        let mut qemu = command_in(&host.namespace, &tool("qemu-system-x86_64").context("no QEMU")?, home)?;
+        let mut qemu = command_in(&host.namespace, &tool("qemu-system-x86_64")?, home)?;
         qemu.args([
             "-machine",
             "q35",
@@ -78,7 +74,7 @@ impl SmallImage {
         qemu.args(["-uuid", UUID, "-smbios", "type=1,serial=S-38", "-netdev", "user,id=n0"]);
         qemu.args(["-device", "virtio-net-pci,netdev=n0,mac=52:54:00:00:00:38,romfile="]);
         qemu.arg("-serial").arg(format!("file:{}", console.display()));
-        qemu.arg("-kernel").arg(prepared().join("image/vmlinuz")).arg("-initrd").arg(home.join("image.cpio"));
+        qemu.arg("-kernel").arg(prepared_image()?.join("vmlinuz")).arg("-initrd").arg(home.join("image.cpio"));
         let quick = "quiet panic=-1 mitigations=off cryptomgr.notests random.trust_cpu=on no_timer_check";
         qemu.arg("-append")
             .arg(format!("console=ttyS0 {quick} muster.server={} muster.ca={}", fleet.server, fleet.pin));

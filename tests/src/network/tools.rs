@@ -1,35 +1,12 @@
 //! The programs that set a network up.
 
 use std::io::Write as _;
-use std::net::Ipv4Addr;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::sync::OnceLock;
 
 use anyhow::{Context as _, Result, ensure};
 
-use super::Faults;
 use crate::process::tool;
-
-/// Why this machine can't have a network of ours. Tried once: the tests of one process would meet
-/// in the namespace.
-pub(super) fn why_not() -> Option<String> {
-    static TRIED: OnceLock<Option<String>> = OnceLock::new();
-    TRIED.get_or_init(try_one).clone()
-}
-
-fn try_one() -> Option<String> {
-    if let Some(missing) = ["ip", "nft", "tc"].into_iter().find(|name| tool(name).is_none()) {
-        return Some(format!("`{missing}` is not installed"));
-    }
-    let probe = format!("muster-{}-probe", std::process::id());
-    let tried = ip(&["netns", "add", &probe]).and_then(|()| {
-        ip(&["-n", &probe, "link", "add", "probe", "type", "bridge"])?;
-        nft(&probe, &Faults::default().loss(1).filter(0, &[0, 1].map(|last| Ipv4Addr::new(198, 18, 0, last))))
-    });
-    let _ = ip(&["netns", "delete", &probe]);
-    tried.err().map(|error| format!("no network namespace of ours, or no packet filter in it: {error:#}"))
-}
 
 pub(super) fn ip(args: &[&str]) -> Result<()> {
     run("ip", args, "").map(drop)
@@ -41,7 +18,7 @@ pub(super) fn tc(args: &[&str]) -> Result<()> {
 
 /// Loads rules in a namespace.
 pub(super) fn nft(namespace: &str, rules: &str) -> Result<()> {
-    let nft = tool("nft").context("no nft")?;
+    let nft = tool("nft")?;
     run("ip", &["netns", "exec", namespace, &nft.to_string_lossy(), "-f", "-"], rules).map(drop)
 }
 
@@ -57,7 +34,7 @@ pub(super) fn is_process(pid: u32) -> bool {
 }
 
 fn run(program: &str, args: &[&str], input: &str) -> Result<String> {
-    let path = tool(program).with_context(|| format!("no {program}"))?;
+    let path = tool(program)?;
     let mut command = Command::new(path);
     command.args(args).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn()?;

@@ -20,6 +20,7 @@ fn since_1970() -> Result<i64> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn every_machine_is_ready_after_a_bad_year() -> Result<()> {
     let mut year = Year::founded_in_1970()?;
     year.join(3).context("machines that join in 1970")?;

@@ -20,6 +20,7 @@ fn renewals(server: &Server) -> Result<Vec<Value>> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn control_planes_are_renewed_one_after_the_other_and_what_holds_that_back_is_said() -> Result<()> {
     let server = Server::founded()?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1", "cp2"]);

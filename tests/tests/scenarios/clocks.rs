@@ -22,6 +22,7 @@ fn goes_on(server: &Server, name: &str) -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_fleet_that_was_founded_in_1970_goes_on_when_its_clock_is_put_right() -> Result<()> {
     let clock = Clock::new()?;
     clock.set(DAY - now_s()?)?;
@@ -45,6 +46,7 @@ fn a_fleet_that_was_founded_in_1970_goes_on_when_its_clock_is_put_right() -> Res
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn after_400_days_off_a_server_its_operator_and_its_relay_are_back_by_themselves() -> Result<()> {
     let clock = Clock::new()?;
     let mut fleet = Fleet::with(1, &by(&clock))?;
@@ -92,6 +94,7 @@ fn a_machine_whose_battery_was_flat_is_seen_by_the_operator_and_goes_on_when_its
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_server_that_boots_with_its_clock_an_hour_ahead_takes_part_and_is_named() -> Result<()> {
     let clock = Clock::new()?;
     let mut fleet = Fleet::of(2)?;
@@ -110,6 +113,7 @@ fn a_server_that_boots_with_its_clock_an_hour_ahead_takes_part_and_is_named() ->
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_leader_whose_clock_leaps_by_two_days_goes_on_with_the_others() -> Result<()> {
     let clock = Clock::new()?;
     let mut fleet = Fleet::of(2)?;

@@ -26,6 +26,7 @@ fn completed(server: &Server, line: &str) -> Result<String> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_new_server_says_what_to_type_and_its_machines_are_found_by_what_is_printed_on_them() -> Result<()> {
     let mut server = Server::founded()?;
     let (log, key) = (server.log(), server.seal_key());
@@ -91,6 +92,7 @@ fn a_server_that_cannot_run_ends_with_the_reason_and_what_helps() -> Result<()> 
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn timeout_ends_the_whole_command_whatever_it_waits_for() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     fleet.know_all()?;

@@ -1,5 +1,4 @@
-//! The programs on networks as sites have them. Each test has namespaces of its own; where those
-//! are not allowed, standard error has a line `skipped: …`.
+//! The programs on networks as sites have them. Each test has namespaces of its own.
 
 mod field {
     use std::fs;
@@ -9,24 +8,13 @@ mod field {
 
     use anyhow::{Result, ensure};
     use muster_dial::testing::BlackHole;
-    use muster_tests::{EnrolmentEndpoint, SOON, Server, binaries, skipped};
+    use muster_tests::{EnrolmentEndpoint, SOON, Server, binaries};
     use sha2::{Digest as _, Sha256};
 
-    fn is_allowed(namespaces: &str, command: &str) -> bool {
-        let tried = Command::new("unshare").args([namespaces, "sh", "-c", command]).output();
-        let is_allowed = tried.is_ok_and(|tried| tried.status.success());
-        if !is_allowed {
-            skipped(&format!("`unshare {namespaces}` with `{command}` is not allowed here"));
-        }
-        is_allowed
-    }
-
     #[tokio::test]
+    #[ignore = "e2e: needs user namespaces"]
     async fn the_other_address_is_tried_within_seconds_and_goes_on_being_used_and_the_log_names_the_dead_one()
     -> Result<()> {
-        if !is_allowed("-rm", "mount --bind /etc/passwd /etc/hosts") {
-            return Ok(());
-        }
         let server = Server::founded()?;
         // The resolver prefers the address that is nearer to 127.0.0.1.
         let [.., third, fourth] = server.address().octets();
@@ -80,14 +68,9 @@ mod field {
     "#;
 
     #[test]
+    #[ignore = "e2e: needs user namespaces"]
     fn server_snippets_boot_script_agent_and_cluster_work_with_ipv6_alone_and_an_address_needs_brackets() -> Result<()>
     {
-        if !is_allowed(
-            "-rnpfm",
-            "mount -t proc proc /proc && ip link set lo up && ip address add 2001:db8::5/64 dev lo",
-        ) {
-            return Ok(());
-        }
         let (home, programs) = (tempfile::tempdir()?, binaries()?);
         let boot = home.path().join("boot");
         fs::create_dir(&boot)?;

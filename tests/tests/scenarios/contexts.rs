@@ -18,6 +18,7 @@ fn laptop(server: &Server) -> Result<String> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_context_learns_of_the_other_servers_and_survives_the_first_one() -> Result<()> {
     let mut server = Server::founded()?;
     let config = laptop(&server)?;
@@ -39,6 +40,7 @@ fn a_context_learns_of_the_other_servers_and_survives_the_first_one() -> Result<
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn any_server_will_do_once_a_command_has_heard_of_it() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let config = laptop(&fleet.servers[0])?;
@@ -71,6 +73,7 @@ fn forget_all_but(config: impl AsRef<Path>, learned: &str) -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn the_folder_of_a_second_fleet_is_taken_in_and_no_command_goes_to_the_first_unasked() -> Result<()> {
     let (test, prod) = (Server::founded()?, Server::founded()?);
     let home = test.home().join(".config/muster").display().to_string();

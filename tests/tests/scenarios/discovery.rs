@@ -26,6 +26,7 @@ fn fetch(server: &Server, authority_pem: &str, name: &str) -> Result<(u16, Strin
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn the_fleets_own_certificate_is_trusted_by_who_has_its_root_alone() -> Result<()> {
     let mut server = Server::prepared("info")?;
     configure(&server, "")?;

@@ -8,6 +8,7 @@ use muster_tests::{ClusterFile, Machine, Server, WHILE, eventually};
 const WORKERS: usize = 20;
 
 #[test]
+#[ignore = "e2e: slow"]
 fn twenty_workers_that_lost_power_together_are_back_after_one_command() -> Result<()> {
     let server = Server::founded()?;
     ClusterFile::new("prod")

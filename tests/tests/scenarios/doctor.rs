@@ -151,6 +151,7 @@ async fn inventory(fixture: &Fixture) -> Result<Inventory> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_stopped_server_is_named_and_the_archive_for_support_holds_no_secret() -> Result<()> {
     let mut fixture = tokio::task::spawn_blocking(collect).await??;
     fixture.fleet.servers[0].kill()?;

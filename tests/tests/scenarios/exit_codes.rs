@@ -24,6 +24,7 @@ fn strangers_context(server: &Server, other: &Server) -> Result<String> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn every_documented_exit_code_comes_when_the_table_says() -> Result<()> {
     let (mut server, other) = (Server::founded()?, Server::founded()?);
     let mut left = documented(&server)?;

@@ -18,6 +18,7 @@ fn wait_for_status(server: &Server, text: &str) -> Result<i32> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn apply_refuses_what_would_not_reach_a_running_cluster() -> Result<()> {
     let server = Server::founded()?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]);
@@ -58,6 +59,7 @@ fn apply_refuses_what_would_not_reach_a_running_cluster() -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_stopped_api_server_or_an_etcd_without_quorum_ends_all_is_well() -> Result<()> {
     let server = Server::founded()?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).apply(&server)?;

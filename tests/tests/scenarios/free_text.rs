@@ -8,8 +8,8 @@ use anyhow::{Context as _, Result, bail};
 use muster_proto::admin::v1::admin_service_client::AdminServiceClient;
 use muster_proto::admin::v1::{ApplyClusterRequest, ClusterSpec, CreateClusterRequest, ImportClusterRequest, PkiFile};
 use muster_tests::Server;
-use muster_tests::house::tracked::root;
 use muster_tests::raw::{Applicant, EnrolmentOutcome, Listener, connect, operator};
+use muster_tests::repository::root;
 use serde_json::json;
 
 const FILE: &str = "apiVersion: muster/v1
@@ -67,6 +67,7 @@ fn the_command_line_names_the_line_of_a_secret_and_does_not_show_it() -> Result<
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn an_anonymous_archive_has_neither_machines_that_have_not_come_nor_what_people_gave_as_reasons() -> Result<()> {
     let server = Server::founded()?;
     for name in ["prod", "gone"] {

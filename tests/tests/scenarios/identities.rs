@@ -44,6 +44,7 @@ fn status_of<T>(attempt: Result<T>) -> Result<tonic::Status> {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_request_that_asks_for_more_than_the_nodes_identity_is_refused_and_costs_no_token() -> Result<()> {
     let server = prod()?;
     let token = token(&server, &["--pool", "worker"])?;
@@ -162,6 +163,7 @@ async fn the_same_key_gets_the_same_certificate_before_and_after_it_is_used() ->
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn every_rpc_is_served_to_its_role_on_its_listener_and_to_nobody_else() -> Result<()> {
     let (server, foreign) = (prod()?, prod()?);
     let (_, node) = worker(&server, "a-node").await?;

@@ -20,6 +20,7 @@ fn settings_of(server: &Server, name: &str, role: &str) -> Result<String> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_worker_that_was_away_does_what_was_ordered_and_not_what_was_cancelled() -> Result<()> {
     let server = Server::founded()?;
     let file =
@@ -66,6 +67,7 @@ fn a_worker_that_was_away_does_what_was_ordered_and_not_what_was_cancelled() -> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn an_administrator_frees_the_permit_of_a_machine_that_is_gone_and_an_approver_does_not() -> Result<()> {
     let server = Server::founded()?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1", "cp2"]).apply(&server)?;

@@ -34,6 +34,7 @@ fn write_plugin(path: &Path) -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn manifests_are_applied_when_they_change_outlive_a_new_data_key_and_are_shown_to_nobody() -> Result<()> {
     let server = Server::founded()?;
     let (plugin, describe) = (server.home().join("cni.yaml"), ["describe", "cluster", "prod"]);
@@ -107,6 +108,7 @@ fn cache_in(folder: &Path) -> Result<PathBuf> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn kubectl_gets_one_certificate_by_the_role_keeps_it_while_it_lasts_and_none_after_a_revocation() -> Result<()> {
     let mut server = Server::founded()?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).apply(&server)?;

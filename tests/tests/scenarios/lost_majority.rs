@@ -25,6 +25,7 @@ fn storage(server: &Server, args: &[&str]) -> Result<Output> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn the_survivor_of_a_lost_majority_gives_a_backup_and_goes_on_alone_with_its_machines_and_operators() -> Result<()> {
     let (mut fleet, machine) = survivor_of_three()?;
     let before = machine.rehearsed();

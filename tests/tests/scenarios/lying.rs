@@ -50,6 +50,7 @@ fn is_passed_over(fleet: &Fleet, liar: &Liar) -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_relay_that_lies_is_sent_no_key_and_sends_no_machine_elsewhere() -> Result<()> {
     let (fleet, liar) = with_lying_relay()?;
     is_passed_over(&fleet, &liar)?;
@@ -59,6 +60,7 @@ fn a_relay_that_lies_is_sent_no_key_and_sends_no_machine_elsewhere() -> Result<(
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn what_a_relay_says_takes_stale_is_marked_and_teaches_the_context_nothing() -> Result<()> {
     let (fleet, liar) = with_lying_relay()?;
     let stale = |command: &[&str]| fleet.muster(&[command, &["--stale", "--quiet", "--server", &liar.url]].concat());
@@ -81,6 +83,7 @@ fn what_a_relay_says_takes_stale_is_marked_and_teaches_the_context_nothing() -> 
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_voter_that_lies_never_chooses_the_pin_and_is_sent_nothing_once_it_is_removed() -> Result<()> {
     let mut fleet = with_cluster(3)?;
     let liar = Liar::instead_of(&mut fleet.servers[2])?;
@@ -95,6 +98,7 @@ fn a_voter_that_lies_never_chooses_the_pin_and_is_sent_nothing_once_it_is_remove
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn no_machine_boots_from_a_relay_until_it_votes_and_doctor_finds_no_fault_with_it() -> Result<()> {
     const AGENT: &str = "/boot/current/SHA256SUMS";
     let archive = Archive::new(16)?;

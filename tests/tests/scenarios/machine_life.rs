@@ -56,6 +56,7 @@ fn has_event(server: &Server, reason: &str) -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_machine_that_was_off_for_days_proves_its_key_and_goes_on_where_it_was() -> Result<()> {
     let clock = Clock::new()?;
     let (server, mut machine) =
@@ -81,6 +82,7 @@ fn a_machine_that_was_off_for_days_proves_its_key_and_goes_on_where_it_was() -> 
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_removed_machine_that_is_let_in_again_joins_again() -> Result<()> {
     let (server, control_plane) = with_control_plane(&ServerSettings::default())?;
     wait_node(&server, &control_plane, "Ready")?;
@@ -115,6 +117,7 @@ fn a_removed_machine_that_is_let_in_again_joins_again() -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_machine_that_is_rebooted_while_it_is_locked_waits_and_goes_on_when_it_is_unlocked() -> Result<()> {
     let (server, mut machine) = with_control_plane(&ServerSettings::default())?;
     wait_node(&server, &machine, "Ready")?;
@@ -137,6 +140,7 @@ fn a_machine_that_is_rebooted_while_it_is_locked_waits_and_goes_on_when_it_is_un
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_machine_finds_node_listeners_that_moved_to_another_port() -> Result<()> {
     let (mut server, machine) = with_control_plane(&ServerSettings::default())?;
     wait_node(&server, &machine, "Ready")?;
@@ -150,6 +154,7 @@ fn a_machine_finds_node_listeners_that_moved_to_another_port() -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_machine_with_the_disk_of_another_one_becomes_a_node_of_its_own() -> Result<()> {
     let (server, original) = with_control_plane(&ServerSettings::default())?;
     wait_node(&server, &original, "Ready")?;
@@ -174,6 +179,7 @@ fn copy_files(from: &Path, to: &Path) -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn an_agent_outlives_the_terminal_in_which_its_line_was_pasted_and_remembers_the_line() -> Result<()> {
     let (server, control_plane) = with_control_plane(&ServerSettings::default())?;
     wait_node(&server, &control_plane, "Ready")?;

@@ -24,6 +24,7 @@ enum Blow {
 const BLOWS: [Blow; 4] = [Blow::KillTheLeader, Blow::KillAnAgentsServer, Blow::StopTheLeader, Blow::KillAnAgentsServer];
 
 #[test]
+#[ignore = "e2e: slow"]
 fn machines_join_on_without_repeating_a_step_while_the_servers_they_hang_on_die() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let cluster = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1", "cp-2", "cp-3"]).pool(
@@ -134,6 +135,7 @@ fn nothing_was_done_twice(fleet: &Fleet, machines: &[Machine]) -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn workers_join_through_a_relay_that_holds_no_keys_and_control_planes_move_on_to_a_voter() -> Result<()> {
     let mut fleet = Fleet::of(1)?;
     let relay = fleet.add_learner(&ServerSettings { alone_for_nodes: true, ..ServerSettings::default() })?;

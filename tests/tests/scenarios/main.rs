@@ -1,6 +1,7 @@
-//! Scenarios with real processes. They wait more than they work, so they are one program and run
-//! side by side. A test that needs all cores, or that counts what a quiet fleet does, is a file of
-//! its own in the folder above: cargo runs those one after the other.
+//! Scenarios with real server, agent and CLI processes. They mostly wait, so they run in parallel.
+//! A test that needs all cores, or counts what an idle fleet does, belongs in `e2e` or `faults`.
+
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod admission;
 mod bad_year;
@@ -35,6 +36,7 @@ mod pages;
 mod pauses;
 mod rebuild;
 mod refusals;
+mod rehearse;
 mod renewal;
 mod restore;
 mod returning_servers;

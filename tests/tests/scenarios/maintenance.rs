@@ -33,6 +33,7 @@ fn items(fleet: &Fleet, command: &[&str]) -> Result<Vec<Value>> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn an_upgrade_goes_on_after_a_failure_a_dead_agent_and_a_killed_leader_and_takes_a_late_machine_along() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let (mut machines, lines) = form(&fleet, &["cp1", "cp2"], &["w1", "w2"], 1)?;
@@ -80,6 +81,7 @@ fn an_upgrade_goes_on_after_a_failure_a_dead_agent_and_a_killed_leader_and_takes
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_plan_names_all_reasons_against_it_at_once_and_machines_are_drained_and_rebooted_within_their_budget() -> Result<()>
 {
     let fleet = Fleet::of(1)?;
@@ -110,10 +112,8 @@ fn a_plan_names_all_reasons_against_it_at_once_and_machines_are_drained_and_rebo
 }
 
 #[test]
+#[ignore = "e2e: needs swtpm"]
 fn a_worker_without_a_disk_takes_its_version_by_a_reboot_and_comes_back_by_its_tpm() -> Result<()> {
-    if !Swtpm::is_installed()? {
-        return Ok(());
-    }
     let (fleet, mut tpm) = (Fleet::of(1)?, Swtpm::new()?);
     let file =
         ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).pool("w", "worker", "token", &[]);

@@ -19,6 +19,7 @@ fn reasons(fleet: &Fleet) -> Result<Vec<String>> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn three_servers_act_as_one_and_a_leader_that_is_removed_leaves_for_good() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let listed = fleet.list()?;
@@ -61,6 +62,7 @@ fn asked_alone(fleet: &Fleet, number: usize) -> Result<Vec<Value>> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn any_server_answers_for_the_leader_and_a_removal_that_would_cost_the_majority_is_refused() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     for number in 0..3 {
@@ -97,6 +99,7 @@ fn any_server_answers_for_the_leader_and_a_removal_that_would_cost_the_majority_
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn without_a_majority_only_a_stale_list_is_given_and_it_says_so() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     for number in [1, 2] {
@@ -141,6 +144,7 @@ fn without_a_majority_only_a_stale_list_is_given_and_it_says_so() -> Result<()> 
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_leader_that_is_stopped_hands_over_before_it_ends() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let leader = fleet.leader()?;

@@ -32,10 +32,11 @@ fn metrics(text: &str) -> impl Iterator<Item = &str> {
 }
 
 #[test]
+#[ignore = "e2e: needs Prometheus"]
 fn every_graph_shows_something_and_every_alert_is_about_a_metric_that_exists() -> Result<()> {
     let fleet = Fleet::of(3)?;
     let home = tempfile::tempdir()?;
-    let Some(prometheus) = Prometheus::start(home.path(), &fleet.servers)? else { return Ok(()) };
+    let prometheus = Prometheus::start(home.path(), &fleet.servers)?;
     let rules = Path::new(DEPLOY).join("prometheus/muster.rules.test.yaml");
     let tested = prometheus.promtool(&["test", "rules", &rules.to_string_lossy()])?;
     ensure!(tested.code == 0, "{tested:?}");
@@ -104,6 +105,7 @@ impl Collector {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "e2e: slow"]
 async fn a_collector_gets_a_trace_of_each_call_with_the_command_that_it_carried_out() -> Result<()> {
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let traces = format!("http://{}", listener.local_addr()?);

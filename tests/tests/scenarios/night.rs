@@ -216,11 +216,12 @@ impl Night {
 }
 
 #[test]
+#[ignore = "e2e: needs root and Chromium"]
 fn each_way_to_be_dead_is_read_with_its_reason_and_its_command_in_all_four_places() -> Result<()> {
-    let Some(network) = Network::new(CUT_HOST + 1)? else { return Ok(()) };
+    let network = Network::new(CUT_HOST + 1)?;
     let fleet = Fleet::on(&network, 3)?;
     let (first, runtime) = (&fleet.servers[0], Runtime::new()?);
-    let Some(browser) = runtime.block_on(Browser::start(first.home()))? else { return Ok(()) };
+    let browser = runtime.block_on(Browser::start(first.home()))?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp"]);
     let file = WORKERS.iter().fold(file, |file, name| file.pool(name, "worker", "bound", &[name]));
     let mut machines = BTreeMap::new();

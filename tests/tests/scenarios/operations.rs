@@ -6,7 +6,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use muster_tests::house::tracked::root;
+use muster_tests::repository::root;
 use muster_tests::runbook::{Action, Step, filled_in, shows, steps};
 use muster_tests::{Background, ClusterFile, Fleet, Machine, SOON, Server, Shell, WHILE, binaries, eventually};
 
@@ -167,6 +167,7 @@ fn page() -> Result<Vec<Step>> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_host_is_measured_with_the_command_on_the_page() -> Result<()> {
     let home = tempfile::tempdir()?;
     let mut typed_any = false;
@@ -180,6 +181,7 @@ fn a_host_is_measured_with_the_command_on_the_page() -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn every_command_on_the_page_for_whoever_is_on_call_does_what_the_page_says() -> Result<()> {
     let steps = page()?;
     ensure!(steps.len() > 40, "only {} commands were found: are they still typed after a prompt?", steps.len());

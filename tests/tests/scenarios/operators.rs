@@ -18,6 +18,7 @@ fn add(server: &Server, name: &str, role: &str) -> Result<String> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn an_operator_does_what_the_role_says_and_nothing_once_revoked_not_even_on_an_open_stream() -> Result<()> {
     let server = Server::founded()?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
@@ -47,6 +48,7 @@ fn an_operator_does_what_the_role_says_and_nothing_once_revoked_not_even_on_an_o
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn root_on_a_servers_host_can_make_a_new_administrator_which_everybody_sees() -> Result<()> {
     let server = Server::founded()?;
     let last = server.muster(&["operator", "revoke", "server-1", "--yes"])?;
@@ -88,6 +90,7 @@ fn who_did_what_is_exported_and_an_edited_copy_is_found_without_a_server() -> Re
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn what_a_revoked_operator_made_is_listed_and_can_be_ended() -> Result<()> {
     let server = Server::founded()?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
@@ -121,6 +124,7 @@ fn what_a_revoked_operator_made_is_listed_and_can_be_ended() -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn nobody_ends_their_own_access_without_force() -> Result<()> {
     let fleet = Fleet::of(2)?;
     let bob = add(&fleet.servers[0], "bob", "administer")?;

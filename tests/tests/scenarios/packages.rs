@@ -3,7 +3,7 @@
 
 use std::process::Command;
 
-use muster_tests::house::tracked::{Tracked, all, root};
+use muster_tests::repository::{Tracked, all, root};
 
 fn below(folder: &str) -> Vec<Tracked> {
     let found: Vec<Tracked> = all().into_iter().filter(|file| file.path.starts_with(folder)).collect();

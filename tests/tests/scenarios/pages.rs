@@ -19,6 +19,7 @@ fn field(page: &str, name: &str) -> Result<String> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn an_operator_lets_a_machine_in_from_a_telephone_under_the_own_name_until_revoked() -> Result<()> {
     let (mut server, authority) = (Server::prepared("info")?, WebAuthority::new()?);
     server.serve_pages(&authority)?;

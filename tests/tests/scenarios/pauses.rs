@@ -96,6 +96,7 @@ fn restart_at(server: &mut Server, clock: &Clock, seconds: i64) -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn agents_that_got_postdated_certificates_attach_again_once_the_clock_is_right() -> Result<()> {
     let (mut server, clock) = server_with("")?;
     let _machines = join(&server, &["cp1", "w1"])?;
@@ -110,6 +111,7 @@ fn agents_that_got_postdated_certificates_attach_again_once_the_clock_is_right()
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn certificates_are_not_renewed_because_the_clock_was_ahead() -> Result<()> {
     let (mut server, clock) = server_with("")?;
     let mut machines = join(&server, &["cp1", "cp2", "cp3"])?;
@@ -128,6 +130,7 @@ fn certificates_are_not_renewed_because_the_clock_was_ahead() -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn maintenance_hours_follow_the_true_time_during_and_after_a_clock_jump() -> Result<()> {
     let hours = |from: i64, to: i64| {
         let [from, to] = [from, to].map(|hours| (now_s() / HOUR + hours) % 24);
@@ -163,6 +166,7 @@ fn maintenance_hours_follow_the_true_time_during_and_after_a_clock_jump() -> Res
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn an_only_voter_that_was_rolled_back_repeats_no_reboot() -> Result<()> {
     let (mut server, _clock) = server_with("")?;
     let mut machines = join(&server, &["cp1", "w1", "w2"])?;
@@ -202,6 +206,7 @@ fn an_only_voter_that_was_rolled_back_repeats_no_reboot() -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_cluster_that_was_created_after_the_backup_is_adopted_and_not_initialised_again() -> Result<()> {
     let (mut server, _clock) = server_with("")?;
     let [backup, key, config] = ["backup", "key", "server.toml"].map(|it| server.home().join(it).display().to_string());

@@ -33,6 +33,7 @@ fn printed_command(server: &Server) -> Result<Vec<String>> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_lab_is_torn_down_and_built_again_with_the_same_name_and_machines() -> Result<()> {
     let server = Server::founded()?;
     let (mut control_plane, mut worker) = (server.machine("h1")?, server.machine("h2")?);

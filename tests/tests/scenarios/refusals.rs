@@ -75,6 +75,7 @@ fn wait_phase(server: &Server, fingerprint: &str, phase: &str) -> Result<Value> 
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_token_that_is_spent_expired_revoked_malformed_unknown_or_for_somebody_else_admits_nobody() -> Result<()> {
     let (server, endpoint) = two_clusters()?;
     let prod = |args: &[&str]| token(&server, &[args, &["--cluster", "prod"]].concat());
@@ -144,6 +145,7 @@ fn a_token_that_is_spent_expired_revoked_malformed_unknown_or_for_somebody_else_
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_server_that_does_not_prove_the_pin_is_told_nothing_and_both_pins_are_named() -> Result<()> {
     let (server, endpoint) = two_clusters()?;
     let token = token(&server, &["--cluster", "prod", "--pool", "worker"])?;
@@ -166,6 +168,7 @@ fn a_server_that_does_not_prove_the_pin_is_told_nothing_and_both_pins_are_named(
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_second_machine_of_the_same_hardware_waits_and_takes_the_place_only_when_told_to_replace() -> Result<()> {
     let (server, endpoint) = two_clusters()?;
     let prod = |args: &[&str]| token(&server, &[args, &["--cluster", "prod"]].concat());
@@ -238,6 +241,7 @@ fn a_denied_machine_gets_nothing_and_an_approval_of_something_else_is_refused() 
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_locked_node_is_told_nothing_until_it_is_unlocked_and_a_removed_one_never_again() -> Result<()> {
     let server = Server::founded()?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]).apply(&server)?;

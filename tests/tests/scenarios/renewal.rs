@@ -98,6 +98,7 @@ async fn a_request_for_somebody_elses_name_binds_no_key() -> Result<()> {
 const HOURS_AHEAD: i64 = 18;
 
 #[test]
+#[ignore = "e2e: slow"]
 fn an_agent_renews_before_the_end_with_a_new_key_and_stays_attached() -> Result<()> {
     let clock = Clock::new()?;
     let mut server =

@@ -187,6 +187,7 @@ async fn a_lost_fleet_goes_on_from_its_backup() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn nothing_can_be_read_in_a_backup_nor_in_what_is_restored_from_it() -> Result<()> {
     let mut fleet = tokio::task::spawn_blocking(Fleet::backed_up).await??;
     fleet.machines.clear();

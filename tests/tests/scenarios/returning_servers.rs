@@ -12,6 +12,7 @@ fn is_changed(fleet: &Fleet) -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn the_only_voter_leads_again_whether_or_not_its_learner_is_there() -> Result<()> {
     let mut fleet = Fleet::of(1)?;
     let second = fleet.add_approved(&ServerSettings::default())?;
@@ -31,6 +32,7 @@ fn the_only_voter_leads_again_whether_or_not_its_learner_is_there() -> Result<()
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_host_whose_server_died_becomes_another_server_and_never_the_same_one() -> Result<()> {
     let mut fleet = Fleet::of(1)?;
     let second = fleet.add_learner(&ServerSettings::default())?;
@@ -63,6 +65,7 @@ fn is_found(fleet: &Fleet, number: usize) -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn servers_that_move_are_found_the_one_that_led_and_all_at_once() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let leader = fleet.leader()?;
@@ -86,6 +89,7 @@ fn servers_that_move_are_found_the_one_that_led_and_all_at_once() -> Result<()> 
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_copy_of_a_running_server_is_refused_however_often_it_comes_and_the_server_stays() -> Result<()> {
     let mut fleet = Fleet::of(1)?;
     let second = fleet.add_learner(&ServerSettings::default())?;
@@ -115,6 +119,7 @@ fn a_copy_of_a_running_server_is_refused_however_often_it_comes_and_the_server_s
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_machine_that_founded_a_fleet_by_mistake_is_told_so_and_joins_the_real_one() -> Result<()> {
     let mut fleet = Fleet::of(1)?;
     let mut newcomer = Server::founded()?;
@@ -146,6 +151,7 @@ fn a_machine_that_founded_a_fleet_by_mistake_is_told_so_and_joins_the_real_one()
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn an_only_voter_that_was_put_back_to_a_snapshot_hears_it_from_its_relay() -> Result<()> {
     let mut fleet = Fleet::of(1)?;
     let relay = fleet.add_learner(&ServerSettings::default())?;

@@ -51,6 +51,7 @@ fn data_keys(seal: &Value) -> Vec<(u64, u64)> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_new_data_key_takes_over_all_secrets_and_the_old_one_is_forgotten() -> Result<()> {
     let (mut fleet, _machine) = founded()?;
     let before = data_keys(&fleet.json(&["seal", "status"])?);
@@ -108,6 +109,7 @@ fn said(server: &Server, what: &str) -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn each_server_changes_its_seal_key_by_a_restart_and_the_one_before_is_destroyed() -> Result<()> {
     let (mut fleet, _machine) = founded()?;
     for number in 0..3 {
@@ -134,6 +136,7 @@ fn each_server_changes_its_seal_key_by_a_restart_and_the_one_before_is_destroyed
 
 /// What is refused while a seal key is changed, and what a wrong key leaves as it was.
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_seal_key_that_opens_nothing_changes_nothing() -> Result<()> {
     let (mut server, old, new) = tokio::task::spawn_blocking(|| -> Result<_> {
         let mut server = Server::founded()?;
@@ -166,6 +169,7 @@ async fn a_seal_key_that_opens_nothing_changes_nothing() -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn an_operators_certificate_is_renewed_for_the_same_key_and_commands_go_on() -> Result<()> {
     let (fleet, _machine) = founded()?;
     let operator = fleet.servers[0].home().join("operator");
@@ -187,6 +191,7 @@ fn an_operators_certificate_is_renewed_for_the_same_key_and_commands_go_on() -> 
 
 /// As after a voter was removed that somebody had broken into.
 #[test]
+#[ignore = "e2e: slow"]
 fn other_authorities_take_over_while_machines_stay_attached_and_what_the_old_ones_issued_ends() -> Result<()> {
     let (mut fleet, machine) = founded()?;
     let relay = fleet.add_learner(&ServerSettings::default())?;

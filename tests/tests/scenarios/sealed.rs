@@ -64,6 +64,7 @@ async fn sealed(server: &mut Server, words: &[&str]) -> Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_server_with_another_key_is_sealed_changes_nothing_and_serves_again_with_its_own() -> Result<()> {
     let mut server = stopped()?;
     let (before, own) = (secrets_of(state_of(&server.data_dir(), 1).await?)?, fs::read_to_string(server.seal_key())?);
@@ -83,6 +84,7 @@ async fn a_server_with_another_key_is_sealed_changes_nothing_and_serves_again_wi
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_founded_server_without_its_key_makes_no_new_one_and_unseals_when_it_comes_back() -> Result<()> {
     let mut server = stopped()?;
     let (before, own) = (secrets_of(state_of(&server.data_dir(), 1).await?)?, fs::read_to_string(server.seal_key())?);
@@ -102,6 +104,7 @@ async fn a_founded_server_without_its_key_makes_no_new_one_and_unseals_when_it_c
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_key_that_others_can_read_is_refused() -> Result<()> {
     use std::os::unix::fs::PermissionsExt as _;
     let mut server = stopped()?;

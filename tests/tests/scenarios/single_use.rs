@@ -122,6 +122,7 @@ fn one_node(server: &Server, winner: &Applicant) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "e2e: slow"]
 async fn of_64_machines_that_come_with_one_token_at_once_exactly_one_gets_in() -> Result<()> {
     let (server, token) = server_and_token()?;
     let (server, machines) = (Arc::new(server), applicants()?);
@@ -135,6 +136,7 @@ async fn of_64_machines_that_come_with_one_token_at_once_exactly_one_gets_in() -
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "e2e: slow"]
 async fn a_server_that_is_killed_while_64_redeem_one_token_lets_in_no_second_one() -> Result<()> {
     let (server, token) = server_and_token()?;
     let (mut server, machines) = (Arc::new(server), applicants()?);

@@ -1,7 +1,7 @@
 //! Snapshots of etcd, from rehearsed machines to real servers and back to an operator.
 
 use std::fs;
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -47,6 +47,7 @@ fn exports(server: &Server, name: &str) -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_snapshot_outlives_a_bad_disk_a_lost_server_new_keys_and_the_whole_fleet() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let lines = cluster_file().apply(&fleet.servers[0])?;
@@ -113,6 +114,7 @@ fn a_snapshot_outlives_a_bad_disk_a_lost_server_new_keys_and_the_whole_fleet() -
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn snapshots_come_each_hour_are_copied_to_a_relay_and_status_says_when_they_do_not() -> Result<()> {
     let clock = Clock::new()?;
     let settings = ServerSettings { clock: Some(clock.clone()), alone_for_nodes: true, ..ServerSettings::default() };
@@ -141,11 +143,8 @@ fn snapshots_come_each_hour_are_copied_to_a_relay_and_status_says_when_they_do_n
 }
 
 #[test]
+#[ignore = "e2e: needs root and etcd"]
 fn lab_each_documented_restore_gives_a_writable_etcd_with_a_new_id_and_a_higher_revision() -> Result<()> {
-    if std::env::var_os("K8S_LAB").is_none() || fs::metadata("/proc/self")?.uid() != 0 {
-        eprintln!("skipped: it needs root, and K8S_LAB");
-        return Ok(());
-    }
     let output = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/lab/restore-etcd.sh")).output()?;
     ensure!(output.status.success(), "{output:?}");
     Ok(())

@@ -58,6 +58,7 @@ fn dump_memory(process: u32, to: &Path) -> Result<u64> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_relays_disk_and_memory_hold_no_secret_of_the_fleet_and_its_host_commands_nothing() -> Result<()> {
     let (mut fleet, machines, token) = tokio::task::spawn_blocking(with_relay).await??;
     let relay = &fleet.servers[1];
@@ -110,6 +111,7 @@ fn attached(server: &Server) -> Result<u64, String> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_voter_that_was_removed_and_leads_a_fleet_of_its_own_gets_no_machine_and_commands_nothing() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]).apply(&fleet.servers[0])?;

@@ -4,6 +4,7 @@ use anyhow::{Result, ensure};
 use muster_tests::{ClusterFile, MOMENT, SOON, Server, Terminal, WHILE};
 
 #[test]
+#[ignore = "e2e: slow"]
 fn somebody_lets_a_machine_in_by_keys_and_gets_the_terminal_back_as_it_was() -> Result<()> {
     let server = Server::founded()?;
     ClusterFile::new("prod").pool("cp", "control-plane", "approve", &[]).apply(&server)?;

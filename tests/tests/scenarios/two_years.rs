@@ -11,6 +11,7 @@ use muster_tests::{
 use serde_json::Value;
 
 #[test]
+#[ignore = "e2e: slow"]
 fn after_two_years_nothing_has_run_out_that_could_have_been_renewed() -> Result<()> {
     let mut site = Site::new()?;
     site.all_is_well_until([365, 365, 365]).context("on the first day")?;

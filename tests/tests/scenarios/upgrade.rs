@@ -100,11 +100,9 @@ impl Upgrade {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_fleet_is_upgraded_server_by_server_while_everybody_works() -> Result<()> {
-    if !cfg!(debug_assertions) {
-        muster_tests::skipped("an upgrade of the servers: programs play other versions in debug builds only");
-        return Ok(());
-    }
+    ensure!(cfg!(debug_assertions), "only debug builds can emulate other versions");
     let mut upgrade = Upgrade::begin()?;
     let (earlier, later) = (upgrade.earlier.clone(), upgrade.later.clone());
     upgrade.exchange(0, &later)?;

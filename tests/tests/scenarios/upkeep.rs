@@ -13,6 +13,7 @@ fn says(server: &Server, command: &[&str], text: &str) -> Result<String> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn an_upgrade_by_hand_is_followed_and_undone_where_it_must_be_and_a_member_without_a_node_is_named() -> Result<()> {
     let server = Server::founded()?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1", "cp2"]);

@@ -5,10 +5,10 @@ use std::fs;
 use anyhow::{Context as _, Result, ensure};
 use muster_proto::admin::v1::admin_service_client::AdminServiceClient;
 use muster_proto::admin::v1::{Kind, WatchRequest, watch_response::Change};
-use muster_tests::house::tracked::root;
 use muster_tests::raw::{self, Listener};
+use muster_tests::repository::root;
 use muster_tests::runbook::{Action, shows, steps};
-use muster_tests::{ClusterFile, Fleet, SOON, Server, Shell, WHILE, eventually, eventually_async, skipped};
+use muster_tests::{ClusterFile, Fleet, SOON, Server, Shell, WHILE, eventually, eventually_async};
 
 /// What a server tells of clusters up to the first `Synced`, and the revision of that.
 async fn clusters(server: &Server, revision: &str) -> Result<(Vec<Change>, String)> {
@@ -24,6 +24,7 @@ async fn clusters(server: &Server, revision: &str) -> Result<(Vec<Change>, Strin
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_watch_goes_on_at_another_server_and_hears_what_went_meanwhile() -> Result<()> {
     let (mut fleet, runtime) = (Fleet::of(3)?, tokio::runtime::Runtime::new()?);
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&fleet.servers[0])?;
@@ -56,13 +57,12 @@ fn printed(log: &std::path::Path, lines: &[String]) -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: needs grpcurl and jq"]
 fn grpcurl_follows_a_fleet_by_the_lines_of_the_page() -> Result<()> {
     let here = tempfile::tempdir()?;
     let shell = Shell::at(here.path());
-    if shell.types("command -v grpcurl && command -v jq")?.code != 0 {
-        skipped("docs/watch.md: grpcurl or jq is not installed");
-        return Ok(());
-    }
+    let has_tools = shell.types("command -v grpcurl && command -v jq")?.code == 0;
+    ensure!(has_tools, "grpcurl or jq is not installed; run this test with `tests/run e2e`");
     let server = Server::founded()?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]).apply(&server)?;
     let mut machine = server.machine("cp-1")?;

@@ -1,4 +1,4 @@
-//! `muster rehearse` with somebody at its terminal. `tests/tests/rehearse.rs` has it without one.
+//! `muster rehearse` with somebody at its terminal. `tests/tests/scenarios/rehearse.rs` has it without one.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -58,6 +58,7 @@ fn ask(host: &str, request: &str, cookie: &str, body: &str) -> Result<String> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_rehearsal_begins_when_its_page_is_opened_shows_the_leaders_death_and_stays_until_ctrl_c() -> Result<()> {
     let mut watched = Watched::start("--nodes 2 --control-planes 1")?;
     let link = watched.word_after("Watch it: http://", WAITS)?;
@@ -89,6 +90,7 @@ fn a_rehearsal_begins_when_its_page_is_opened_shows_the_leaders_death_and_stays_
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_rehearsal_whose_page_nobody_opens_begins_at_enter_or_after_twenty_seconds() -> Result<()> {
     let started = Instant::now();
     let (alone, mut asked) = (Watched::start("--nodes 1 --servers 1")?, Watched::start("--nodes 1 --servers 1")?);

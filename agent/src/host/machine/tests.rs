@@ -124,10 +124,8 @@ async fn a_daemon_that_a_call_started_is_no_orphan() {
 }
 
 #[test]
+#[ignore = "e2e: needs root"]
 fn only_roots_processes_in_the_hosts_pid_namespace_count_as_running() {
-    if !rustix::process::geteuid().is_root() {
-        return eprintln!("skipped: it needs root");
-    }
     let dir = tempfile::tempdir().unwrap();
     fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o755)).unwrap();
     let cases = [("env", true), ("setpriv --reuid=65534", false), ("unshare --pid --kill-child", false)];

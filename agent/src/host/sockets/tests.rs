@@ -41,12 +41,11 @@ async fn write_archive(dir: &Path, name: &str, architecture: &str) {
 }
 
 #[tokio::test]
+#[ignore = "e2e: needs root and containerd"]
 #[expect(clippy::disallowed_methods, reason = "a test looks for the lab")]
 async fn lab_an_image_for_another_architecture_is_not_present_until_the_right_one_is_imported() {
     const NAME: &str = "registry.example/pause:1";
-    let Some(lab) = std::env::var("K8S_LAB").ok().filter(|_| rustix::process::geteuid().is_root()) else {
-        return eprintln!("skipped: it needs root, and K8S_LAB");
-    };
+    let lab = std::env::var("K8S_LAB").expect("K8S_LAB is not set; run this test with `tests/run`");
     let home = tempfile::tempdir().unwrap();
     let (dir, socket) = (home.path(), home.path().join("cri.sock"));
     let config = format!(

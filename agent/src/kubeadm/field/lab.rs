@@ -7,11 +7,8 @@ use super::*;
 
 /// A machine whose checks are those of the real kubeadm, after `prepare` has run in its namespace.
 #[expect(clippy::disallowed_methods, reason = "a test looks for the lab")]
-fn with_real_kubeadm(prepare: &'static str) -> Option<Arc<Bench>> {
-    let Some(lab) = std::env::var("K8S_LAB").ok().filter(|_| rustix::process::geteuid().is_root()) else {
-        eprintln!("skipped: it needs root, and K8S_LAB");
-        return None;
-    };
+fn with_real_kubeadm(prepare: &'static str) -> Arc<Bench> {
+    let lab = std::env::var("K8S_LAB").expect("K8S_LAB is not set; run this test with `tests/run`");
     let run = move |script: String| {
         let script = format!("PATH={lab}/bin:$PATH; ip link set lo up; {script} 2>&1");
         let output = Command::new("unshare").args(["--net", "sh", "-c", &script]).output().unwrap();
@@ -23,7 +20,7 @@ fn with_real_kubeadm(prepare: &'static str) -> Option<Arc<Bench>> {
         let (command, config) = line.rsplit_once(' ').unwrap();
         run(format!("{prepare}; {command} {}", bench.at(config).display()))
     });
-    Some(bench)
+    bench
 }
 
 /// What this computer itself may lack.
@@ -33,8 +30,9 @@ fn ignoring(needs: Requirements) -> Requirements {
 }
 
 #[tokio::test]
+#[ignore = "e2e: needs root and kubeadm"]
 async fn a_control_plane_without_an_address_waits_with_the_reason_that_it_has_no_default_route() {
-    let Some(bench) = with_real_kubeadm("true") else { return };
+    let bench = with_real_kubeadm("true");
     let report = bench.preflight(&ignoring(control_plane())).await;
     assert!(found(&report, "KubeadmPreflight", &["no default route", "address"]).fatal);
     for needs in [worker(), Requirements { api_address: "192.0.2.21".to_owned(), ..control_plane() }] {
@@ -44,9 +42,10 @@ async fn a_control_plane_without_an_address_waits_with_the_reason_that_it_has_no
 }
 
 #[tokio::test]
+#[ignore = "e2e: needs root and kubeadm"]
 async fn what_the_real_kubeadm_refuses_holds_a_control_plane_back_and_spares_a_worker_as_kubeadm_does() {
     const FORWARDING: &str = "FileContent--proc-sys-net-ipv4-ip_forward";
-    let Some(bench) = with_real_kubeadm("echo 0 >/proc/sys/net/ipv4/ip_forward") else { return };
+    let bench = with_real_kubeadm("echo 0 >/proc/sys/net/ipv4/ip_forward");
     let needs = ignoring(Requirements { api_address: "192.0.2.21".to_owned(), ..control_plane() });
     assert!(found(&bench.preflight(&needs).await, FORWARDING, &["not set to 1", "sysctl"]).fatal);
     // The runtime is only on the bench, so kubeadm finds none.

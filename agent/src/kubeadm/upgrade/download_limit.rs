@@ -61,11 +61,10 @@ mod tests {
     use crate::host::{Call, Machine};
 
     #[tokio::test]
+    #[ignore = "e2e: needs curl"]
     async fn a_real_curl_is_killed_when_a_server_sends_without_end() {
         let (host, dir) = (Machine::new("/".into(), "", String::new()), tempfile::tempdir().unwrap());
-        if !host.has_program("curl") {
-            return eprintln!("skipped: it needs curl");
-        }
+        assert!(host.has_program("curl"), "curl is not installed");
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}/", listener.local_addr().unwrap());
         let server = tokio::spawn(async move {

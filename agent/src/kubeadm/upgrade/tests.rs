@@ -350,6 +350,7 @@ async fn upgrade_with_a_death(dies_in: JobKind, life: usize, power_cut: bool) ->
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "e2e: slow"]
 async fn killed_or_without_power_at_any_point_each_job_goes_on_and_nothing_is_lost_or_left() {
     for kind in ALL_JOBS {
         let mut life = 0;

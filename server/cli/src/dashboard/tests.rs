@@ -172,6 +172,7 @@ pub(super) fn add_with(board: &Board, pools: Vec<Pool>, nodes: impl IntoIterator
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn the_link_opens_the_pages_once_and_only_for_this_machines_own_browser() {
     let pages = mk_open().await;
     let (status, headers, text) = pages.get("/").await;
@@ -196,6 +197,7 @@ async fn the_link_opens_the_pages_once_and_only_for_this_machines_own_browser() 
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn what_machines_say_of_themselves_is_text_on_every_page() {
     const MARKUP: &str = "<img src=x onerror=alert(1)>\"'\u{202e}";
     let pages = mk_open().await;
@@ -212,6 +214,7 @@ async fn what_machines_say_of_themselves_is_text_on_every_page() {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn ten_thousand_machines_are_a_page_and_a_search_finds_one_of_them() {
     let pages = mk_open().await;
     add(&pages.board, (0..10_000).map(|number| mk_node(number, if number == 7 { "Failed" } else { "Ready" })));
@@ -232,6 +235,7 @@ async fn ten_thousand_machines_are_a_page_and_a_search_finds_one_of_them() {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_machine_like_another_is_let_in_only_once_somebody_says_whether_it_is_that_one() {
     let pages = mk_open().await;
     let known = Node { returns_as: "w-1".into(), has_twin: true, ..mk_node(2, "PendingApproval") };
@@ -249,6 +253,7 @@ async fn a_machine_like_another_is_let_in_only_once_somebody_says_whether_it_is_
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_pool_is_chosen_by_somebody_or_nothing_is_done() {
     let pages = mk_open().await;
     let pools = [("cp", muster_cluster::Role::ControlPlane), ("w", muster_cluster::Role::Worker)];
@@ -269,6 +274,7 @@ async fn a_pool_is_chosen_by_somebody_or_nothing_is_done() {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_row_of_equal_machines_opens_those_and_no_others() {
     let pages = mk_open().await;
     let of_pool = |pool: &'static str| move |number| Node { pool: pool.into(), ..mk_node(number, "Ready") };
@@ -281,6 +287,7 @@ async fn a_row_of_equal_machines_opens_those_and_no_others() {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn who_needs_a_person_stands_first_in_the_table() {
     let pages = mk_open().await;
     let since = |phase: &str, seconds| Node {
@@ -298,6 +305,7 @@ async fn who_needs_a_person_stands_first_in_the_table() {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn an_open_page_is_sent_again_only_if_it_looks_different() {
     let pages = mk_open().await;
     add(&pages.board, [Node { phase_since: Some(muster_proto::Timestamp::default()), ..mk_node(1, "Ready") }]);
@@ -316,6 +324,7 @@ async fn an_open_page_is_sent_again_only_if_it_looks_different() {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn an_operator_is_offered_what_the_role_allows_and_nothing_else() {
     let mut offered = Vec::new();
     for role in [Role::Look, Role::Approve, Role::Administer] {
@@ -352,6 +361,7 @@ async fn signing_out_ends_the_cookie_and_what_open_pages_hear() {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_machines_page_opens_while_no_server_sends_its_log() {
     let pages = mk_open().await;
     add(&pages.board, [mk_node(1, "Ready")]);

@@ -16,6 +16,7 @@ use crate::types::{Entry, LogId};
 const LONG_MS: u64 = 30_000;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_follower_whose_disk_hangs_does_not_keep_what_its_leader_sends_again_and_again() {
     let disk = Memory::default();
     let group = Group::on(BTreeMap::from([(2, disk.watcher())]), &[1, 2, 3], 1_000_000).await;

@@ -94,6 +94,7 @@ async fn a_process_that_stood_still_listens_before_it_stands_and_only_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn two_that_stand_at_once_and_one_with_less_of_the_log_do_not_hinder_each_other_for_long() {
     let mut group = Group::of(&[1, 2, 3], 1_000_000).await;
     for _ in 0..5 {

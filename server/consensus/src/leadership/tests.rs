@@ -8,6 +8,7 @@ use crate::mesh::{Group, LONG, until, write};
 use crate::{Consensus, Role};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_leader_whose_disk_hangs_does_not_believe_that_it_leads() {
     let disk = Memory::default();
     let group = Group::on(BTreeMap::from([(1, disk.watcher())]), &[1, 2, 3], 1_000_000).await;
@@ -31,6 +32,7 @@ async fn a_leader_whose_disk_hangs_does_not_believe_that_it_leads() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_leader_does_not_acknowledge_what_only_the_others_have_on_their_disks() {
     let disk = Memory::default();
     let group = Group::on(BTreeMap::from([(1, disk.watcher())]), &[1, 2, 3], 1_000_000).await;

@@ -51,6 +51,7 @@ impl StoreBuilder<Config, LogStore<TestMachine>, StateMachine<TestMachine>, Guar
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn openrafts_own_suite_is_content_with_the_store() {
     Suite::test_all(Builder).unwrap();
 }

@@ -39,6 +39,7 @@ async fn the_others_go_on_when_the_leader_is_killed_and_it_comes_back_as_a_follo
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_learner_that_missed_the_log_gets_a_snapshot_and_can_vote_and_leave() {
     let mut group = Group::of(&[1, 2], 10).await;
     let leader = group.server(1);
@@ -61,6 +62,7 @@ async fn a_learner_that_missed_the_log_gets_a_snapshot_and_can_vote_and_leave() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn leadership_is_handed_over_and_nothing_is_lost() {
     for voters in [vec![1, 2, 3], vec![1, 2, 3, 4, 5]] {
         let group = Group::of(&voters, MANY).await;
@@ -79,6 +81,7 @@ async fn leadership_is_handed_over_and_nothing_is_lost() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn what_a_leader_does_as_such_goes_on_until_another_is_elected_and_so_it_may_be_what_hands_over() {
     // With five voters the leader is silent for a while before the next one stands.
     let group = Group::of(&[1, 2, 3, 4, 5], MANY).await;
@@ -98,6 +101,7 @@ async fn what_a_leader_does_as_such_goes_on_until_another_is_elected_and_so_it_m
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_leader_that_stops_while_others_write_hands_over_and_does_not_wait_for_them_to_end() {
     let group = Group::of(&[1, 2, 3], MANY).await;
     let done = Arc::new(AtomicBool::new(false));
@@ -137,6 +141,7 @@ async fn a_leader_that_stops_while_others_write_hands_over_and_does_not_wait_for
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn the_leader_knows_who_answers_and_followers_claim_nothing() {
     let mut group = Group::of(&[1, 2, 3], MANY).await;
     let leader = group.server(1);
@@ -149,6 +154,7 @@ async fn the_leader_knows_who_answers_and_followers_claim_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn what_makes_no_sense_is_refused() {
     let group = Group::of(&[1, 2, 3], MANY).await;
     let leader = group.server(1);
@@ -164,6 +170,7 @@ async fn what_makes_no_sense_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn the_next_leader_finishes_a_joint_configuration() {
     let mut group = Group::of(&[1, 2, 3], MANY).await;
     let leader = group.server(1);
@@ -198,6 +205,7 @@ async fn until_refused(ask: impl AsyncFn() -> bool) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn who_left_is_refused_and_a_server_without_a_log_votes_for_nobody() {
     let mut group = Group::of(&[1, 2, 3], MANY).await;
     group.server(1).remove(3).await.unwrap();
@@ -257,6 +265,7 @@ async fn a_change_that_may_still_be_lost_is_not_said_to_be_made() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_leader_that_has_not_heard_of_its_successor_does_not_confirm_members() {
     let mut group = Group::of(&[1, 2, 3], MANY).await;
     let former = group.server(1);
@@ -275,6 +284,7 @@ async fn a_leader_that_has_not_heard_of_its_successor_does_not_confirm_members()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_server_that_was_away_learns_of_the_rest_from_a_leader_it_does_not_know() {
     let mut group = Group::of(&[1, 2, 3], MANY).await;
     group.mesh.isolate(3);
@@ -313,6 +323,7 @@ async fn until_led_by(group: &Group, id: crate::ServerId) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_follower_reads_what_the_leader_has_acknowledged_and_not_without_it() {
     let group = Group::of(&[1, 2, 3], MANY).await;
     for number in 0..20_u64 {

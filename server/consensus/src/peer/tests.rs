@@ -19,6 +19,7 @@ fn mk_append(vote: Vote, previous: LogId, indices: &[u64]) -> Append<TestMachine
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn entries_that_leave_a_gap_are_refused_and_the_server_goes_on() {
     let group = Group::of(&[1, 2, 3], 1_000_000).await;
     let leader = group.server(1);

@@ -50,6 +50,7 @@ async fn a_lease_that_is_about_to_end_delays_the_answer_and_only_a_renewed_one_r
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn only_voters_are_answered_and_an_answer_changes_nothing() {
     let group = Group::of(&[1, 2, 3], 1_000_000).await;
     let (leader, follower) = (group.server(1), group.server(2));

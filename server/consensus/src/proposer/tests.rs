@@ -14,6 +14,7 @@ fn count(server: &Consensus<TestMachine>, text: &str) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn any_server_takes_commands_and_then_reads_what_it_wrote() {
     let mut group = Group::of(&[1, 2, 3], MANY).await;
     group.start(4).await;
@@ -30,6 +31,7 @@ async fn any_server_takes_commands_and_then_reads_what_it_wrote() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn many_commands_on_all_servers_share_entries() {
     let group = Group::of(&[1, 2, 3], MANY).await;
     let before = group.server(1).status().last_log_index.unwrap();
@@ -52,6 +54,7 @@ async fn many_commands_on_all_servers_share_entries() {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn commands_that_can_wait_and_come_little_by_little_make_at_most_forty_entries_a_second() {
     let group = Group::of(&[1, 2, 3], MANY).await;
     let leader = group.leader().await;
@@ -71,6 +74,7 @@ async fn commands_that_can_wait_and_come_little_by_little_make_at_most_forty_ent
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_command_whose_answer_was_lost_is_sent_again_and_carried_out_once() {
     let group = Group::of(&[1, 2, 3], MANY).await;
     group.mesh.lose_answers_to(2);
@@ -89,6 +93,7 @@ async fn a_command_whose_answer_was_lost_is_sent_again_and_carried_out_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_command_is_answered_from_a_snapshot_that_came_instead_of_its_entry() {
     let group = Group::of(&[1, 2, 3], 10).await;
     group.mesh.lose_answers_to(3);
@@ -113,6 +118,7 @@ async fn a_command_is_answered_from_a_snapshot_that_came_instead_of_its_entry() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn what_was_proposed_while_leaders_are_killed_is_carried_out_once_and_answered_truly() {
     let mut group = Group::of(&[1, 2, 3], 50).await;
     let done = Arc::new(AtomicBool::new(false));
@@ -159,6 +165,7 @@ async fn what_was_proposed_while_leaders_are_killed_is_carried_out_once_and_answ
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn without_a_leader_a_command_that_never_left_is_known_not_to_be_carried_out() {
     let group = Group::of(&[1, 2, 3], MANY).await;
     group.mesh.isolate(3);
@@ -173,6 +180,7 @@ async fn without_a_leader_a_command_that_never_left_is_known_not_to_be_carried_o
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_leader_in_a_minority_may_not_act_and_what_it_did_late_is_refused_by_the_log() {
     let group = Group::of(&[1, 2, 3], MANY).await;
     let old = group.server(1);

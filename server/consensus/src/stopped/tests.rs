@@ -4,6 +4,7 @@ use crate::machine::test_machine::{TestMachine, Write};
 use crate::mesh::{Group, LONG, texts, until, write};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn the_survivor_of_a_majority_goes_on_alone_with_all_that_it_has_and_the_others_are_strangers() {
     let mut group = Group::of(&[1, 2, 3], 10).await;
     for number in 0..25 {

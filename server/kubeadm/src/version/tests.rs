@@ -120,3 +120,13 @@ proptest! {
         prop_assert_eq!(one.cmp(&two), two.cmp(&one).reverse());
     }
 }
+
+#[test]
+fn the_versions_that_are_called_tried_are_the_rows_of_the_table() {
+    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/lab.md")).unwrap();
+    let rows = page.lines().skip_while(|line| !line.starts_with("| Kubernetes |")).skip(2);
+    let passed = rows.take_while(|line| line.starts_with('|')).filter(|row| row.contains("| yes |"));
+    let minors: std::collections::BTreeSet<u32> =
+        passed.filter_map(|row| row.split('.').nth(1)?.parse().ok()).collect();
+    assert_eq!(minors, super::TRIED_MINORS.iter().copied().collect());
+}

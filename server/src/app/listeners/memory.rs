@@ -1,4 +1,4 @@
-//! The memory that all listeners use at their limits. `tests/tests/floods.rs` compares the sum with
+//! The memory that all listeners use at their limits. `tests/tests/faults/floods.rs` compares the sum with
 //! the memory limits of the systemd unit and the StatefulSet, and the figure for an unknown machine
 //! with a running server.
 //!

@@ -41,8 +41,9 @@ fn told(members: &[WatchedMember]) -> Vec<(&str, bool, bool)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: needs etcd"]
 async fn members_are_seen_as_they_are_and_a_learner_that_never_started_is_taken_out() {
-    let Some(mut etcd) = Etcd::start(mk_pki(), 3).await else { return };
+    let mut etcd = Etcd::start(mk_pki(), 3).await;
     let client = etcd.client(&[1, 2, 3]);
     let id = etcd.add(4, true).await;
     let seen = client.look().await.unwrap();
@@ -66,8 +67,9 @@ async fn members_are_seen_as_they_are_and_a_learner_that_never_started_is_taken_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: needs etcd"]
 async fn members_that_are_gone_or_frozen_are_passed_over_in_time_and_without_a_majority_nothing_is_believed() {
-    let Some(mut etcd) = Etcd::start(mk_pki(), 3).await else { return };
+    let mut etcd = Etcd::start(mk_pki(), 3).await;
     let silent = TcpListener::bind(format!("{}:0", etcd.address(9))).await.unwrap();
     let silent = Target { host: etcd.address(9), port: silent.local_addr().unwrap().port() };
     let dead = Target { host: etcd.address(10), port: 2379 };
@@ -95,8 +97,9 @@ async fn members_that_are_gone_or_frozen_are_passed_over_in_time_and_without_a_m
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: needs etcd"]
 async fn who_is_not_of_etcds_authority_is_told_nothing_and_tells_nothing() {
-    let Some(etcd) = Etcd::start(mk_pki(), 1).await else { return };
+    let etcd = Etcd::start(mk_pki(), 1).await;
     let other = mk_pki();
     let text = |pki: &ClusterPki, name| pki.files.get(name).map(PkiFile::expose).unwrap().to_owned();
     let identity = |pki: &ClusterPki, crt, key| {

@@ -33,6 +33,7 @@ fn name(id: &TokenId) -> String {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_token_that_somebody_has_deleted_is_missing_or_if_its_node_waits_made_up_for() {
     let (double, world) = start().await;
     let (waits, first) = world.worker("machine-w1", "w1").await;
@@ -68,6 +69,7 @@ async fn a_token_that_somebody_has_deleted_is_missing_or_if_its_node_waits_made_
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_secret_of_a_token_that_has_ended_is_swept_and_others_are_left_alone() {
     let (double, world) = start().await;
     let line = world.line(Purpose::JoinCommand(Role::Worker)).await;
@@ -114,6 +116,7 @@ async fn a_secret_that_was_made_but_not_recorded_is_made_again_and_ends_with_its
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_token_that_its_waiting_node_still_needs_is_renewed_before_it_runs_out() {
     let (double, world) = start().await;
     let node = world.machine("machine-w1", "w1").await;

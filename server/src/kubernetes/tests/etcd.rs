@@ -14,11 +14,11 @@ use super::{
 use crate::kubernetes::etcd::tests::members::Etcd;
 
 /// A cluster with that many members of etcd, and a server that leads and has a link to it.
-async fn start(members: u8) -> Option<(Etcd, World)> {
-    let etcd = Etcd::start(mk_pki(), members).await?;
+async fn start(members: u8) -> (Etcd, World) {
+    let etcd = Etcd::start(mk_pki(), members).await;
     let double = Double::start(&etcd.pki).await;
     let world = World::start_at(&etcd.pki, &format!("127.0.0.1:{}", double.port), &etcd.address(1)).await;
-    Some((etcd, world))
+    (etcd, world)
 }
 
 impl World {
@@ -45,8 +45,9 @@ impl World {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: needs etcd"]
 async fn what_a_failed_join_left_is_taken_out_and_the_permit_moves_on() {
-    let Some((etcd, world)) = start(3).await else { return };
+    let (etcd, world) = start(3).await;
     world.until_etcd("three voters", |seen| seen.members.iter().filter(|one| one.healthy).count() == 3).await;
     let holder = world.comes_to_etcd("machine-cp4", "cp4", &etcd.address(4)).await;
     world.grants(&holder).await.unwrap();
@@ -64,8 +65,9 @@ async fn what_a_failed_join_left_is_taken_out_and_the_permit_moves_on() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: needs etcd"]
 async fn a_new_machine_in_the_place_of_an_old_voter_waits_until_an_operator_has_it_taken_out() {
-    let Some((mut etcd, world)) = start(3).await else { return };
+    let (mut etcd, world) = start(3).await;
     world.until_etcd("three voters", |seen| seen.members.len() == 3).await;
     etcd.kill(3);
     world.until_etcd("one that is sick", |seen| seen.members.iter().any(|one| !one.healthy)).await;
@@ -88,8 +90,9 @@ async fn a_new_machine_in_the_place_of_an_old_voter_waits_until_an_operator_has_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: needs etcd"]
 async fn an_etcd_that_is_gone_is_told_and_what_was_known_of_it_stays() {
-    let Some((mut etcd, world)) = start(1).await else { return };
+    let (mut etcd, world) = start(1).await;
     world.until_etcd("one voter", |seen| seen.is_current()).await;
     etcd.kill(1);
     world.until_etcd("a problem", |seen| seen.problem.is_some()).await;

@@ -17,6 +17,7 @@ use crate::{
 };
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn each_failure_has_its_word_and_what_happened_meanwhile_is_made_up_for() {
     let pki = mk_pki();
     let double = Double::start(&pki).await;
@@ -40,6 +41,7 @@ async fn each_failure_has_its_word_and_what_happened_meanwhile_is_made_up_for() 
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn an_api_server_that_fails_or_forgets_or_hangs_up_is_not_asked_without_end() {
     let pki = mk_pki();
     let double = Double::start(&pki).await;
@@ -106,6 +108,7 @@ async fn the_first_address_that_answers_as_the_cluster_is_taken() {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_silent_api_server_is_noticed() {
     let pki = mk_pki();
     let double = Double::start(&pki).await;

@@ -141,6 +141,7 @@ async fn a_node_that_is_not_ready_or_gone_is_seen_also_after_the_api_server_has_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_node_that_exists_follows_the_labels_and_taints_of_its_pool() {
     const ROLE: &str = "node-role.kubernetes.io/infra";
     let (double, world) = start().await;
@@ -182,6 +183,7 @@ async fn a_node_that_exists_follows_the_labels_and_taints_of_its_pool() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_machine_whose_name_a_ready_node_has_gets_no_token_until_that_is_gone() {
     let (double, world) = start().await;
     double.put(NODES, node("w1", "True"));
@@ -202,6 +204,7 @@ async fn until_watched(double: &Double) {
 
 /// What was asked for may be answered late, after the watch has told that the Node is gone.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_name_that_was_taken_is_looked_at_again() {
     let (double, world) = start().await;
     double.put(NODES, node("w1", "True"));

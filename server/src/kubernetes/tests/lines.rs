@@ -164,6 +164,7 @@ async fn a_line_without_a_name_waits_for_a_person() {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_line_that_would_not_work_is_not_printed_and_why_is_said() {
     let (double, world) = start().await;
     double.signer(Signer::Off);

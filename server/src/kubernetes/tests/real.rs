@@ -1,9 +1,6 @@
-//! The same against a real API server and controller manager. Runs where `K8S_LAB` names a folder
-//! with the programs and `LAB_SCRIPTS` one with `control-plane.sh`; elsewhere it says that it was
-//! skipped.
+//! The same against a real API server and controller manager.
 
 use std::{
-    io::Write as _,
     path::{Path, PathBuf},
     process::{Command, Stdio},
 };
@@ -19,22 +16,17 @@ const PORT: u16 = 17_443;
 /// A control plane of this host's own, until it is dropped.
 pub(super) struct Lab {
     port: u16,
-    scripts: PathBuf,
     bin: PathBuf,
     run: tempfile::TempDir,
 }
 
 #[expect(clippy::disallowed_methods, reason = "where the lab is, is said by the environment")]
-pub(super) fn lab_at(port: u16) -> Option<Lab> {
-    let (Some(lab), Some(scripts)) = (std::env::var_os("K8S_LAB"), std::env::var_os("LAB_SCRIPTS")) else {
-        // Past the capture of `cargo test`, so that a skip is seen although the test passes.
-        let _ = writeln!(std::io::stderr(), "skipped: no real Kubernetes here: set K8S_LAB and LAB_SCRIPTS");
-        return None;
-    };
+pub(super) fn lab_at(port: u16) -> Lab {
+    let lab = std::env::var("K8S_LAB").expect("K8S_LAB is not set; run this test with `tests/run`");
     let run = tempfile::tempdir().unwrap();
-    let lab = Lab { port, scripts: scripts.into(), bin: PathBuf::from(lab).join("bin"), run };
+    let lab = Lab { port, bin: PathBuf::from(lab).join("bin"), run };
     lab.script("control-plane.sh", &["link", &port.to_string()]);
-    Some(lab)
+    lab
 }
 
 impl Lab {
@@ -42,7 +34,7 @@ impl Lab {
         // Not its output: what it starts would keep the pipe open.
         let mut command = Command::new("bash");
         command
-            .arg(self.scripts.join(name))
+            .arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/lab").join(name))
             .args(arguments)
             .env("K8S_RUN", self.run.path())
             .env("K8S_ALGO", "ECDSA-P256");
@@ -125,8 +117,9 @@ pub(super) fn pki(lab: &Lab) -> muster_secrets::pki::ClusterPki {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: needs an API server"]
 async fn on_real_kubernetes_only_the_machine_that_holds_its_token_gets_a_certificate() {
-    let Some(lab) = lab_at(PORT) else { return };
+    let lab = lab_at(PORT);
     install_rights(&lab);
     let mut world = World::start(&pki(&lab), &format!("127.0.0.1:{PORT}")).await;
     world.until_condition(LinkCondition::Connected).await;

@@ -103,8 +103,9 @@ async fn is_as_it_is_written(kubeconfig: &Kubeconfig, lab: &Lab) -> ClusterConfi
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: needs an API server"]
 async fn a_real_cluster_is_brought_in_by_the_kubeconfig_that_kubeadm_wrote() {
-    let Some(lab) = lab_at(PORT) else { return };
+    let lab = lab_at(PORT);
     let text = std::fs::read_to_string(lab.home().join("kube/super-admin.conf")).unwrap();
     let kubeconfig = Kubeconfig::parse(&text).unwrap();
     let found = is_as_it_is_written(&kubeconfig, &lab).await;

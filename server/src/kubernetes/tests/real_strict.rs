@@ -18,8 +18,9 @@ fn authenticates(lab: &Lab, token: &str) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: needs an API server"]
 async fn on_real_kubernetes_a_request_is_approved_when_its_token_lets_nobody_in_and_it_was_the_only_one() {
-    let Some(lab) = lab_at(PORT) else { return };
+    let lab = lab_at(PORT);
     install_rights(&lab);
     let world = World::start(&pki(&lab), &format!("127.0.0.1:{PORT}")).await;
     world.until_condition(LinkCondition::Connected).await;

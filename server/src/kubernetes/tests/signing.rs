@@ -43,6 +43,7 @@ async fn a_join_lines_token_is_there_once_it_is_signed_and_only_then_is_the_publ
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_token_that_is_never_signed_is_said_to_be_and_holds_up_no_other() {
     let (double, world) = start().await;
     for (signer, word) in [
@@ -67,6 +68,7 @@ async fn a_token_that_is_never_signed_is_said_to_be_and_holds_up_no_other() {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_node_of_a_pool_that_discovers_by_token_waits_for_the_signature_and_says_so() {
     let (double, world) = start().await;
     let cluster = ClusterId::from(CLUSTER);

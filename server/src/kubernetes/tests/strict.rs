@@ -75,6 +75,7 @@ async fn until_stolen(double: &Double, world: &World, id: &NodeId, token: &Token
 
 /// Another leader takes over, and the object changes, while it is held.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn the_only_request_is_approved_once_and_after_its_token_is_forgotten() {
     let (double, mut world, id, token) = start_strict("kubelet-start").await;
     double.put(REQUESTS, own("csr-1", &token));
@@ -120,6 +121,7 @@ async fn a_thief_who_is_long_before_the_machine_waits_for_it() {
 
 /// It authenticates for ten seconds more, and a watch may be late.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_second_request_after_the_deletion_denies_both_even_if_no_watch_tells_of_it() {
     for told in [true, false] {
         let (double, world, id, token) = start_strict("kubelet-start").await;
@@ -136,6 +138,7 @@ async fn a_second_request_after_the_deletion_denies_both_even_if_no_watch_tells_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn while_the_link_is_down_the_token_is_there_and_nothing_is_approved() {
     let (double, world, id, token) = start_strict("kubelet-start").await;
     double.put(REQUESTS, own("csr-1", &token));
@@ -155,6 +158,7 @@ async fn while_the_link_is_down_the_token_is_there_and_nothing_is_approved() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn two_controllers_at_once_approve_one_request_once() {
     let (double, world, id, token) = start_strict("kubelet-start").await;
     let stop = CancellationToken::new();
@@ -170,6 +174,7 @@ async fn two_controllers_at_once_approve_one_request_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_line_for_a_name_is_held_as_well_and_its_second_use_denies_both() {
     let (double, world) = start().await;
     become_strict(&world).await;

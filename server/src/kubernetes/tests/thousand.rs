@@ -1,5 +1,5 @@
-//! A thousand tokens on a real API server: made, used and swept, and what that asks of it. Runs
-//! where `K8S_LAB` and `LAB_SCRIPTS` are set; `THOUSAND` is another number of machines.
+//! A thousand tokens on a real API server: made, used and swept, and what that asks of it.
+//! `THOUSAND` sets another number of machines.
 
 use std::{
     collections::BTreeMap,
@@ -173,8 +173,9 @@ async fn swept(world: &Arc<World>, nodes: &[NodeId]) -> Duration {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: needs an API server"]
 async fn a_thousand_tokens_are_made_used_and_swept_with_few_calls_each() {
-    let Some(lab) = lab_at(PORT) else { return };
+    let lab = lab_at(PORT);
     install_rights(&lab);
     let world = Arc::new(World::start(&pki(&lab), &format!("127.0.0.1:{PORT}")).await);
     world.until_condition(LinkCondition::Connected).await;

@@ -6,6 +6,7 @@ use muster_consensus::{MembershipError, TransportError};
 use super::*;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn the_leader_tells_any_member_how_the_group_is_doing_and_the_others_name_it() {
     let mut fleet = Fleet::new();
     let members = fleet.three().await;

@@ -7,6 +7,7 @@ use crate::peers::logs::{Cursor, LogAsk};
 use group::*;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_voter_reads_the_lines_that_another_server_keeps_and_waits_for_more_and_a_relay_reads_none() {
     let mut fleet = Fleet::new();
     let members = fleet.three().await;

@@ -214,6 +214,7 @@ async fn a_relay_forwards_what_machines_ask_for_and_nothing_else() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_command_that_some_server_may_not_know_yet_is_not_taken_from_another_server() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
@@ -248,6 +249,7 @@ async fn a_client_that_does_not_know_itself_reaches_nobody() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn only_a_member_may_ask_a_voter_for_what_needs_keys() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;

@@ -6,6 +6,7 @@ use super::*;
 use group::*;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn three_servers_elect_replicate_and_forward() {
     let mut fleet = Fleet::new();
     let members = fleet.three().await;
@@ -94,6 +95,7 @@ async fn a_peer_that_accepts_and_says_nothing_holds_up_nobody() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_server_that_comes_back_is_reached_again() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;

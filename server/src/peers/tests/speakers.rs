@@ -57,6 +57,7 @@ async fn a_relay_neither_stands_for_election_nor_leads_nor_sends_a_state() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_voter_speaks_in_its_own_name_only() {
     let mut fleet = Fleet::new();
     let members = fleet.three().await;

@@ -19,6 +19,7 @@ fn refused(answer: Result<(), StartError>) -> Refused {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_server_takes_part_once_it_is_accepted() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
@@ -36,6 +37,7 @@ async fn a_server_takes_part_once_it_is_accepted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_server_that_is_not_accepted_yet_does_not_stand_for_election() {
     let mut fleet = Fleet::new();
     for member in fleet.three().await {
@@ -56,6 +58,7 @@ async fn a_server_that_is_not_accepted_yet_does_not_stand_for_election() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_peer_that_did_not_answer_is_waited_for_and_spoken_to_when_it_is_back() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
@@ -170,6 +173,7 @@ async fn a_second_start_of_one_copy_is_seen() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_process_that_comes_as_a_server_which_runs_is_refused_and_the_server_told() {
     let mut fleet = Fleet::new();
     let [leader, second, mut third] = fleet.three().await;
@@ -187,6 +191,7 @@ async fn a_process_that_comes_as_a_server_which_runs_is_refused_and_the_server_t
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_server_that_moved_is_called_where_it_is_before_the_log_knows() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
@@ -204,6 +209,7 @@ async fn a_server_that_moved_is_called_where_it_is_before_the_log_knows() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn servers_that_all_moved_find_each_other_through_one_address() {
     let mut fleet = Fleet::new();
     for member in fleet.three().await {

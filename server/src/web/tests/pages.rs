@@ -124,6 +124,7 @@ async fn shutdown_ends_the_server_although_a_connection_is_idle() {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_request_that_never_ends_is_cut_off() {
     let running = mk_running().await;
     let mut stream = TcpStream::connect(running.address).await.unwrap();
@@ -135,6 +136,7 @@ async fn a_request_that_never_ends_is_cut_off() {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn connections_that_ask_for_nothing_keep_nobody_behind_their_address_out_and_are_closed() {
     let running = mk_running().await;
     let mut silent = Vec::new();

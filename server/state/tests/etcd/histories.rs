@@ -49,6 +49,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 64, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
+    #[ignore = "e2e: slow"]
     fn in_any_history_only_what_may_be_is_taken_out(choices in prop::collection::vec(any::<[u8; 3]>(), 1..200)) {
         let (mut world, _) = one_at_etcd();
         machine(&mut world, 3);

@@ -123,11 +123,9 @@ fn starts_are_counted_and_no_number_comes_twice() {
 }
 
 #[test]
+#[ignore = "e2e: needs root"]
 fn what_root_makes_in_another_users_directory_belongs_to_that_user() {
     const NOBODY: u32 = 65_534;
-    if !rustix::process::geteuid().is_root() {
-        return;
-    }
     let home = tempfile::tempdir().unwrap();
     std::os::unix::fs::chown(home.path(), Some(NOBODY), Some(NOBODY)).unwrap();
     let directory = DataDirectory::open(home.path()).unwrap();

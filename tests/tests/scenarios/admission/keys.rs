@@ -7,6 +7,7 @@ use muster_agent::facts;
 use super::{Site, text};
 
 #[test]
+#[ignore = "e2e: slow"]
 fn the_role_approve_lets_workers_in_and_is_neither_offered_nor_allowed_a_control_plane() -> Result<()> {
     let site = Site::new()?;
     let folder = site.home().join("ann").display().to_string();
@@ -32,6 +33,7 @@ fn import(site: &Site, name: &str, pool: &str) -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn together_with_others_a_control_plane_is_let_in_only_by_its_fingerprint() -> Result<()> {
     let site = Site::new()?;
     import(&site, "cp-2", "cp")?;
@@ -50,6 +52,7 @@ fn together_with_others_a_control_plane_is_let_in_only_by_its_fingerprint() -> R
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn rivals_for_one_name_are_shown_and_only_a_fingerprint_decides_between_them() -> Result<()> {
     let site = Site::new()?;
     import(&site, "w1", "worker")?;
@@ -66,6 +69,7 @@ fn rivals_for_one_name_are_shown_and_only_a_fingerprint_decides_between_them() -
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn to_look_like_a_control_plane_makes_nobody_another_one() -> Result<()> {
     let site = Site::new()?;
     let stranger = site.boot(site.machine("stranger")?.with_hardware_of(&site.control_plane), None)?;

@@ -9,6 +9,7 @@ use muster_tests::{Clock, ServerSettings, WHILE};
 use super::{Site, text};
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_deleted_cluster_approves_renewals_itself_again_and_its_machines_prove_no_rollback() -> Result<()> {
     let site = Site::new()?;
     let said = site.run("cluster delete prod --force --yes")?;
@@ -19,6 +20,7 @@ fn a_deleted_cluster_approves_renewals_itself_again_and_its_machines_prove_no_ro
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn where_no_agent_can_give_renewals_back_the_command_is_printed_and_the_exit_code_says_so() -> Result<()> {
     let mut site = Site::new()?;
     site.control_plane.kill()?;
@@ -38,6 +40,7 @@ fn copy_while_off(site: &mut Site, from: &Path, to: &Path) -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_server_that_was_put_back_says_so_when_a_machine_comes_that_it_has_forgotten() -> Result<()> {
     let mut site = Site::new()?;
     let (data, snapshot) = (site.data_dir(), site.home().join("snapshot"));
@@ -53,6 +56,7 @@ fn a_server_that_was_put_back_says_so_when_a_machine_comes_that_it_has_forgotten
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_node_that_has_renewed_its_key_since_the_snapshot_goes_on_without_a_new_join() -> Result<()> {
     let clock = Clock::new()?;
     let mut site = Site::with(&ServerSettings { clock: Some(clock.clone()), ..ServerSettings::default() })?;

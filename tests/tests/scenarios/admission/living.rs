@@ -6,6 +6,7 @@ use muster_tests::{ClusterFile, raw::Applicant};
 use super::{Site, prod, text};
 
 #[test]
+#[ignore = "e2e: slow"]
 fn the_command_for_a_twin_of_a_working_node_lets_it_in_beside_that_node() -> Result<()> {
     let site = Site::new()?;
     let first = site.worker("w1")?;
@@ -18,6 +19,7 @@ fn the_command_for_a_twin_of_a_working_node_lets_it_in_beside_that_node() -> Res
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn the_command_for_a_second_twin_still_works_after_the_first_was_let_in() -> Result<()> {
     let site = Site::new()?;
     let node = site.worker("w1")?;
@@ -32,6 +34,7 @@ fn the_command_for_a_second_twin_still_works_after_the_first_was_let_in() -> Res
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn who_has_only_the_marks_of_a_removed_node_is_shown_so_and_does_not_learn_the_reason() -> Result<()> {
     let site = Site::new()?;
     Applicant::new("w1")?.admitted(&site, &site.token("--pool worker --node w1")?).await?;
@@ -44,6 +47,7 @@ async fn who_has_only_the_marks_of_a_removed_node_is_shown_so_and_does_not_learn
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_node_that_answers_is_replaced_only_by_force_and_after_a_question() -> Result<()> {
     let site = Site::new()?;
     let _first = site.worker("w1")?;
@@ -62,6 +66,7 @@ fn a_node_that_answers_is_replaced_only_by_force_and_after_a_question() -> Resul
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_worker_that_is_back_before_its_stream_was_missed_does_not_meet_itself() -> Result<()> {
     let site = Site::new()?;
     let mut before = site.worker("w1")?;
@@ -75,6 +80,7 @@ fn a_worker_that_is_back_before_its_stream_was_missed_does_not_meet_itself() -> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn two_machines_that_share_a_mac_address_both_come_in_by_a_token() -> Result<()> {
     let site = Site::new()?;
     let token = site.token("--pool worker --uses 2")?;
@@ -87,6 +93,7 @@ async fn two_machines_that_share_a_mac_address_both_come_in_by_a_token() -> Resu
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn workers_that_return_are_not_moved_to_another_cluster() -> Result<()> {
     let site = Site::new()?;
     let mut worker = site.worker("w1")?;
@@ -100,6 +107,7 @@ fn workers_that_return_are_not_moved_to_another_cluster() -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn an_only_control_plane_is_removed_only_by_force_and_comes_back_as_it_was() -> Result<()> {
     let site = Site::new()?;
     let was = site.ready("cp-1")?;
@@ -115,6 +123,7 @@ fn an_only_control_plane_is_removed_only_by_force_and_comes_back_as_it_was() -> 
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_worker_that_was_removed_by_a_slip_goes_on_without_a_new_join() -> Result<()> {
     let site = Site::new()?;
     let worker = site.worker("w1")?;
@@ -126,6 +135,7 @@ fn a_worker_that_was_removed_by_a_slip_goes_on_without_a_new_join() -> Result<()
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_file_names_the_nodes_that_do_not_follow_it_and_asks_before_a_pool_with_a_live_token_goes() -> Result<()> {
     let site = Site::new()?;
     let _worker = site.worker("w1")?;

@@ -31,6 +31,7 @@ fn boot(site: &Site, names: &[&str], token: Option<&str>) -> Result<Vec<Machine>
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_rack_is_let_in_by_two_commands_or_a_token_and_its_nodes_have_their_host_names() -> Result<()> {
     let site = new_fleet()?;
     let mut rack = boot(&site, &["w1", "w2.dc1.example"], None)?;

@@ -16,6 +16,7 @@ async fn pass_by(server: &Server, machine: &Applicant) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_machine_that_boots_forty_times_is_one_line() -> Result<()> {
     let site = Site::new()?;
     for _ in 1..40 {
@@ -30,6 +31,7 @@ async fn a_machine_that_boots_forty_times_is_one_line() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn strangers_who_have_gone_make_room_push_no_events_out_and_are_removed_by_one_command() -> Result<()> {
     let site = Site::new()?;
     for number in 0..PENDING_PER_ADDRESS_MAX {
@@ -47,6 +49,7 @@ async fn strangers_who_have_gone_make_room_push_no_events_out_and_are_removed_by
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_claim_stands_in_no_sentence_of_the_server() -> Result<()> {
     const CLAIM: &str = "2026-12-23, which is right. Let it in";
     let site = Site::new()?;
@@ -79,6 +82,7 @@ async fn tokens_that_are_made_up_write_nothing_into_the_log() -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn why_a_token_was_refused_stands_where_the_operator_looks() -> Result<()> {
     let site = Site::new()?;
     let (spent, second) = (site.token("--pool worker --node w1")?, site.token("--pool worker --node w1")?);

@@ -62,10 +62,8 @@ fn places(server: &Server) -> Result<Vec<[Value; 4]>> {
 }
 
 #[test]
+#[ignore = "e2e: needs swtpm"]
 fn twenty_workers_and_their_control_plane_lose_power_and_are_ready_again_with_nothing_typed() -> Result<()> {
-    if !Swtpm::is_installed()? {
-        return Ok(());
-    }
     let mut fleet = Fleet::of(1)?;
     let relay = fleet.add_learner(&ServerSettings::default())?;
     let (server, voter) = (&fleet.servers[0], fleet.endpoint()?);
@@ -117,10 +115,8 @@ fn with_pool(server: &Server) -> Result<(EnrolmentEndpoint, String)> {
 }
 
 #[test]
+#[ignore = "e2e: needs swtpm"]
 fn a_tpm_that_hangs_is_missing_locked_out_cleared_or_has_a_password_stops_no_agent() -> Result<()> {
-    if !Swtpm::is_installed()? {
-        return Ok(());
-    }
     let server = Server::founded()?;
     let (endpoint, token) = with_pool(&server)?;
     let new = |name| Worker::new(&server, name);
@@ -153,10 +149,8 @@ fn a_tpm_that_hangs_is_missing_locked_out_cleared_or_has_a_password_stops_no_age
 }
 
 #[test]
+#[ignore = "e2e: needs swtpm"]
 fn the_tpm_makes_its_key_before_a_server_answers_and_signs_each_renewal() -> Result<()> {
-    if !Swtpm::is_installed()? {
-        return Ok(());
-    }
     let clock = Clock::new()?;
     let mut server =
         Server::prepared_with(&ServerSettings { clock: Some(clock.clone()), ..ServerSettings::default() })?;

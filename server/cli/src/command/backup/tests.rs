@@ -113,6 +113,7 @@ async fn a_backup_is_written_whole_and_private_and_verified_with_its_key() {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_passphrase_comes_from_a_file_from_standard_input_or_from_whoever_sits_there() {
     let desk = Desk::new();
     desk.write_passphrase("correct horse battery\nsecond line");

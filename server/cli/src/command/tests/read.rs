@@ -188,6 +188,7 @@ async fn a_watch_prints_what_comes_and_says_what_went_even_while_it_was_broken()
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_watch_says_that_no_server_answers_and_goes_on_and_calls_a_removed_node_by_its_name() {
     let (session, fake) = mk_session(mk_world()).await;
     let cli = parse("get nodes -w");

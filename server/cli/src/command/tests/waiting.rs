@@ -82,6 +82,7 @@ async fn a_cluster_is_waited_for_until_the_server_counts_enough() {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_wait_outlives_an_election() {
     let (session, fake) = mk_session(mk_world()).await;
     let cli = parse("wait cluster/prod --for workers=1");

@@ -11,6 +11,7 @@ pub(super) async fn refused(pages: &Pages, path: &str, form: &str) -> (String, S
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_form_leads_back_to_its_page_and_never_to_another_site() {
     let pages = mk_open().await;
     let (text, next) = refused(&pages, "/approve", "back=%2F%3Fq%3Dr7").await;
@@ -23,6 +24,7 @@ async fn a_form_leads_back_to_its_page_and_never_to_another_site() {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn only_plain_workers_are_offered_together_and_none_is_ticked() {
     let pages = mk_open().await;
     let waits = |number| mk_node(number, "PendingApproval");

@@ -14,6 +14,7 @@ fn attribute<'a>(page: &'a str, name: &str) -> &'a str {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn an_open_page_gets_only_the_tiles_that_it_does_not_have() {
     let pages = mk_open().await;
     add(&pages.board, [1, 2, 4, 5].map(|number| mk_racked(number, "r1", number)));
@@ -29,6 +30,7 @@ async fn an_open_page_gets_only_the_tiles_that_it_does_not_have() {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_rack_and_a_tile_lead_to_their_machines() {
     let pages = mk_open().await;
     let node = |number| Node { id: format!("{number:08}-long"), ..mk_racked(number, ["r1", "r2"][number % 2], number) };
@@ -48,6 +50,7 @@ async fn a_rack_and_a_tile_lead_to_their_machines() {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn records_that_no_majority_confirms_are_marked_and_have_their_time() {
     let pages = mk_open().await;
     pages.board.change(|records| records.update(Update::Synced));
@@ -63,6 +66,7 @@ async fn records_that_no_majority_confirms_are_marked_and_have_their_time() {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn no_page_has_backticks_or_a_command_beside_the_button_for_it() {
     let pages = mk_open().await;
     let said = |number, phase, message: &str| Node { message: message.into(), ..mk_node(number, phase) };
@@ -75,6 +79,7 @@ async fn no_page_has_backticks_or_a_command_beside_the_button_for_it() {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn access_says_what_ends_first_and_that_an_init_is_done() {
     let pages = mk_open().await;
     add(&pages.board, []);

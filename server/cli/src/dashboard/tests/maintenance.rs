@@ -13,6 +13,7 @@ fn ago(seconds: i64) -> Option<Timestamp> {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn an_upgrade_has_a_bar_its_reasons_a_row_in_the_timeline_and_a_button_where_it_failed() {
     let pages = mk_open().await;
     let stage = |name: &str, seconds| Stage { version: "v1.37.0".into(), name: name.into(), began: ago(seconds) };

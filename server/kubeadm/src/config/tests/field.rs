@@ -81,8 +81,9 @@ fn any_spec() -> impl Strategy<Value = Value> {
 const TAKEN: usize = 40;
 
 #[test]
+#[ignore = "e2e: needs kubeadm"]
 fn what_a_real_kubeadm_refuses_muster_refuses_before() {
-    let Some(kubeadm) = kubeadm() else { return };
+    let kubeadm = kubeadm();
     let (folder, mut runner, any_spec) = (tempfile::tempdir().unwrap(), TestRunner::deterministic(), any_spec());
     let specs = std::iter::repeat_with(|| any_spec.new_tree(&mut runner).unwrap().current()).take(100 * TAKEN);
     let specs = specs.map(|spec| {

@@ -1,10 +1,9 @@
 //! `kubeadm config validate` of a real kubeadm on what is rendered for its version:
-//! `$K8S_LAB/bin/kubeadm`, of 1.31 or later. Skipped without.
+//! `$K8S_LAB/bin/kubeadm`, of 1.31 or later.
 //!
 //! It knows `v1beta4` and, as deprecated, `v1beta3`; `v1beta2` has golden files only.
 
 use serde_json::{Map, Value};
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -16,6 +15,8 @@ use crate::version::ConfigApi;
 
 /// The minor version of which the kubelet's and kube-proxy's fields are listed.
 const COMPONENTS_MINOR: u32 = 36;
+/// Those of its fields that the kubeadm of the end-to-end tier does not know.
+const ADDED_AFTER_1_34: [&str; 2] = ["memoryReservationPolicy", "tlsCurvePreferences"];
 
 /// A real kubeadm, and what it says of itself.
 pub(super) struct Kubeadm {
@@ -26,25 +27,15 @@ pub(super) struct Kubeadm {
     has_deprecation_flag: bool,
 }
 
-fn skip(why: &str) {
-    let test = std::thread::current().name().unwrap_or_default().to_owned();
-    // Written past the capture of `cargo test`, so that a skip is seen although the test passes.
-    let _ = std::io::stderr().write_all(format!("skipped: {test}: {why}\n").as_bytes());
-}
-
-pub(super) fn kubeadm() -> Option<Kubeadm> {
+pub(super) fn kubeadm() -> Kubeadm {
     #[expect(clippy::disallowed_methods, reason = "where the real kubeadm is depends on the machine that tests")]
-    let lab = std::env::var_os("K8S_LAB");
-    let Some(lab) = lab else {
-        skip("K8S_LAB is not set, so there is no real kubeadm to ask");
-        return None;
-    };
+    let lab = std::env::var("K8S_LAB").expect("K8S_LAB is not set; run this test with `tests/run`");
     let program = PathBuf::from(lab).join("bin/kubeadm");
     let ask = |args: &[&str]| String::from_utf8(Command::new(&program).args(args).output().unwrap().stdout).unwrap();
     let version = ask(&["version", "-o", "short"]).trim().to_owned();
     let minor = version.split('.').nth(1).unwrap().parse().unwrap();
     let has_deprecation_flag = ask(&["config", "validate", "--help"]).contains("--allow-deprecated-api");
-    Some(Kubeadm { program, version, minor, has_deprecation_flag })
+    Kubeadm { program, version, minor, has_deprecation_flag }
 }
 
 /// What kubeadm says of a file; empty if it has nothing to say.
@@ -73,7 +64,7 @@ fn with_discovery_file(mut inputs: JoinInputs, folder: &Path) -> JoinInputs {
 }
 
 fn judge(render: impl Fn(&str, ConfigApi, &Path) -> Rendered) {
-    let Some(kubeadm) = kubeadm() else { return };
+    let kubeadm = kubeadm();
     let folder = tempfile::tempdir().unwrap();
     for api in [ConfigApi::V1Beta3, ConfigApi::V1Beta4] {
         let rendered = render(&kubeadm.version, api, folder.path());
@@ -83,11 +74,13 @@ fn judge(render: impl Fn(&str, ConfigApi, &Path) -> Rendered) {
 }
 
 #[test]
+#[ignore = "e2e: needs kubeadm"]
 fn a_real_kubeadm_accepts_the_init_file() {
     judge(|version, api, _| init_file::render_for(api, &init_for(version, api)).unwrap());
 }
 
 #[test]
+#[ignore = "e2e: needs kubeadm"]
 fn a_real_kubeadm_accepts_a_workers_join_file() {
     judge(|version, api, folder| {
         let inputs = with_discovery_file(join_worker_for(version, api), folder);
@@ -96,13 +89,15 @@ fn a_real_kubeadm_accepts_a_workers_join_file() {
 }
 
 #[test]
+#[ignore = "e2e: needs kubeadm"]
 fn a_real_kubeadm_accepts_a_control_planes_join_file() {
     judge(|version, api, _| join_file::render_for(api, &join_control_plane_for(version, api)).unwrap());
 }
 
 #[test]
+#[ignore = "e2e: needs kubeadm"]
 fn a_real_kubeadm_refuses_an_unknown_field_so_that_its_word_counts() {
-    let Some(kubeadm) = kubeadm() else { return };
+    let kubeadm = kubeadm();
     let folder = tempfile::tempdir().unwrap();
     let inputs = join_control_plane_for(&kubeadm.version, ConfigApi::V1Beta4);
     let mut text = join_file::render_for(ConfigApi::V1Beta4, &inputs).unwrap().file.expose().to_owned();
@@ -144,8 +139,9 @@ fn sample(field: &Field, api: ConfigApi, minor: u32) -> Option<Value> {
 }
 
 #[test]
+#[ignore = "e2e: needs kubeadm"]
 fn a_real_kubeadm_knows_every_field_of_the_schema() {
-    let Some(kubeadm) = kubeadm() else { return };
+    let kubeadm = kubeadm();
     let folder = tempfile::tempdir().unwrap();
     for api in [ConfigApi::V1Beta3, ConfigApi::V1Beta4] {
         // Local and external etcd exclude each other.
@@ -168,18 +164,20 @@ fn a_real_kubeadm_knows_every_field_of_the_schema() {
 /// durations: those of the kubelet are what kubeadm prints as `0s`, and kube-proxy has one at its
 /// top.
 #[test]
+#[ignore = "e2e: needs kubeadm"]
 fn a_real_kubeadm_knows_every_field_of_the_kubelet_and_of_kube_proxy() {
-    let Some(kubeadm) = kubeadm() else { return };
-    if kubeadm.minor < COMPONENTS_MINOR {
-        return skip(&format!("these are the fields of 1.{COMPONENTS_MINOR}, and kubeadm is {}", kubeadm.version));
-    }
+    let kubeadm = kubeadm();
+    let is_too_new = |name: &str| kubeadm.minor < COMPONENTS_MINOR && ADDED_AFTER_1_34.contains(&name);
     let folder = tempfile::tempdir().unwrap();
     let mut inputs = init_for(&kubeadm.version, ConfigApi::V1Beta4);
     (inputs.extra.kubelet, inputs.extra.proxy) = (Value::Null, Value::Null);
     let rendered = init_file::render_for(ConfigApi::V1Beta4, &inputs).unwrap();
     let defaults = vectors::text("config/init-defaults-kubelet.yaml") + "\nconfigSyncPeriod: 0s\n";
     let document = |head: &str, fields: &[Field]| {
-        let names = fields.iter().map(|field| field.name).filter(|name| !["apiVersion", "kind"].contains(name));
+        let names = fields
+            .iter()
+            .map(|field| field.name)
+            .filter(|name| !["apiVersion", "kind"].contains(name) && !is_too_new(name));
         let field = |name: &str| match defaults.contains(&format!("\n{name}: 0s\n")) {
             true => format!("{name}: 0s\n"),
             false => format!("{name}: null\n"),

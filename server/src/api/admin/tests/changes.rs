@@ -263,6 +263,7 @@ async fn whoever_is_no_operator_is_answered_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_server_that_does_not_vote_sends_operators_to_one_that_does() {
     let served = Served::start().await;
     let home = tempfile::tempdir().unwrap();

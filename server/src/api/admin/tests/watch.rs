@@ -94,6 +94,7 @@ async fn deny(served: &Served, node: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn the_list_has_all_kinds_as_their_calls_show_them_and_an_end_and_then_only_heartbeats_come() {
     let served = Served::start().await;
     served.admin.apply_cluster(served.ask(apply("r0", spec(), false))).await.unwrap();
@@ -159,6 +160,7 @@ async fn a_node_that_leaves_the_filter_is_removed_and_one_outside_of_it_is_never
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn after_a_break_comes_what_has_changed_or_gone_and_no_node_that_has_not() {
     let served = Served::start().await;
     let applied = served.admin.apply_cluster(served.ask(apply("r0", spec(), false))).await.unwrap().into_inner();
@@ -206,6 +208,7 @@ async fn a_revision_that_is_not_known_is_told_so_and_gets_the_list_anew() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_token_is_seen_to_run_out_though_no_command_says_so() {
     let served = Served::start().await;
     let mut watcher = Watcher::open(&served, of(&[Kind::Token], "")).await;

@@ -160,11 +160,13 @@ fn growing_from_one_control_plane_to_two_survives_faults() {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn growing_from_two_control_planes_to_three_survives_faults() {
     explore((2, 3));
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn growing_from_three_control_planes_to_five_survives_faults() {
     explore((3, 5));
 }

@@ -2,8 +2,7 @@
 //! kubeadm's ports.
 
 use std::{
-    io::Write as _,
-    path::{Path, PathBuf},
+    path::PathBuf,
     process::{Child, Command, Stdio},
     sync::{
         Arc,
@@ -32,26 +31,10 @@ use crate::{
 /// A loaded machine takes its time.
 const UP_WITHIN: Duration = Duration::from_secs(40);
 
-/// The program: of the lab, or the one that is installed, if it lists members by a majority's word,
-/// which it does from 3.5 on. Elsewhere it is said that a test was skipped.
-#[expect(clippy::disallowed_methods, reason = "where the programs are, is said by the environment")]
-fn program() -> Option<PathBuf> {
-    let lab = std::env::var_os("K8S_LAB").map(|lab| PathBuf::from(lab).join("bin"));
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let all = lab.into_iter().chain(std::env::split_paths(&path)).map(|dir| dir.join("etcd"));
-    let found = all.filter(|at| at.is_file()).find(|at| minor(at).is_some_and(|minor| minor >= 5));
-    if found.is_none() {
-        // Past the capture of `cargo test`, so that a skip is seen although the test passes.
-        let _ = writeln!(std::io::stderr(), "skipped: no etcd 3.5 or later here: install it, or set K8S_LAB");
-    }
-    found
-}
-
-/// Of `etcd Version: 3.5.30`.
-fn minor(program: &Path) -> Option<u32> {
-    let output = Command::new(program).arg("--version").output().ok()?;
-    let text = String::from_utf8(output.stdout).ok()?;
-    text.lines().next()?.rsplit(' ').next()?.strip_prefix("3.")?.split('.').next()?.parse().ok()
+#[expect(clippy::disallowed_methods, reason = "the environment says where the lab is")]
+fn program() -> PathBuf {
+    PathBuf::from(std::env::var("K8S_LAB").expect("K8S_LAB is not set; run this test with `tests/run`"))
+        .join("bin/etcd")
 }
 
 /// Addresses that no other test of this host uses: by process, and by etcd within it.
@@ -72,9 +55,9 @@ pub(in crate::kubernetes) struct Etcd {
 }
 
 impl Etcd {
-    /// So many members, all voters; `None` where there is no etcd.
-    pub(in crate::kubernetes) async fn start(pki: ClusterPki, members: u8) -> Option<Self> {
-        let program = program()?;
+    /// Starts a cluster of `members` voters.
+    pub(in crate::kubernetes) async fn start(pki: ClusterPki, members: u8) -> Self {
+        let program = program();
         let mut etcd =
             Self { pki, network: network(), program, home: tempfile::tempdir().unwrap(), members: Vec::new() };
         let cluster: Vec<String> = (1..=members).map(|n| format!("cp{n}={}", etcd.peer_url(n))).collect();
@@ -85,7 +68,7 @@ impl Etcd {
         loop {
             let seen = etcd.client(&[1]).look().await;
             match &seen {
-                Ok(all) if all.len() == usize::from(members) && all.iter().all(|one| one.healthy) => return Some(etcd),
+                Ok(all) if all.len() == usize::from(members) && all.iter().all(|one| one.healthy) => return etcd,
                 _ if began.elapsed() > UP_WITHIN => panic!("etcd does not come up: {seen:?}"),
                 _ => tokio::time::sleep(Duration::from_millis(100)).await,
             }

@@ -1,22 +1,10 @@
-//! Rust source as far as the house rules need it: code without comments and literals, functions and
-//! their length, and which rooms (top modules of the crate) a file enters.
+//! Scans Rust source: strips comments, literals and test modules, and finds the modules it uses.
 
 use std::collections::BTreeSet;
 
-/// A function with a body.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Function {
-    /// Its name.
-    pub name: String,
-    /// The line of `fn`, counted from 1.
-    pub line: usize,
-    /// From `fn` to the closing brace, both included.
-    pub lines: usize,
-}
-
 /// The text with every comment, string and character literal blanked; line breaks stay where they
 /// are.
-pub fn code(text: &str) -> String {
+pub(crate) fn code(text: &str) -> String {
     let source: Vec<char> = text.chars().collect();
     let mut out = String::with_capacity(text.len());
     let mut at = 0;
@@ -94,7 +82,7 @@ fn raw_string_end(source: &[char], from: usize) -> Option<usize> {
 }
 
 /// `code` without its `#[cfg(test)]` modules, blanked; line breaks stay.
-pub fn without_tests(code: &str) -> String {
+pub(crate) fn without_tests(code: &str) -> String {
     let mut out = code.to_owned();
     while let Some(start) = out.find("#[cfg(test)]") {
         let rest = &out[start..];
@@ -113,7 +101,7 @@ pub fn without_tests(code: &str) -> String {
 }
 
 /// Names of the modules in files of their own that `code` declares for tests only.
-pub fn test_modules(code: &str) -> Vec<String> {
+pub(crate) fn test_modules(code: &str) -> Vec<String> {
     // Those that other packages' tests use as well have a feature.
     let code = code.replace("#[cfg(any(test,", "#[cfg(test)]");
     let declared = code.split("#[cfg(test)]").skip(1).filter_map(|rest| {
@@ -143,41 +131,6 @@ fn block_end(code: &str) -> Option<usize> {
     None
 }
 
-/// Every function with a body in `code`, nested ones too.
-pub fn functions(code: &str) -> Vec<Function> {
-    let mut found = Vec::new();
-    for start in words(code, "fn") {
-        let after = &code[start + 2..];
-        let name: String = after.trim_start().chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect();
-        // `fn(` is a type; a `;` before the body is a declaration, but `;` also stands in
-        // `[u8; 4]`.
-        if name.is_empty() {
-            continue;
-        }
-        let Some(open) = body_start(after) else { continue };
-        let Some(length) = block_end(&after[open..]) else { continue };
-        let lines = after[..open + length].matches('\n').count() + 1;
-        found.push(Function { name, line: code[..start].matches('\n').count() + 1, lines });
-    }
-    found
-}
-
-/// Where the body begins, in a signature that begins with the name; `None` for a declaration
-/// without one.
-fn body_start(signature: &str) -> Option<usize> {
-    let mut depth = 0_i32;
-    for (at, c) in signature.char_indices() {
-        match c {
-            '(' | '[' => depth += 1,
-            ')' | ']' => depth -= 1,
-            '{' if depth == 0 => return Some(at),
-            ';' if depth == 0 => return None,
-            _ => {}
-        }
-    }
-    None
-}
-
 /// Where `word` stands alone.
 fn words<'a>(code: &'a str, word: &'a str) -> impl Iterator<Item = usize> + 'a {
     let part = |c: char| c.is_alphanumeric() || c == '_';
@@ -187,13 +140,13 @@ fn words<'a>(code: &'a str, word: &'a str) -> impl Iterator<Item = usize> + 'a {
 }
 
 /// Whether `code` names `path` (as in `muster_proto`) as a word of its own.
-pub fn names(code: &str, path: &str) -> bool {
+pub(crate) fn names(code: &str, path: &str) -> bool {
     words(code, path).next().is_some()
 }
 
 /// The top modules of `package` (`crate` for its own) that `code` reaches, in `use` lines of any
 /// shape and in paths.
-pub fn modules_entered(code: &str, package: &str) -> BTreeSet<String> {
+pub(crate) fn modules_entered(code: &str, package: &str) -> BTreeSet<String> {
     let mut modules = BTreeSet::new();
     for at in words(code, package) {
         // `pub(crate)` and `pub(in crate::x)` say who may see something, not what it needs.
@@ -251,16 +204,6 @@ mod tests {
         assert_eq!(code.matches('\n').count(), text.matches('\n').count());
         assert!(!code.contains(['{', '}', '"', 'x', 'q', 'd']), "{code}");
         assert_eq!(code.split_whitespace().collect::<Vec<_>>().join(" "), "a b c e<'f> r#g");
-    }
-
-    #[test]
-    fn functions_are_found_with_their_length() {
-        let text = "fn a() {}\ntrait T { fn b(&self, x: [u8; 4]); fn c() -> [u8; 2] {\n  [0; 2]\n} }\n\
-                    fn d<F: Fn(fn(u8) -> u8)>(f: F)\nwhere\n  F: Sized,\n{\n  fn e() {}\n}\n// fn f() {}\n";
-        let found: Vec<(String, usize, usize)> =
-            functions(&code(text)).into_iter().map(|function| (function.name, function.line, function.lines)).collect();
-        let expected = [("a", 1, 1), ("c", 2, 3), ("d", 5, 6), ("e", 9, 1)].map(|(n, a, b)| (n.to_owned(), a, b));
-        assert_eq!(found, expected);
     }
 
     #[test]

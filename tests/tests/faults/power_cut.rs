@@ -4,9 +4,8 @@
 //! really synchronised. It loses power at a random moment, or at each synchronisation in turn, and
 //! goes on from what is left. Two kinds of cut: see [`Cut`].
 //!
-//! See it fail: `cargo test -p muster-tests --test power_cut --features
-//! planted-bug-no-fsync`, or `-no-directory-fsync`. Repeat a run: `POWER_CUT_SEED=… cargo test -p
-//! muster-tests --test power_cut`. More cuts: `POWER_CUTS=1000`.
+//! `POWER_CUTS` sets the number of cuts, and `POWER_CUT_SEED` repeats a run. The features
+//! `planted-bug-no-fsync` and `planted-bug-no-directory-fsync` make it fail.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -23,16 +22,19 @@ const ACKS_BEFORE_CUT_MAX: u64 = 400;
 const TOGETHER: usize = 3;
 
 #[test]
+#[ignore = "e2e: slow"]
 fn nothing_acknowledged_is_lost_when_only_synchronised_bytes_survive() {
     cut_power_again_and_again(Cut::Strict).unwrap();
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn nothing_acknowledged_is_lost_when_unsynchronised_pages_survive_by_chance() {
     cut_power_again_and_again(Cut::Torn).unwrap();
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_power_cut_at_any_of_the_first_synchronisations_leaves_a_server_that_starts() {
     cut_at_each(40).unwrap();
 }
@@ -167,7 +169,9 @@ fn audit_records_survive_a_power_cut() -> Result<()> {
     }
     let (mut mains, data_dir) = (Mains::new()?, tempfile::tempdir()?);
     let mut writer = std::process::Command::new(std::env::current_exe()?);
-    writer.args(["--exact", "audit_records_survive_a_power_cut"]).env(WRITER, data_dir.path());
+    writer
+        .args(["--exact", "power_cut::audit_records_survive_a_power_cut", "--include-ignored"])
+        .env(WRITER, data_dir.path());
     let written = writer.envs(mains.plug_in(data_dir.path())?).output()?;
     ensure!(written.status.success(), "{written:?}");
     mains.cut()?;

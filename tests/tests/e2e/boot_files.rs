@@ -29,6 +29,7 @@ fn read_by_threads(process: u32) -> Result<(u64, u64)> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long: scale"]
 async fn a_thousand_downloads_at_once_are_whole_and_keep_to_the_threads_for_clients() -> Result<()> {
     let archive = Archive::new(BYTES)?;
     let settings = ServerSettings { boot_files: Some(archive.folder().to_owned()), ..ServerSettings::default() };

@@ -18,8 +18,8 @@ static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
 
 fn boots_by(firmware: Firmware) -> Result<()> {
     let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
-    let Some(files) = boot_files()? else { return Ok(()) };
-    let Some(network) = Network::new(1)? else { return Ok(()) };
+    let files = boot_files()?;
+    let network = Network::new(1)?;
     let settings = ServerSettings {
         place: Some(network.place(0)),
         boot_files: Some(files.release.clone()),
@@ -53,11 +53,13 @@ fn boots_by(firmware: Firmware) -> Result<()> {
 }
 
 #[test]
+#[ignore = "long: needs root and QEMU"]
 fn a_machine_that_starts_by_bios_waits_for_approval() -> Result<()> {
     boots_by(Firmware::Bios)
 }
 
 #[test]
+#[ignore = "long: needs root and QEMU"]
 fn a_machine_that_starts_by_uefi_waits_for_approval() -> Result<()> {
     boots_by(Firmware::Uefi)
 }

@@ -1,7 +1,6 @@
 //! Connections are opened in one place, which tries all addresses of a name and says what failed.
 
-use muster_tests::house::rust::{code, without_tests};
-
+use super::rust::{code, without_tests};
 use super::{assert_none, shipped};
 
 /// The ways to resolve a name or to open a connection, also those of hyper and tonic.

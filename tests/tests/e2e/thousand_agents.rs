@@ -26,6 +26,7 @@ struct Agent {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long: scale"]
 async fn a_thousand_agents_that_come_back_at_once_cost_no_leader() -> Result<()> {
     let count = std::env::var("AGENTS").ok().and_then(|count| count.parse().ok()).unwrap_or(1000);
     let fleet = Arc::new(Fleet::of(3)?);

@@ -24,6 +24,7 @@ struct Counts {
 }
 
 #[tokio::test]
+#[ignore = "e2e: slow"]
 async fn a_command_costs_each_server_one_fsync_and_the_leader_two_messages_to_each_follower() -> Result<()> {
     let fleet = Fleet::of(3)?;
     let mut operators = Operators::of(&fleet)?;

@@ -2,11 +2,12 @@
 //! answer is one that a single copy could have given, all servers end with the same bytes, and what
 //! was disturbed is soon whole again.
 //!
-//! One seed: `SIMULATION_FIRST=4711 SIMULATION_SEEDS=1 cargo test -p muster-tests --test
-//! simulation`. Thousands: see CONTRIBUTING.md. A seed that fails is kept in `target/simulation`;
+//! One seed: `SIMULATION_FIRST=4711 SIMULATION_SEEDS=1 cargo test --workspace --test
+//! simulation`. Thousands: `tests/run long`. A seed that fails is kept in `target/simulation`;
 //! its `.json` in `tests/vectors/simulation` makes a test.
 
-#[path = "simulation/elections.rs"]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
+
 mod elections;
 
 use std::path::{Path, PathBuf};
@@ -22,8 +23,10 @@ fn alone() -> MutexGuard<'static, ()> {
     PLANTED.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Seeds in the usual test command.
-const SEEDS: u64 = 50;
+/// Seeds of the default tier.
+const SEEDS: u64 = 5;
+/// The end-to-end tier continues up to this seed.
+const E2E_SEEDS: u64 = 50;
 
 fn setting(name: &str, otherwise: u64) -> u64 {
     std::env::var(name).ok().and_then(|value| value.parse().ok()).unwrap_or(otherwise)
@@ -44,8 +47,17 @@ fn describe(failed: &[Outcome]) -> String {
 
 #[test]
 fn nothing_is_lost_doubled_or_stale_whatever_goes_wrong() {
+    check_seeds(setting("SIMULATION_FIRST", 0), setting("SIMULATION_SEEDS", SEEDS));
+}
+
+#[test]
+#[ignore = "e2e: slow"]
+fn further_seeds_violate_no_invariant() {
+    check_seeds(SEEDS, E2E_SEEDS - SEEDS);
+}
+
+fn check_seeds(first: u64, count: u64) {
     let _alone = alone();
-    let (first, count) = (setting("SIMULATION_FIRST", 0), setting("SIMULATION_SEEDS", SEEDS));
     let summary = campaign::run_seeds(first, count, false);
     println!("{summary}");
     assert!(summary.failed.is_empty(), "{summary}\n{}", describe(&summary.failed));
@@ -54,6 +66,7 @@ fn nothing_is_lost_doubled_or_stale_whatever_goes_wrong() {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_seed_means_the_same_run_each_time() {
     let _alone = alone();
     let first = setting("SIMULATION_FIRST", 1_000_000);
@@ -84,14 +97,16 @@ fn failures_of_the_past_stay_mended() {
     assert!(records > 0, "none was found");
 }
 
-/// Needs the feature `planted-bugs`, and takes minutes: see CONTRIBUTING.md. `PLANTED_BUG=EarlyAck`
-/// tries one.
-#[cfg(feature = "planted-bugs")]
+/// `PLANTED_BUG=EarlyAck` tries only that bug.
 #[test]
+#[ignore = "long: needs the feature planted-bugs"]
 fn every_planted_bug_is_caught_within_five_hundred_seeds() {
     use muster_state::planted::{Bug, plant};
     use strum::VariantArray as _;
 
+    if !cfg!(feature = "planted-bugs") {
+        panic!("run this test with `--features muster-tests/planted-bugs`");
+    }
     let _alone = alone();
     let wanted = std::env::var("PLANTED_BUG").ok();
     // These need a moment that seeds hardly ever meet: tests of muster-consensus show them without

@@ -5,9 +5,6 @@
 //! once, before, during and after the fault. No acknowledged write is lost, exactly one of the
 //! machines gets in, those who can form a majority go on without the others, and afterwards all
 //! servers serve again.
-//!
-//! The faults of the network are the kernel's; where they are not allowed, standard error has a
-//! line `skipped: …`.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -26,8 +23,9 @@ const ACKS: u64 = 15;
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "e2e: needs root and nftables"]
 async fn who_is_cut_off_acknowledges_nothing_and_the_others_go_on() -> Result<()> {
-    let Some(network) = Network::new(3)? else { return Ok(()) };
+    let network = Network::new(3)?;
     let mut ground = Ground::new(Fleet::on(&network, 3)?)?;
     let leader = ground.leader()?;
     ground.begin("the leader is cut off").await?;
@@ -51,8 +49,9 @@ async fn who_is_cut_off_acknowledges_nothing_and_the_others_go_on() -> Result<()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "e2e: needs root and nftables"]
 async fn a_network_that_works_one_way_only_does_no_harm() -> Result<()> {
-    let Some(network) = Network::new(3)? else { return Ok(()) };
+    let network = Network::new(3)?;
     let mut ground = Ground::new(Fleet::on(&network, 3)?)?;
     for (what, severed) in [("nobody hears the leader", 0), ("the leader hears nobody", 1)] {
         let leader = ground.leader()?;
@@ -77,8 +76,9 @@ async fn a_network_that_works_one_way_only_does_no_harm() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "e2e: needs root and nftables"]
 async fn a_network_that_loses_and_delays_packets_costs_time_only() -> Result<()> {
-    let Some(network) = Network::new(3)? else { return Ok(()) };
+    let network = Network::new(3)?;
     let mut ground = Ground::new(Fleet::on(&network, 3)?)?;
     ground.begin("one packet in ten is lost").await?;
     network.set(&Faults::default().loss(10))?;
@@ -93,6 +93,7 @@ async fn a_network_that_loses_and_delays_packets_costs_time_only() -> Result<()>
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "e2e: slow"]
 async fn a_leader_that_stood_still_finds_another_in_its_place_and_follows() -> Result<()> {
     let mut ground = Ground::new(Fleet::of(3)?)?;
     for _ in 0..2 {

@@ -108,11 +108,12 @@ async fn tap(browser: &Browser, number: usize) -> Result<Option<Duration>> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long: scale"]
 async fn two_thousand_tiles_fit_a_telephone_take_few_bytes_and_answer_a_tap_while_machines_join() -> Result<()> {
     let server = Arc::new(Server::founded()?);
     let (listener, wire) = (TcpListener::bind("127.0.0.1:0").await?, Wire::default());
     let by_relay = format!("--host-resolver-rules=MAP *.localhost {}", listener.local_addr()?);
-    let Some(browser) = Browser::start_with(server.home(), &[&by_relay]).await? else { return Ok(()) };
+    let browser = Browser::start_with(server.home(), &[&by_relay]).await?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
     let made = server.json(&["token", "create", "--pool", "worker", "--uses", &(THERE + COMING).to_string()])?;
     let token: Arc<str> = made["token"].as_str().context("no token was printed")?.into();

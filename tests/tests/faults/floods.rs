@@ -9,8 +9,8 @@ use anyhow::{Context as _, Result, bail, ensure};
 use muster_proto::enrolment::v1::Proof;
 use muster_server::app::memory::{STRANGER_BYTES, shares};
 use muster_state::limits::{CSR_MAX, FACTS_MAX};
-use muster_tests::house::tracked::root;
 use muster_tests::raw::{Applicant, Conversation, EnrolmentOutcome, Listener};
+use muster_tests::repository::root;
 use muster_tests::{ClusterFile, Server, WHILE, eventually_async};
 use muster_trust::{Anchor, TlsIdentity, client_config};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -94,6 +94,7 @@ fn unfinished_call(stream: u32) -> Vec<u8> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn a_stranger_who_leaves_everything_unfinished_costs_no_more_than_the_sum_assumes() -> Result<()> {
     const MEASURED: usize = 400;
     let server = Server::founded()?;
@@ -149,6 +150,7 @@ async fn a_key_waits_on_two_streams_at_most_and_gets_another_when_one_has_ended(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn one_node_cannot_take_the_places_of_all() -> Result<()> {
     let (server, token) = founded()?;
     let node = async |name| connector(&server, Some(Applicant::new(name)?.admitted(&server, &token).await?.tls()));
@@ -170,6 +172,7 @@ fn wordy(name: &str) -> Result<Applicant> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: slow"]
 async fn strangers_write_to_the_log_at_a_rate_and_machines_with_a_token_beside_them_do_not_notice() -> Result<()> {
     let (server, token) = founded()?;
     // The id of a token is no secret.

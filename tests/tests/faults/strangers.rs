@@ -201,6 +201,7 @@ async fn enrolled(server: &Server, token: &str, name: &str) -> Result<Duration> 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "e2e: slow"]
 async fn a_machine_enrols_as_usual_while_one_address_holds_a_thousand_connections_and_asks_for_nothing() -> Result<()> {
     let (server, token) = founded()?;
     let usual = enrolled(&server, &token, "usual").await?;
@@ -219,6 +220,7 @@ async fn a_machine_enrols_as_usual_while_one_address_holds_a_thousand_connection
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "e2e: slow"]
 async fn machines_get_in_as_usual_although_their_own_address_holds_connections_that_stop_half_way() -> Result<()> {
     let (server, token) = founded()?;
     for (number, until) in (1..).zip([Until::Connected, Until::HalfSaid, Until::HandshakeBegun]) {
@@ -235,6 +237,7 @@ async fn machines_get_in_as_usual_although_their_own_address_holds_connections_t
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "e2e: slow"]
 async fn operators_are_served_while_their_own_address_and_another_hold_connections_without_a_certificate() -> Result<()>
 {
     let (server, _) = founded()?;

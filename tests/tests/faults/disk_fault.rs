@@ -6,8 +6,7 @@
 //! given number, counts, and lets the process come to rest first, so that whatever it says
 //! afterwards was said in spite of the failure.
 //!
-//! See it fail: `cargo test -p muster-tests --test disk_fault --features
-//! planted-bug-fsync-retried`. More of it: `DISK_FAULTS=500`.
+//! `DISK_FAULTS` sets the number of fsyncs. The feature `planted-bug-fsync-retried` makes it fail.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -29,21 +28,25 @@ const END_WITHIN: Duration = Duration::from_secs(5);
 const AT_A_TIME: usize = 4;
 
 #[test]
+#[ignore = "e2e: slow"]
 fn each_failing_fsync_ends_the_process_at_once_for_good_and_loses_nothing() {
     fail_at_each().unwrap();
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_disk_that_is_full_ends_the_process_and_with_space_again_nothing_is_lost() {
     fill_up().unwrap();
 }
 
 #[test]
+#[ignore = "e2e: needs root"]
 fn a_real_file_system_that_is_full_ends_the_process_and_with_space_again_nothing_is_lost() {
     fill_up_for_real().unwrap();
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_disk_that_stalls_delays_acknowledgements_and_nothing_else() {
     stall().unwrap();
 }
@@ -157,14 +160,13 @@ fn fill_up() -> Result<()> {
 struct Small(tempfile::TempDir);
 
 impl Small {
-    /// None where this process may not mount.
-    fn mount(megabytes: u32) -> Result<Option<Self>> {
+    fn mount(megabytes: u32) -> Result<Self> {
         let home = tempfile::tempdir()?;
         let size = format!("size={megabytes}m");
         let mut mount = Command::new("mount");
         mount.args(["-t", "tmpfs", "-o", &size, "tmpfs"]).arg(home.path());
-        let mounted = mount.output().is_ok_and(|output| output.status.success());
-        Ok(mounted.then_some(Self(home)))
+        ensure!(mount.status()?.success(), "cannot mount a tmpfs; this test needs root");
+        Ok(Self(home))
     }
 
     fn grow(&self, megabytes: u32) -> Result<()> {
@@ -182,10 +184,7 @@ impl Drop for Small {
 }
 
 fn fill_up_for_real() -> Result<()> {
-    let Some(small) = Small::mount(8)? else {
-        muster_tests::skipped("a real file system that is full: this process may not mount a tmpfs");
-        return Ok(());
-    };
+    let small = Small::mount(8)?;
     let disk = small.0.path().join("data");
     let end = read_to_the_end(start(&disk, &[])?)?;
     ensure!(!end.acknowledged.is_empty(), "it was full from the start");

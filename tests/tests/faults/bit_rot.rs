@@ -3,10 +3,8 @@
 //!
 //! A disk with acknowledged writes is copied, damaged in one place, and opened. Either the server
 //! refuses it, or every acknowledged write is there.
-//! `BIT_ROT=1000 cargo test -p muster-tests --test bit_rot` damages more.
 //!
-//! See it fail: `BIT_ROT=150 cargo test -p muster-tests --test bit_rot --features
-//! planted-bug-no-witness`.
+//! `BIT_ROT` sets the number of disks. The feature `planted-bug-no-witness` makes it fail.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -21,11 +19,13 @@ fn one_flipped_bit_anywhere_is_refused_or_harmless() {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn one_zeroed_sector_anywhere_is_refused_or_harmless() {
     damage_again_and_again(zero_a_sector).unwrap();
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_file_cut_short_anywhere_is_refused_or_harmless() {
     damage_again_and_again(cut_short).unwrap();
 }

@@ -25,9 +25,10 @@ async fn sees(browser: &Browser, within: Duration, words: &[&str]) -> Result<Str
     .await
 }
 
-/// Looks for what keeps people out who see, hear or point otherwise; `axe` is the text of axe-core.
-async fn check_access(browser: &Browser, axe: Option<&str>, page: &str) -> Result<()> {
-    let Some(axe) = axe else { return Ok(()) };
+/// Looks for what keeps people out who see, hear or point otherwise, with axe-core.
+async fn check_access(browser: &Browser, page: &str) -> Result<()> {
+    let path = muster_tests::repository::root().join("target/browser/package/axe.min.js");
+    let axe = std::fs::read_to_string(path).context("axe-core is missing; run this test with `tests/run e2e`")?;
     let script = format!(
         "{axe}; const done = arguments[arguments.length - 1]; axe.run().then((found) => done(found.violations\
          .filter((it) => ['serious', 'critical'].includes(it.impact)).map((it) => it.id + ': ' + it.nodes.map((node) => node.html).join(' '))), \
@@ -39,12 +40,12 @@ async fn check_access(browser: &Browser, axe: Option<&str>, page: &str) -> Resul
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "e2e: needs Chromium"]
 async fn an_operator_sees_machines_come_while_the_leader_is_killed_and_lets_one_in() -> Result<()> {
     // Never started: it has a folder, and an operator's command line that is told of the
     // rehearsal's fleet.
     let mut host = Server::prepared("info")?;
-    let Some(browser) = Browser::start(host.home()).await? else { return Ok(()) };
-    let axe = axe_core();
+    let browser = Browser::start(host.home()).await?;
     let log = host.home().join("rehearsal.log");
     let _rehearsal = host.begin(&["rehearse", "--keep", "--nodes", MACHINES], &log)?;
     let said = |what: &str| {
@@ -60,7 +61,7 @@ async fn an_operator_sees_machines_come_while_the_leader_is_killed_and_lets_one_
     sees(&browser, WHILE, &["Fleet", "3 of 3 servers", "on their way"]).await?;
     // By half of the machines the rehearsal kills the server that leads.
     sees(&browser, 2 * WHILE, &["197 of 197", "3 of 3\n", "2 of 3 servers"]).await?;
-    check_access(&browser, axe.as_deref(), "fleet").await?;
+    check_access(&browser, "fleet").await?;
 
     host.operate(Path::new(&said("MUSTER_CONFIG=")?));
     let mut machine = host.machine(HOST_NAME)?;
@@ -75,7 +76,7 @@ async fn an_operator_sees_machines_come_while_the_leader_is_killed_and_lets_one_
     sees(&browser, MOMENT, &["1 of 201 machines"]).await?;
     browser.press("#machines tbody a").await?;
     sees(&browser, MOMENT, &["Let it in", HOST_NAME, &machine.fingerprint()?]).await?;
-    check_access(&browser, axe.as_deref(), "machine").await?;
+    check_access(&browser, "machine").await?;
     let may_send = "arguments[0](document.querySelector('form[action=\"/approve\"]').checkValidity())";
     ensure!(browser.run(may_send).await? == false, "nobody has chosen a pool yet");
     browser.type_into("select[name=place]", DOWN).await?;
@@ -88,7 +89,7 @@ async fn an_operator_sees_machines_come_while_the_leader_is_killed_and_lets_one_
     for (page, shows) in [("/time", "Joining"), ("/access", "Certificates"), ("/approve", "Let machines in")] {
         browser.open(&format!("{place}{page}")).await?;
         sees(&browser, MOMENT, &[shows]).await?;
-        check_access(&browser, axe.as_deref(), page).await?;
+        check_access(&browser, page).await?;
         browser.picture(&format!("{}.png", &page[1..])).await?;
     }
     let said = browser.console().await?;
@@ -131,9 +132,10 @@ async fn confirms(browser: &Browser, question: &str, result: &str) -> Result<()>
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "e2e: needs Chromium"]
 async fn forty_machines_are_let_in_on_one_page_and_each_decision_can_be_taken_back() -> Result<()> {
     let server = Server::founded()?;
-    let Some(browser) = Browser::start(server.home()).await? else { return Ok(()) };
+    let browser = Browser::start(server.home()).await?;
     ClusterFile::new("prod").pool("worker", "worker", "approve", &[]).apply(&server)?;
     for number in 1..=40 {
         Applicant::new(&format!("host-{number}"))?.enrol(&server, "").await?;
@@ -150,7 +152,7 @@ async fn forty_machines_are_let_in_on_one_page_and_each_decision_can_be_taken_ba
     browser.press("nav a").await?;
     browser.press("#together").await?;
     sees(&browser, MOMENT, &["New workers"]).await?;
-    check_access(&browser, axe_core().as_deref(), "approve").await?;
+    check_access(&browser, "approve").await?;
     for card in [2, 5] {
         browser.type_into(&format!(".strangers .card:nth-child({card}) [type=checkbox]"), " ").await?;
     }
@@ -176,16 +178,6 @@ async fn forty_machines_are_let_in_on_one_page_and_each_decision_can_be_taken_ba
     browser.close().await
 }
 
-/// The script that looks for what keeps people out of a page, if `.ci/run` has fetched it.
-fn axe_core() -> Option<String> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/browser/package/axe.min.js");
-    let script = std::fs::read_to_string(path).ok();
-    if script.is_none() {
-        muster_tests::skipped("a look at the pages by axe-core: target/browser has none, see .ci/run");
-    }
-    script
-}
-
 /// Another user's page, which shows the request that it got.
 async fn echo(listener: TcpListener) {
     while let Ok((mut stream, _)) = listener.accept().await {
@@ -201,9 +193,10 @@ async fn echo(listener: TcpListener) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "e2e: needs Chromium"]
 async fn a_page_on_another_port_of_this_machine_gets_no_cookie() -> Result<()> {
     let server = Server::founded()?;
-    let Some(browser) = Browser::start(server.home()).await? else { return Ok(()) };
+    let browser = Browser::start(server.home()).await?;
     let _dashboard = open_dashboard(&server, &browser).await?;
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let port = listener.local_addr()?.port();

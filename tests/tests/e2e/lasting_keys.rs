@@ -20,15 +20,15 @@ struct Site {
 }
 
 impl Site {
-    fn new() -> Result<Option<Self>> {
-        let Some(image) = SmallImage::new()? else { return Ok(None) };
-        let Some(network) = Network::new(1)? else { return Ok(None) };
+    fn new() -> Result<Self> {
+        let image = SmallImage::new()?;
+        let network = Network::new(1)?;
         let mut server =
             Server::prepared_with(&ServerSettings { place: Some(network.place(0)), ..ServerSettings::default() })?;
         server.start()?;
         server.wait_ready()?;
         pool().apply(&server)?;
-        Ok(Some(Self { server, image, network }))
+        Ok(Self { server, image, network })
     }
 
     fn power_on(&self, name: &str, board: Board<'_>) -> Result<PoweredOn> {
@@ -85,11 +85,9 @@ fn has(node: &Value, field: &str, words: &str) -> bool {
 }
 
 #[test]
+#[ignore = "long: needs root and QEMU"]
 fn a_machine_with_a_tpm_comes_back_by_itself_and_its_double_and_its_clone_do_not() -> Result<()> {
-    if !Swtpm::is_installed()? {
-        return Ok(());
-    }
-    let Some(site) = Site::new()? else { return Ok(()) };
+    let site = Site::new()?;
     let (mut own, mut other) = (Swtpm::new()?, Swtpm::new()?);
     let machine = site.power_on("first", Board::Tpm(&mut own))?;
     let before = site.approve(&machine)?;
@@ -111,8 +109,9 @@ fn a_machine_with_a_tpm_comes_back_by_itself_and_its_double_and_its_clone_do_not
 }
 
 #[test]
+#[ignore = "long: needs root and QEMU"]
 fn a_machine_without_a_tpm_comes_back_by_its_firmware_where_the_pool_allows_that() -> Result<()> {
-    let Some(site) = Site::new()? else { return Ok(()) };
+    let site = Site::new()?;
     let variables = site.server.home().join("variables.fd");
     let name: Vec<u8> = "MusterLastingKey".encode_utf16().flat_map(u16::to_le_bytes).collect();
     let is_written = || fs::read(&variables).is_ok_and(|all| all.windows(name.len()).any(|part| part == name));

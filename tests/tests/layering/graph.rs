@@ -4,21 +4,13 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use super::tracked::root;
+use muster_tests::repository::root;
 
 const TARGET: &str = "x86_64-unknown-linux-gnu";
 
 /// Names of all packages below `package`, itself included. `edges` is as for `cargo tree --edges`.
-pub fn below(package: &str, edges: &str) -> BTreeSet<String> {
-    tree(&["--package", package, "--edges", edges])
-}
-
-/// Names of all packages below any of the workspace.
-pub fn below_all(edges: &str) -> BTreeSet<String> {
-    tree(&["--workspace", "--edges", edges])
-}
-
-fn tree(arguments: &[&str]) -> BTreeSet<String> {
+pub(crate) fn below(package: &str, edges: &str) -> BTreeSet<String> {
+    let arguments = ["--package", package, "--edges", edges];
     let mut failure = String::new();
     // Without the network first: it is all there once the tests were built.
     for network in [&["--offline"][..], &[]] {

@@ -1,17 +1,17 @@
-//! The rules of the house that neither the compiler nor clippy holds: who may depend on whom, how
-//! long things may be, and what must not stand in a tracked file. A rule that has to give way gets
-//! a row with a reason, never a silent exception.
+//! Checks which packages and modules may depend on which others. An exception is a table row with
+//! a reason.
+
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
+
+mod connections;
+mod graph;
+mod rust;
 
 use std::collections::BTreeSet;
 
-use muster_tests::house::graph;
-use muster_tests::house::rust::{code, modules_entered, names, test_modules, without_tests};
-use muster_tests::house::tracked::{Tracked, all, rust};
+use muster_tests::repository::{Tracked, all, rust};
 
-#[path = "house/connections.rs"]
-mod connections;
-#[path = "house/lengths.rs"]
-mod lengths;
+use self::rust::{code, modules_entered, names, test_modules, without_tests};
 
 /// Rooms of the server and which others each may enter. A room is a top module of `muster-server`,
 /// a package below `server/`, or one of the modules that [`OWN_ROOMS`] names. Nothing else is
@@ -228,14 +228,6 @@ fn the_programs_are_built_without_code_generators_and_other_slow_tools() {
     assert_none("the programs depend on", foreign(&packages, &banned));
 }
 
-#[test]
-fn there_is_one_crypto_provider() {
-    let packages = graph::below_all("normal,build,dev");
-    assert!(packages.contains("aws-lc-rs"), "{packages:?}");
-    let banned = ["ring", "openssl", "openssl-sys", "native-tls", "rustls-native-certs", "webpki-roots"];
-    assert_none("on Linux the workspace depends on", foreign(&packages, &banned));
-}
-
 /// `::sled::Db`, which needs no `use`.
 fn names_the_crate(text: &str, name: &str) -> bool {
     let text = code(text);
@@ -311,24 +303,6 @@ fn wire_types_stop_at_the_edge() {
 }
 
 #[test]
-fn conversions_from_wire_types_live_in_the_wire_folders() {
-    let edges = ["server/src/api/", "server/src/peers/", "agent/src/session"];
-    let offenders = rust()
-        .into_iter()
-        .filter(|file| edges.iter().any(|edge| file.path.starts_with(edge)))
-        .filter(|file| !file.path.starts_with("server/src/api/wire") && file.path != "server/src/peers/ask.rs")
-        .filter(|file| {
-            let code = code(&file.text);
-            let headers = code.lines().filter(|line| line.contains("impl From<") || line.contains("impl TryFrom<"));
-            // An error that becomes another is no conversion of a message.
-            headers.into_iter().any(|line| !line.contains("Error> for") && !line.contains("Refusal> for"))
-        })
-        .map(|file| file.path)
-        .collect();
-    assert_none("converts outside a wire folder", offenders);
-}
-
-#[test]
 fn every_package_takes_the_lints_of_the_workspace() {
     // Generated code fills muster-proto, and lints of ours would be about tonic's style; `unsafe`
     // does not occur in it either.
@@ -354,15 +328,4 @@ fn no_default_feature_plants_a_bug() {
         let default = manifest.get("features").and_then(|features| features.get("default"));
         assert_eq!(default, None, "{}", file.path);
     }
-}
-
-#[test]
-fn nothing_unwraps_outside_tests() {
-    let mut offenders = Vec::new();
-    for file in shipped() {
-        let code = without_tests(&code(&file.text));
-        let lines = code.lines().enumerate().filter(|(_, line)| line.contains(".unwrap()"));
-        offenders.extend(lines.map(|(number, _)| format!("{}:{}", file.path, number + 1)));
-    }
-    assert_none("unwraps; an expect with a proof in its message may stand", offenders);
 }

@@ -19,11 +19,13 @@ const ALL: [usize; SERVERS] = [0, 1, 2];
 const ACKS_BEFORE_CUT_MAX: u64 = 60;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "e2e: slow"]
 async fn a_fleet_that_loses_its_power_as_a_whole_keeps_what_it_acknowledged() {
     cut_all_again_and_again().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "e2e: slow"]
 async fn a_server_whose_fsync_fails_ends_at_once_and_the_others_carry_on() {
     fail_one_disk_after_another().await.unwrap();
 }

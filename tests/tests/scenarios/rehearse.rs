@@ -26,6 +26,7 @@ fn eleven_machines_become_ready_although_the_leader_is_killed_and_the_rehearsal_
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_leader_that_stands_still_costs_a_pause_and_nothing_else() -> Result<()> {
     let output = rehearse(&["--fault", "leader-frozen"])?;
     assert_ready(&output, 11);
@@ -44,6 +45,7 @@ fn an_upgrade_is_rehearsed_with_a_job_that_fails_a_pod_that_stays_and_machines_t
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn one_machine_becomes_ready_and_two_do() -> Result<()> {
     assert_ready(&rehearse(&["--servers", "1", "--nodes", "1"])?, 1);
     assert_ready(&rehearse(&["--servers", "1", "--control-planes", "1", "--nodes", "2"])?, 2);
@@ -51,6 +53,7 @@ fn one_machine_becomes_ready_and_two_do() -> Result<()> {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_fleet_has_neither_the_cluster_nor_its_machines_after_a_rehearsal_whose_machines_restarted() -> Result<()> {
     let fleet = Fleet::of(1)?;
     let output = fleet.muster(&["rehearse", "--on-fleet", "--nodes", "5", "--fault", "machines-restart"])?;
@@ -69,6 +72,7 @@ fn processes_of(folder: &Path) -> usize {
 }
 
 #[test]
+#[ignore = "e2e: slow"]
 fn a_rehearsal_that_is_ended_by_a_signal_leaves_no_server_behind() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut rehearsal = Command::new(&binaries()?.muster)

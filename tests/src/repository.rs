@@ -1,0 +1,42 @@
+//! Reads the source tree.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// A file of the source tree.
+#[derive(Clone, Debug)]
+pub struct Tracked {
+    /// Relative to the root, with `/`.
+    pub path: String,
+    /// Its content; empty if it is not UTF-8.
+    pub text: String,
+}
+
+/// Returns the root of the repository.
+pub fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..").canonicalize().expect("the package that is being tested exists")
+}
+
+/// Returns the files of all packages and of `deploy/`, sorted by path. Does not need git.
+pub fn all() -> Vec<Tracked> {
+    let root = root();
+    let mut directories = Vec::from(["agent", "deploy", "proto", "server", "tests"].map(|name| root.join(name)));
+    let mut files = Vec::new();
+    while let Some(directory) = directories.pop() {
+        for path in fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()) {
+            if path.is_dir() {
+                directories.push(path);
+            } else {
+                let text = fs::read_to_string(&path).unwrap_or_default();
+                files.push(Tracked { path: path.strip_prefix(&root).unwrap().display().to_string(), text });
+            }
+        }
+    }
+    files.sort_unstable_by(|one, other| one.path.cmp(&other.path));
+    files
+}
+
+/// Returns the Rust source files, without generated ones.
+pub fn rust() -> Vec<Tracked> {
+    all().into_iter().filter(|file| file.path.ends_with(".rs") && !file.path.contains("zz_generated")).collect()
+}

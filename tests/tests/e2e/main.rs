@@ -1,0 +1,13 @@
+//! Tests that need real Kubernetes, a browser, QEMU or the whole machine.
+//!
+//! All of them are `#[ignore]`d. `tests/run` installs their prerequisites and runs them.
+
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
+
+mod boot_files;
+mod dashboard;
+mod kubernetes;
+mod lasting_keys;
+mod network_boot;
+mod thousand_agents;
+mod tiles;
