@@ -76,9 +76,8 @@ fn main() -> Result<()> {
         let fleet = Fleet::with(SERVERS, &settings)?;
         lose_leaders(fleet, "killed", args.kills, FailOverTest::kill_leader)?;
     }
-    if args.cuts > 0
-        && let Some(network) = Network::new(SERVERS)?
-    {
+    if args.cuts > 0 {
+        let network = Network::new(SERVERS)?;
         let fleet = Fleet::on(&network, SERVERS)?;
         let cut_off = |test: &mut FailOverTest| {
             let seen = test.cut_off_leader(&network);

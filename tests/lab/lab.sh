@@ -71,7 +71,7 @@ build_packages() {
   ) 7>"$cache/lock"
 }
 install_package() { # NODE PACKAGE
-  node exec "$1" sh -c 'cat >/run/package.deb && dpkg --install /run/package.deb && rm /run/package.deb' <"$(echo "$WORK/$2"_*.deb)" >/dev/null
+  node exec "$1" sh -c 'cat >/run/package.deb && dpkg --install /run/package.deb && rm /run/package.deb' <"$(echo "$WORK/$2"_*.deb)" >>"$WORK/dpkg.log" 2>&1
 }
 # Boots a new machine, and installs the agent's package.
 machine() { node up "$@"; install_package "$1" muster-agent; } # NODE [ADDRESS]

@@ -71,7 +71,8 @@ etcd_members
 
 section "labels and taints of a pool change, and a worker is given a job"
 workers_get() { # FIELD...: more fields of the pool of workers
-  sed "s|^      role: worker\$|&$(printf '\\n      %s' "$@")|" "$WORK/cluster.yaml" | muster cluster apply -f -
+  sed "s|^      role: worker\$|&$(printf '\\n      %s' "$@")|" "$WORK/cluster.yaml" >"$WORK/changed.yaml"
+  muster cluster apply -f "$WORK/changed.yaml"
 }
 labels_and_taints() {
   kubectl get node n4 -o jsonpath='{.metadata.labels.rack},{.metadata.labels.node-role\.kubernetes\.io/gpu},{.spec.taints[?(@.effect=="PreferNoSchedule")].key}'

@@ -54,7 +54,7 @@ if [ -z "${1:-}" ]; then
     printf '\nroot@s1:~# %s\n' "$command"
     case $command in
     *"node approve"*) echo y | node exec s1 sh -c 'cd; script -qec "$0" /dev/null' "$command" ;;
-    *) node exec s1 timeout 10m bash -eo pipefail -c "cd; $command" </dev/null ;;
+    *) node exec s1 env DEBIAN_FRONTEND=noninteractive timeout 10m bash -eo pipefail -c "cd; $command" </dev/null ;;
     esac
   done
   verify_cluster 1 2

@@ -7,11 +7,13 @@
 //! between, [`Operators`] work on a fleet and know what was acknowledged, a [`Crowd`] of them
 //! insists while a [`FailOverTest`] kills servers, an [`Archive`] is fetched by a thousand machines
 //! at once, [`network`] is a network with faults, and [`secrets`] looks for every secret of a fleet
-//! where it must not be. [`Kubernetes`] is the real one. A [`Terminal`] is what a dashboard is seen
-//! in, and a [`HttpsClient`] knows nothing of fleets. [`house`] reads the repository itself, and
+//! where it must not be. A [`Terminal`] is what a dashboard is seen
+//! in, and a [`HttpsClient`] knows nothing of fleets. [`repository`] reads the source tree, and
 //! [`percentile`] is for the benches.
 //!
-//! Deliberately absent: expectations. What must hold is said in the scenarios (`tests/*.rs`).
+//! Deliberately absent: expectations. What must hold is said in the scenarios (`tests/`).
+
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod binaries;
 mod browser;
@@ -23,9 +25,7 @@ mod downloads;
 mod eventually;
 mod fail_over_test;
 mod fleet;
-pub mod house;
 mod https;
-mod kubernetes;
 mod liar;
 mod loopback;
 mod machine;
@@ -35,6 +35,7 @@ mod percentile;
 mod process;
 mod prometheus;
 pub mod raw;
+pub mod repository;
 pub mod runbook;
 mod sampler;
 pub mod secrets;
@@ -54,7 +55,6 @@ pub use eventually::{MOMENT, SOON, WHILE, eventually, eventually_async};
 pub use fail_over_test::{FailOver, FailOverTest};
 pub use fleet::Fleet;
 pub use https::{HttpsClient, Reply, WebAuthority};
-pub use kubernetes::Kubernetes;
 pub use liar::Liar;
 pub use machine::Machine;
 pub use operators::{Operators, Work};
@@ -73,18 +73,4 @@ pub fn report(words: &str) {
     use std::io::Write as _;
     // The word must not fail a test.
     let _ = writeln!(std::io::stderr(), "{words}");
-}
-
-/// Says what this machine does not allow to be tried.
-pub fn skipped(what: &str) {
-    report(&format!("skipped: {what}"));
-}
-
-/// Says that a part of this machine is missing, which a test needs. Where `MUSTER_TESTS_REQUIRE`
-/// names that part, as in CI, that is an error.
-fn skip_part(part: &str, why: &str) -> anyhow::Result<()> {
-    let required = std::env::var("MUSTER_TESTS_REQUIRE").unwrap_or_default();
-    anyhow::ensure!(required.split(',').all(|name| name != part), "{part}: {why}");
-    skipped(&format!("{part}: {why}"));
-    Ok(())
 }

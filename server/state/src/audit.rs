@@ -26,6 +26,7 @@ impl Action {
 
     /// Describes a command for the audit log. Call it before the command is applied, while the
     /// things that it names still exist. `None` for a command that is not audited.
+    #[expect(clippy::too_many_lines, reason = "one match arm per command")]
     pub(crate) fn of(state: &State, request: Option<&Request>, command: &Command) -> Option<Self> {
         let cluster = |id: &ClusterId| state.clusters.get(id).map_or_else(|| id.to_string(), |it| it.spec.name.clone());
         let node = |id: &NodeId| {

@@ -3,6 +3,8 @@
 //!
 //! Checksums are put right first: an attacker can do that, and a fuzzer can't.
 
+#![allow(clippy::unwrap_used, reason = "a panic is how a target reports a failure")]
+
 use std::fs;
 use std::io::Write as _;
 use std::sync::LazyLock;

@@ -49,6 +49,7 @@ fn a_race_for_a_token_has_one_winner() {
 }
 
 #[test]
+#[expect(clippy::too_many_lines, reason = "a table of cases")]
 fn what_no_single_copy_answers_is_rejected_on_every_kind_of_object() {
     let held = |node| Answer::Seen(Value::Permit(node));
     let replace = |seen, value| Ask::Replace { seen, value };

@@ -1,0 +1,87 @@
+//! Runs the scripts of `tests/lab` on real Kubernetes. Each script's header says what it checks.
+
+use std::path::Path;
+use std::process::Command;
+use std::time::Instant;
+
+use anyhow::{Context as _, Result, ensure};
+use muster_tests::binaries;
+
+/// Bounds a script that hangs.
+const TIMEOUT: &str = "15m";
+
+/// Runs a script in a separate lab, and fails with its output unless it exits with 0.
+fn run_lab(version: &str, script: &str, args: &[&str]) -> Result<()> {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+    let lab = root.join("tests/lab");
+    let programs = binaries()?.muster.parent().context("the binaries have no directory")?;
+    let start = Instant::now();
+    let output = Command::new("timeout")
+        .args(["--kill-after=1m", TIMEOUT])
+        .args([lab.join("apart.sh"), lab.join(script)])
+        .args(args)
+        .env("K8S_LAB", root.join("target/lab").join(version))
+        .env("BIN", programs)
+        .output()?;
+    let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    ensure!(output.status.success(), "{script} failed ({}):\n{stdout}\n{stderr}", output.status);
+    let checks = stdout.lines().filter(|line| line.starts_with("ok: ")).count();
+    muster_tests::report(&format!("{version} {script} {}: {checks} checks, {:.0?}", args.join(" "), start.elapsed()));
+    Ok(())
+}
+
+#[test]
+#[ignore = "e2e: needs root and real Kubernetes"]
+fn readme_quick_start_forms_a_cluster() -> Result<()> {
+    run_lab("1.34.3", "readme.sh", &[])
+}
+
+/// kubeadm 1.34 joins a control plane in three steps.
+#[test]
+#[ignore = "e2e: needs root and real Kubernetes"]
+fn cluster_1_34_forms_although_an_agent_and_the_server_are_killed() -> Result<()> {
+    run_lab("1.34.3", "run.sh", &[])
+}
+
+/// kubeadm 1.33 has no separate phase for joining etcd.
+#[test]
+#[ignore = "e2e: needs root and real Kubernetes"]
+fn cluster_1_33_forms_although_an_agent_and_the_server_are_killed() -> Result<()> {
+    run_lab("1.33.4", "run.sh", &[])
+}
+
+#[test]
+#[ignore = "e2e: needs root and real Kubernetes"]
+fn control_planes_join_despite_a_server_outage_and_a_kubeadm_failure() -> Result<()> {
+    run_lab("1.34.3", "interrupted-join.sh", &["server", "kubeadm"])
+}
+
+#[test]
+#[ignore = "e2e: needs root and real Kubernetes"]
+fn control_plane_joins_despite_an_agent_crash_as_a_learner() -> Result<()> {
+    run_lab("1.33.4", "interrupted-join.sh", &["learner"])
+}
+
+#[test]
+#[ignore = "e2e: needs root and real Kubernetes"]
+fn control_plane_joins_despite_a_power_cut_after_promotion() -> Result<()> {
+    run_lab("1.33.4", "interrupted-join.sh", &["power-cut"])
+}
+
+#[test]
+#[ignore = "e2e: needs root and real Kubernetes"]
+fn files_of_an_earlier_cluster_do_not_affect_a_join() -> Result<()> {
+    run_lab("1.34.3", "leftovers.sh", &[])
+}
+
+#[test]
+#[ignore = "e2e: needs root and real Kubernetes"]
+fn released_cluster_renews_kubelet_certificates() -> Result<()> {
+    run_lab("1.33.4", "leaving.sh", &[])
+}
+
+#[test]
+#[ignore = "e2e: needs root and real Kubernetes"]
+fn cluster_is_upgraded_from_1_33_to_1_34() -> Result<()> {
+    run_lab("1.33.4", "upgrade.sh", &["small"])
+}
