@@ -87,7 +87,8 @@ def refresh(api, gateways):
     ready = [
         node["status"]["addresses"][0]["address"]
         for node in api.call("/api/v1/nodes")["items"]
-        if any((condition["type"], condition["status"]) == ("Ready", "True") for condition in node["status"].get("conditions", []))
+        if node["status"].get("addresses")
+        and any((condition["type"], condition["status"]) == ("Ready", "True") for condition in node["status"].get("conditions", []))
     ]
     for gateway in gateways:
         gateway.nodes = ready or gateway.nodes

@@ -15,3 +15,22 @@ echo "ok: a Pod reaches a Service by name"
 on_server timeout 60 sh -c 'until muster status; do sleep 1; done'
 on_server kubectl get node n1
 echo "ok: muster and kubectl work for root after a power cut of the server's host"
+
+# Each case ends with the repair that the error advises.
+expect_init_error() { # EXIT-CODE PATTERN
+  local output status=0
+  output=$(on_server muster server init 2>&1) || status=$?
+  [[ $status = "$1" && $output =~ $2 ]] || { echo "FAILED: expected exit code $1 and '$2', got $status: $output"; exit 1; }
+  echo "ok: server init reports: $2"
+}
+CREDENTIAL=/etc/muster/seal-key.cred
+on_server sh -c "systemd-creds decrypt --name=seal-key $CREDENTIAL seal.key && systemctl stop muster && rm $CREDENTIAL"
+expect_init_error 4 'is missing'
+on_server sh -c "echo damaged >$CREDENTIAL"
+expect_init_error 1 'systemd cannot load'
+on_server sh -c "head -c 32 /dev/urandom | systemd-creds encrypt --name=seal-key - $CREDENTIAL"
+expect_init_error 6 'sealed'
+on_server sh -c "systemctl stop muster; systemd-creds encrypt --name=seal-key seal.key $CREDENTIAL && busybox httpd -p 9443"
+expect_init_error 1 '9443'
+on_server sh -c 'pkill -x busybox; muster server init && muster wait cluster/prod --for control-planes=1,workers=2'
+echo "ok: server init starts the repaired service with its data"

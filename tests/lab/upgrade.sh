@@ -1,7 +1,7 @@
 #!/bin/bash
 # upgrade.sh [VARIANT [FROM TO]]: `muster cluster upgrade` on real Kubernetes, from 1.33.4 to 1.34.3 or between the versions that are named. Requires root.
 #
-#   faults    (the default) three control planes background a load balancer and four workers, under the observer. An agent
+#   faults    (the default) three control planes behind a load balancer and four workers, under the observer. An agent
 #             is killed within `kubeadm upgrade`, the leader of three servers once, a machine loses power in its turn, a budget allows no
 #             eviction for three minutes (HOLD, in seconds), and a new machine joins in the middle
 #   small     one control plane and one worker, without faults. The cluster skips the kube-proxy add-on and runs its own
