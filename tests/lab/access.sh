@@ -51,7 +51,7 @@ bring_network_plugin() {
   wait "$WAITING" || { muster describe cluster lab; kubectl -n plugin describe pods; false; }
   check "the Node is Ready once manifests have brought a plugin" "$(has 'Next: muster kubeconfig lab' <"$WORK/wait.txt")" there
   check "they were applied at the first try" "$(muster job list | awk '/apply-manifests/' | grep -oE 'Done|Failed' | xargs)" Done
-  check "describe says so" "$(muster describe cluster lab | has 'plugin.yaml (5 objects): applied')" there
+  check "describe says so" "$(muster describe cluster lab | has 'network-plugin.yaml, plugin.yaml (10 objects): applied')" there
   check "they were read as kubectl reads them" \
     "$(kubectl -n plugin get daemonset plugin -o jsonpath='{..secret.defaultMode}')" 256
 }

@@ -140,8 +140,8 @@ scan_for_secrets() { # NODE…
   muster events -o json >"$WORK/scan/events.json"
   in_lab curl -sf "http://$SERVER_ADDRESS:9080/metrics" >"$WORK/scan/metrics.txt"
   for name; do { muster logs "node/$name"; muster describe node "$name" -o json; } >"$WORK/scan/node-$name.txt"; done
-  node exec s1 sh -c "systemctl stop muster && cp -a /var/lib/muster $WORK/scan/data &&
-    systemd-creds decrypt --name=seal-key /etc/muster/seal-key.cred $WORK/seal.key"
+  node exec s1 sh -c "systemctl stop muster && cp -a /var/lib/muster $WORK/scan/data"
+  (umask 077; node exec s1 systemd-creds decrypt --name=seal-key /etc/muster/seal-key.cred - | od -An -v -tx1 | tr -d ' \n' >"$WORK/seal.key")
   for name in s1 "$@"; do node exec "$name" journalctl --no-pager --all >"$WORK/scan/journal-$name.txt"; done
   touch "$WORK"/{tokens.txt,cmdlines.txt,describe.json}
   "$BIN/secret_scan" "$WORK/scan/data" "$WORK/seal.key" --also "$WORK/tokens.txt" "$WORK"/{scan,cmdlines.txt,describe.json,*.log}
@@ -194,7 +194,7 @@ check_longest_outage() { # PROBE SECONDS [SINCE]
 
 # Checks the final state without asking Muster: Nodes, versions, etcd's members, DNS, a Service and every acknowledged write.
 # EXTERNAL_ETCD=1 is for control planes without etcd.
-verify_cluster() { # CONTROL-PLANES WORKERS [VERSION]
+verify_cluster() ( # CONTROL-PLANES WORKERS [VERSION]
   local version=${3:-$KUBERNETES} nodes=$(($1 + $2)) addresses address
   section "verify the cluster"
   node_summary() { kubectl get nodes --no-headers | awk -v version="$version" '$2 ~ /^Ready/ && $5 == version { ready++ } END { print ready + 0 "/" NR }'; }
@@ -211,7 +211,7 @@ verify_cluster() { # CONTROL-PLANES WORKERS [VERSION]
   check "the observer ran without errors" "$(cat "$WORK/observer/errors")" ""
   observer outages
   touch "$WORK/verified"
-}
+)
 
 # --- Start and end
 

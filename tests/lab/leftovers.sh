@@ -54,7 +54,8 @@ check "neither has got a secret" "$(muster events | grep -cE 'SecretsReleased +n
 
 section "a kubelet does not start"
 # kubeadm would wait four minutes for it.
-node exec n4 timeout 120 sh -c 'until pgrep -f "^/usr/bin/kubeadm join --config" >/dev/null && journalctl -u kubelet | grep -q no-such-flag; do sleep 0.3; done; rm /etc/default/kubelet
+node exec n4 timeout 120 sh -c 'until [ -e /var/lib/kubelet/config.yaml ]; do sleep 0.1; done
+  until journalctl -u kubelet --since "@$(stat -c %.6Y /var/lib/kubelet/config.yaml)" | grep -q no-such-flag; do sleep 0.3; done; rm /etc/default/kubelet
   kill "$(pgrep -f "^/usr/bin/kubeadm join --config")"'
 for _ in $(seq 300); do muster events | grep -qE 'StepFailed +n4' && break; sleep 0.2; done
 check "the failure has the kubelet's own error" "$(muster events | grep -cE 'StepFailed +n4.*log of kubelet: .*unknown flag: --no-such-flag')" 1

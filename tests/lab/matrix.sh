@@ -1,8 +1,8 @@
 #!/bin/bash
 # matrix.sh VERSION [STEP…]: injects each fault at each step of kubeadm, on real Kubernetes. Requires root.
 #
-# A cell passes if the node becomes Ready without a command, or stops with advice for the user, and if the cluster keeps its quorum and
-# every acknowledged write, and no node is locked. Results are in target/lab/matrix/VERSION/STEP.FAULT; a cell that has passed is not
+# A cell passes if the node becomes Ready without a command, the cluster keeps its quorum and every acknowledged write, and no node is
+# locked. Results are in target/lab/matrix/VERSION/STEP.FAULT; a cell that has passed is not
 # run again, so delete its file to repeat it. $FAULTS selects faults.
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd) VERSION=${1:?name a Kubernetes version, such as 1.34.3}
@@ -48,16 +48,15 @@ fi
 
 # Boots MACHINE, and starts its agent as NODE. Returns with kubeadm suspended at the step, so that the fault cannot miss it.
 run_until_step() { # MACHINE POOL NODE STEP
-  local watcher
   machine "$1"
   new_token "$1" "$2" "$3"
   agent_arguments "$1" -v run
   # shellcheck disable=SC2016 # for the machine's shell
-  node exec "$1" nice -n -20 timeout 300 bash -c 'grep -qE -- "$0" <(journalctl --follow --no-tail --output cat --unit muster-agent) &&
-    kill -STOP $(grep -lx kubeadm /proc/[0-9]*/comm 2>/dev/null | cut -d/ -f3)' "${TRIGGER[$4]}" >/dev/null 2>&1 &
-  watcher=$!
+  node exec "$1" sh -ec 'mkdir /run/suspend; cd /run/suspend; printf %s "$0" >pattern; install /dev/stdin wrapper; touch kubeadm
+    mount --bind /usr/bin/kubeadm kubeadm; mount --make-private kubeadm; mount --bind wrapper /usr/bin/kubeadm; sync --file-system /' \
+    "${TRIGGER[$4]}" <"$HERE/suspend-kubeadm.sh"
   agent "$1"
-  wait "$watcher" || die "kubeadm was not caught at $4"
+  node exec "$1" timeout 300 sh -c 'while [ -s /run/suspend/pattern ]; do sleep 0.1; done' || die "kubeadm did not reach $4"
 }
 
 inject() { # MACHINE FAULT
@@ -94,6 +93,7 @@ kind: Cluster
 metadata: { name: lab }
 spec:
   kubernetes: { version: $KUBERNETES, endpoint: "192.0.2.11:6443" }
+  admission: bound
   manifests: [network-plugin.yaml]
   pools: [{ name: cp, role: control-plane }, { name: worker, role: worker }]
   kubeadm: { init: { $timeouts }, join: { $timeouts } }
@@ -111,7 +111,7 @@ for cell in $MATRIX_CELLS; do
     [ ! -e /run/muster-lab/n1 ] || break
   elif [ ! -e /run/muster-lab/n1 ]; then
     machine n1; new_token n1 cp; agent n1
-    muster wait node/n1 --for phase=Ready --timeout 5m
+    muster wait node/n1 --for phase=Ready --timeout 5m 2>"$WORK/wait.log"
     wait_for_observer
   fi
   section "$VERSION $cell"

@@ -29,7 +29,7 @@ expect_init_error 4 'is missing'
 on_server sh -c "echo damaged >$CREDENTIAL"
 expect_init_error 1 'systemd cannot load'
 on_server sh -c "head -c 32 /dev/urandom | systemd-creds encrypt --name=seal-key - $CREDENTIAL"
-expect_init_error 6 'sealed'
+expect_init_error 6 'cannot decrypt its data'
 on_server sh -c "systemctl stop muster; systemd-creds encrypt --name=seal-key seal.key $CREDENTIAL && busybox httpd -p 9443"
 expect_init_error 1 '9443'
 on_server sh -c 'pkill -x busybox; muster server init && muster wait cluster/prod --for control-planes=1,workers=2'
