@@ -4,7 +4,6 @@
 mod cordon;
 mod pods;
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
@@ -87,7 +86,9 @@ impl Kubectl<'_> {
                 (left.pods, left.waits_for) = (1, "the next round looks whether it is empty".to_owned());
             }
         }
-        drained.unavailable = unavailable(api).await?;
+        drained.cordoned_by_others = cordoned_by_others(api).await?;
+        let not_ready = api.nodes().await?.into_iter().filter(|node| !node.ready);
+        drained.not_ready = not_ready.map(|node| node.name).take(NAMES_MAX).collect();
         let (left, empty) = drained
             .nodes
             .iter()
@@ -162,11 +163,9 @@ async fn patch(api: Api<'_>, name: &str, why: Option<&str>) -> Result<Patched, A
     Ok(Err(refusal))
 }
 
-/// See [`Drained::unavailable`].
-async fn unavailable(api: Api<'_>) -> Result<Vec<String>, Away> {
+/// Lists the Nodes that have a cordon which Muster did not set.
+async fn cordoned_by_others(api: Api<'_>) -> Result<Vec<String>, Away> {
     let cordoned = api.list_as("/api/v1/nodes?fieldSelector=spec.unschedulable%3Dtrue", METADATA).await?;
     let foreign = cordoned.iter().filter(|node| !cordon::is_musters(node));
-    let mut names: BTreeSet<String> = foreign.map(|node| text(&node["metadata"]["name"]).to_owned()).collect();
-    names.extend(api.nodes().await?.into_iter().filter(|node| !node.ready).map(|node| node.name));
-    Ok(names.into_iter().take(NAMES_MAX).collect())
+    Ok(foreign.map(|node| text(&node["metadata"]["name"]).to_owned()).take(NAMES_MAX).collect())
 }

@@ -161,7 +161,8 @@ async fn a_real_cluster_is_surveyed_and_drained_by_its_budgets_and_keeps_the_cor
     assert_eq!(drained.nodes.iter().map(|node| node.pods).collect::<Vec<_>>(), [1, 1, 1, 1, 0, 0], "{said:?}");
     let words = ["default/free is ending", "the disruption budget db needs 1", "more than one", "no controller"];
     assert!(said.iter().zip(words).all(|(sentence, words)| sentence.contains(words)), "{said:?}");
-    assert_eq!(drained.unavailable, ["down", "theirs"]);
+    assert_eq!(drained.not_ready, ["down"]);
+    assert_eq!(drained.cordoned_by_others, ["theirs"]);
     let ending = "get pods -o jsonpath={.items[?(@.metadata.deletionTimestamp)].metadata.name}";
     assert_eq!(lab.kubectl(ending, &[]), "free");
 

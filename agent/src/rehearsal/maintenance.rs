@@ -105,7 +105,7 @@ impl Rehearsal {
         Drained {
             nodes: asked.drain.into_iter().map(|node| left(node.name)).collect(),
             uncordoned: asked.uncordon,
-            unavailable: self.value_of("Unavailable=").into_iter().collect(),
+            not_ready: self.value_of("Unavailable=").into_iter().collect(),
             ..Drained::default()
         }
     }

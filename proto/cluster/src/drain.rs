@@ -42,8 +42,10 @@ pub struct Drained {
     pub uncordoned: Vec<String>,
     /// Those among them that somebody else has cordoned, and that stay so.
     pub still_cordoned: Vec<String>,
-    /// Names of all Nodes of the cluster that are not Ready, or that somebody else has cordoned.
-    pub unavailable: Vec<String>,
+    /// Names of all Nodes of the cluster that are not Ready.
+    pub not_ready: Vec<String>,
+    /// Names of all Nodes of the cluster that have a cordon which Muster did not set.
+    pub cordoned_by_others: Vec<String>,
 }
 
 /// What keeps a Node from being empty.

@@ -53,7 +53,9 @@ struct Fleet {
     /// What the members of etcd say.
     etcd: [&'static str; 3],
     /// The Nodes that are not Ready.
-    unavailable: Vec<String>,
+    not_ready: Vec<String>,
+    /// The Nodes that have a cordon which Muster did not set.
+    cordoned: Vec<String>,
     /// The machines' own jobs that were done, with their arguments.
     done: Vec<(NodeId, JobKind, String)>,
 }
@@ -62,7 +64,8 @@ impl Fleet {
     fn new() -> Self {
         let mut world = World::busy();
         world.settle();
-        let mut fleet = Self { world, etcd: ["3.6.5"; 3], unavailable: Vec::new(), done: Vec::new() };
+        let mut fleet =
+            Self { world, etcd: ["3.6.5"; 3], not_ready: Vec::new(), cordoned: Vec::new(), done: Vec::new() };
         (1..=5).for_each(|machine| fleet.says(&id(machine), OLD, |_| {}));
         fleet
     }
@@ -120,7 +123,8 @@ impl Fleet {
                 let found = Drained {
                     nodes: nodes.collect(),
                     uncordoned: round.uncordon.clone(),
-                    unavailable: self.unavailable.clone(),
+                    not_ready: self.not_ready.clone(),
+                    cordoned_by_others: self.cordoned.clone(),
                     ..Drained::default()
                 };
                 JobOutcome::Found(json!(found).to_string())

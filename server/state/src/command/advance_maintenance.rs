@@ -193,11 +193,10 @@ fn target(state: &State, cluster: &Cluster, node: &Node, kind: JobKind) -> Optio
 
 fn begin(state: &mut State, cluster: &ClusterId, id: &NodeId, purpose: Purpose) {
     let (Some(cluster), Some(node)) = (state.clusters.get(cluster), state.nodes.get_mut(id)) else { return };
-    let was_unavailable = node.placement().is_some_and(|place| cluster.maintenance.unavailable.contains(&place.name));
     let own = &mut node.maintenance;
     let (asked, stays) = (own.asked.take(), purpose == Purpose::Drain || own.turn.is_some());
     let (force, now) = asked.map_or((false, false), |asked| (asked.force, asked.now));
-    own.turn = Some(Turn { force, now, stays, was_unavailable, ..Turn::new(purpose, Step::Draining, state.now_ms) });
+    own.turn = Some(Turn { force, now, stays, ..Turn::new(purpose, Step::Draining, state.now_ms) });
     let required = if purpose == Purpose::Reboot && asked.is_none() { ", which it says it needs" } else { "" };
     let text = format!("it is cordoned and drained: {}{required}", why(cluster, purpose));
     state.node_event(false, Reason::MaintenanceBegun, text, id);

@@ -114,7 +114,7 @@ impl State {
         let (record, name) = (&cluster.maintenance, place.map(|place| place.name.as_str()));
         let is_unavailable = place.is_some_and(|place| record.unavailable.contains(&place.name));
         let is_back = |turn: &Turn| {
-            let is_ready = record.round_ms >= turn.step_ms && (!is_unavailable || turn.was_unavailable);
+            let is_ready = record.round_ms >= turn.step_ms && !is_unavailable;
             let is_well = || why_down(node).is_none() && cluster.do_members_answer(turn.step_ms, None);
             turn.step == Step::Returning && able && node.counts_as_ready() && is_ready && (!control_plane || is_well())
         };

@@ -157,7 +157,10 @@ impl State {
             let lifted = found.uncordoned.contains(name).then(|| found.still_cordoned.contains(name));
             known(self, name).into_iter().for_each(|node| self.note_uncordon(&node, lifted));
         }
-        let names = found.unavailable.iter().filter_map(|name| NodeName::parse(name).ok());
+        // A node in maintenance already counts against the budget, and a cordon must not keep its reboot from completing.
+        let has_turn = |id: NodeId| self.nodes.get(&id).is_some_and(|node| node.maintenance.turn.is_some());
+        let cordoned = found.cordoned_by_others.iter().filter(|name| !known(self, name).is_some_and(has_turn));
+        let names = found.not_ready.iter().chain(cordoned).filter_map(|name| NodeName::parse(name).ok());
         let unavailable = names.filter(|name| self.index.by_name(id, name).is_some()).collect();
         if let Some(cluster) = self.clusters.get_mut(id) {
             (cluster.maintenance.unavailable, cluster.maintenance.round_ms) = (unavailable, self.now_ms);

@@ -25,7 +25,7 @@ pub struct ClusterMaintenance {
     pub survey: String,
     /// When that was asked for.
     pub survey_ms: u64,
-    /// The nodes that were not Ready, or cordoned by somebody else, in the last round of evictions.
+    /// The nodes that were not Ready in the last round of evictions, and those without a [`Turn`] that were cordoned.
     pub unavailable: BTreeSet<NodeName>,
     /// When that round ended.
     pub round_ms: u64,
@@ -206,8 +206,6 @@ pub struct Turn {
     pub now: bool,
     /// An operator has drained it, so the cordon stays after the work.
     pub stays: bool,
-    /// Its Node was not Ready, or cordoned by somebody else, before. It may be so afterwards too.
-    pub was_unavailable: bool,
     /// When the machine got this turn, before its drain.
     pub began_ms: u64,
     /// When its last Pod left.
@@ -250,7 +248,6 @@ impl Turn {
             force: false,
             now: false,
             stays: false,
-            was_unavailable: false,
             began_ms: now_ms,
             drained_ms: 0,
             step_ms: now_ms,

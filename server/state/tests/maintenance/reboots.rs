@@ -32,7 +32,7 @@ fn a_custodian_moves_only_the_machines_that_it_was_asked_about_and_nonsense_is_a
     fleet.world.done(MaintainNodes { now: true, ..ask(NodeAction::Reboot, &id(5)) });
     fleet.world.done(AdvanceMaintenance { cluster: "c1".into() });
     let other = PodsLeft { node: fleet.world.node(&id(5)).label(), ..PodsLeft::default() };
-    let found = Drained { nodes: vec![other], unavailable: vec!["stranger".into()], ..Drained::default() };
+    let found = Drained { nodes: vec![other], not_ready: vec!["stranger".into()], ..Drained::default() };
     fleet.end(&round, JobOutcome::Found(json!(found).to_string()));
     assert_eq!([4, 5].map(|it| fleet.step(&id(it))), [Some(Step::Draining); 2]);
     assert!(fleet.cluster().maintenance.unavailable.is_empty());
@@ -135,14 +135,41 @@ fn a_control_plane_whose_reboot_has_failed_does_not_wait_for_a_join_that_waits_f
 }
 
 #[test]
+fn reboot_completes_under_a_foreign_cordon_which_then_counts_against_the_budget() {
+    for cordon_before_drain in [true, false] {
+        let mut fleet = Fleet::new();
+        let name = fleet.world.node(&id(4)).label();
+        fleet.world.done(MaintainNodes { now: true, ..ask(NodeAction::Reboot, &id(4)) });
+        if !cordon_before_drain {
+            fleet.run_to(&id(4), JobKind::Reboot);
+        }
+        fleet.cordoned = vec![name];
+        fleet.run();
+        assert_eq!((fleet.jobs(JobKind::Reboot), fleet.step(&id(4))), (vec![id(4)], None));
+        fleet.world.done(ask(NodeAction::Reboot, &id(5)));
+        fleet.run();
+        assert_eq!(fleet.waits(), [Wait::Budget(1)]);
+    }
+}
+
+#[test]
+fn reboot_does_not_complete_while_a_node_that_was_not_ready_stays_not_ready() {
+    let mut fleet = Fleet::new();
+    fleet.not_ready = vec![fleet.world.node(&id(4)).label()];
+    fleet.world.done(ask(NodeAction::Reboot, &id(4)));
+    fleet.run();
+    assert_eq!(fleet.step(&id(4)), Some(Step::Returning));
+}
+
+#[test]
 fn a_machine_whose_node_is_not_ready_after_its_reboot_stays_cordoned() {
     let mut fleet = Fleet::new();
     fleet.world.done(ask(NodeAction::Reboot, &id(4)));
     fleet.run_to(&id(4), JobKind::Reboot);
-    fleet.unavailable = vec![fleet.world.node(&id(4)).label()];
+    fleet.not_ready = vec![fleet.world.node(&id(4)).label()];
     fleet.run();
     assert_eq!(fleet.step(&id(4)), Some(Step::Returning));
-    fleet.unavailable.clear();
+    fleet.not_ready.clear();
     fleet.world.now_ms += 60_000;
     fleet.run();
     assert_eq!(fleet.step(&id(4)), None);
