@@ -238,9 +238,19 @@ pub trait Host: Send + Sync + 'static {
         None
     }
 
-    /// The names of the images of the runtime at the Unix socket `path`; none if it does not say.
-    async fn images(&self, _path: &str) -> Vec<String> {
-        Vec::new()
+    /// Lists the tags of the images of the container runtime at this socket.
+    async fn images(&self, _socket: &str) -> io::Result<Vec<String>> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    /// Returns the directories in which the container runtime at this socket stores images.
+    async fn image_directories(&self, _socket: &str) -> io::Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+
+    /// Removes an image from the container runtime at this socket. An absent image is not an error.
+    async fn remove_image(&self, _socket: &str, _image: &str) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
     }
 
     /// Whether somebody listens on the Unix socket `path`.

@@ -17,6 +17,7 @@ mod executor;
 mod existing_cluster;
 #[cfg(test)]
 mod field;
+mod image_pulls;
 mod inspect;
 mod join;
 mod kept;

@@ -332,8 +332,16 @@ impl Host for Machine {
         self.proxy.clone()
     }
 
-    async fn images(&self, path: &str) -> Vec<String> {
-        sockets::images(&self.at(path)).await
+    async fn images(&self, socket: &str) -> io::Result<Vec<String>> {
+        sockets::images(&self.at(socket)).await
+    }
+
+    async fn image_directories(&self, socket: &str) -> io::Result<Vec<String>> {
+        sockets::image_directories(&self.at(socket)).await
+    }
+
+    async fn remove_image(&self, socket: &str, image: &str) -> io::Result<()> {
+        sockets::remove_image(&self.at(socket), image).await
     }
 
     fn unix_ms(&self) -> u64 {

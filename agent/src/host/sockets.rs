@@ -17,7 +17,6 @@ use super::ImageState;
 
 /// The first call that a kubelet makes (k8s.io/cri-api, `api.proto`).
 const CRI_VERSION: &str = "/runtime.v1.RuntimeService/Version";
-const CRI_IMAGES: &str = "/runtime.v1.ImageService/ListImages";
 /// A runtime answers these in milliseconds.
 const CRI_LIMIT: Duration = Duration::from_secs(2);
 /// The same for a look at an image, on a machine that is busy.
@@ -77,7 +76,7 @@ struct Image {
     name: String,
 }
 
-/// `ImageStatusRequest` and `PullImageRequest`. Without an image it is the empty message.
+/// `ImageStatusRequest`, `PullImageRequest` and `RemoveImageRequest`. Without an image it is the empty message.
 #[derive(Clone, PartialEq, prost::Message)]
 struct AboutImage {
     #[prost(message, tag = "1")]
@@ -110,10 +109,38 @@ struct Tags {
     repo_tags: Vec<String>,
 }
 
-/// The names of the images that the runtime at this socket has.
-pub(super) async fn images(socket: &Path) -> Vec<String> {
-    let listed: Listed = ask(socket, CRI_IMAGES, AboutImage::default(), CRI_LIMIT).await.unwrap_or_default();
-    listed.images.into_iter().flat_map(|image| image.repo_tags).collect()
+/// `ImageFsInfoResponse`, as far as it is read.
+#[derive(prost::Message)]
+struct ImageFilesystems {
+    #[prost(message, repeated, tag = "1")]
+    filesystems: Vec<FilesystemUsage>,
+}
+
+#[derive(prost::Message)]
+struct FilesystemUsage {
+    #[prost(message, tag = "2")]
+    id: Option<FilesystemId>,
+}
+
+#[derive(prost::Message)]
+struct FilesystemId {
+    #[prost(string, tag = "1")]
+    mountpoint: String,
+}
+
+pub(super) async fn images(socket: &Path) -> io::Result<Vec<String>> {
+    let listed = ask::<Listed>(socket, "/runtime.v1.ImageService/ListImages", AboutImage::default(), CRI_LIMIT);
+    Ok(listed.await.map_err(io::Error::other)?.images.into_iter().flat_map(|image| image.repo_tags).collect())
+}
+
+pub(super) async fn image_directories(socket: &Path) -> io::Result<Vec<String>> {
+    let info = ask(socket, "/runtime.v1.ImageService/ImageFsInfo", AboutImage::default(), STATUS_LIMIT);
+    let ImageFilesystems { filesystems } = info.await.map_err(io::Error::other)?;
+    Ok(filesystems.into_iter().filter_map(|usage| Some(usage.id?.mountpoint)).collect())
+}
+
+pub(super) async fn remove_image(socket: &Path, name: &str) -> io::Result<()> {
+    about_image(socket, "/runtime.v1.ImageService/RemoveImage", (name, false), STATUS_LIMIT).await.map(drop)
 }
 
 pub(super) async fn image_state(socket: &Path, name: &str) -> io::Result<ImageState> {

@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep};
 use super::argv::join_remainder;
 use super::call::{self, CallEnd};
 use super::executor::{EARLIER_MS, SHORT_LIMIT, seen};
+use super::image_pulls::ImagePulls;
 use super::{
     Cause, Diagnosis, Kubeadm, Scrubber, advice, init_remainder, join_arguments, kept, kubelet_certificate, logs,
     membership, skip_phases,
@@ -32,7 +33,10 @@ const LOOK_AGAIN: Duration = Duration::from_secs(1);
 /// Where kubeadm and the kubelet write.
 const WRITTEN: [&str; 2] = ["/etc/kubernetes", "/var/lib/kubelet"];
 
-/// How often to check whether kubeadm has written etcd's manifest.
+/// kubeadm writes this after it has pulled the images and written the certificates.
+const API_SERVER_MANIFEST: &str = "/etc/kubernetes/manifests/kube-apiserver.yaml";
+
+/// How often to check whether kubeadm has written a manifest.
 const MANIFEST_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Bytes of a failure's message that stay free for the state in which the machine was left.
@@ -65,10 +69,18 @@ impl Kubeadm {
         }
         // The later steps of a join have the kubelet that the first one started.
         let since_ms = self.host.unix_ms().saturating_sub(if job.kind.begins_join() { 0 } else { EARLIER_MS });
+        let pulls = self.image_pulls().await;
+        if is_first_call(job) {
+            // The repository is empty if kubeadm must not pull. The runtime names its own sandbox image.
+            let repository = self.requirements().map(|needs| needs.image_repository).unwrap_or_default();
+            let is_of_kubernetes = |image: &str| image.starts_with(&repository) || image.contains("/pause:");
+            pulls.begin(|image| !repository.is_empty() && is_of_kubernetes(image), feed).await;
+        }
         let outcome = tokio::select! {
             outcome = self.run_step(job, &scrubber, feed) => outcome,
-            never = self.sync_before_etcd_starts(job) => match never {},
+            never = self.sync_before_etcd_starts(job, &pulls) => match never {},
         };
+        pulls.end(matches!(outcome, Ok(Some(_)))).await;
         match outcome {
             Ok(None) => Ended::Stopped,
             Ok(Some(seen)) => {
@@ -144,12 +156,20 @@ impl Kubeadm {
         host.remove(path).map_err(|error| failure(Cause::FilesNotWritten, format!("cannot remove {path}: {error}")))
     }
 
-    /// Flushes the control plane's files as soon as kubeadm has written all that etcd needs to
-    /// start. kubeadm does not fsync, and a voter that loses them in a power cut cannot restart.
-    async fn sync_before_etcd_starts(&self, job: &Job) -> std::convert::Infallible {
+    /// Flushes the control plane's files and images while kubeadm runs, because kubeadm does not fsync.
+    /// Without its certificates the machine cannot remove its own learner after a power cut, so they
+    /// are flushed before kubeadm adds the member. Without its manifest a voter cannot restart.
+    async fn sync_before_etcd_starts(&self, job: &Job, pulls: &ImagePulls<'_>) -> std::convert::Infallible {
         if matches!(job.kind, JobKind::Init | JobKind::JoinEtcd | JobKind::JoinWhole) {
-            let has_manifest = || self.host.read(membership::MANIFEST).is_ok_and(|manifest| !manifest.is_empty());
-            while !(has_manifest() && self.host.exists(super::changes::KUBELET_CONFIG)) {
+            let is_written = |path| self.host.read(path).is_ok_and(|content| !content.is_empty());
+            let can_etcd_start =
+                || is_written(membership::MANIFEST) && self.host.exists(super::changes::KUBELET_CONFIG);
+            while !(is_written(API_SERVER_MANIFEST) || can_etcd_start()) {
+                sleep(MANIFEST_POLL_INTERVAL).await;
+            }
+            self.sync_written();
+            pulls.end(false).await;
+            while !can_etcd_start() {
                 sleep(MANIFEST_POLL_INTERVAL).await;
             }
             self.sync_written();

@@ -50,7 +50,7 @@ fn failed(cause: Cause, message: String) -> Ended {
 /// Reboots the machine if it still has the boot id that is the job's argument. The job ends in the
 /// agent's next run, which finds another id, when the Node is Ready.
 pub(super) async fn reboot(host: &dyn Host, asked: &Asked, job: &Job, feed: &Feed) -> Ended {
-    let boot_id = String::from_utf8_lossy(&host.read(BOOT_ID).unwrap_or_default()).trim().to_owned();
+    let boot_id = boot_id(host);
     if boot_id.is_empty() || job.argument.is_empty() {
         return failed(Cause::PayloadUnreadable, format!("without {BOOT_ID} a reboot can't be told from none"));
     }
@@ -194,4 +194,9 @@ async fn needs_restarting(host: &dyn Host, asked: &Asked) -> Option<String> {
     };
     *asked.0.lock().unwrap_or_else(PoisonError::into_inner) = Some((now, answer.clone()));
     answer
+}
+
+/// Returns the kernel's ID of this boot, or an empty string if it cannot be read.
+pub(super) fn boot_id(host: &dyn Host) -> String {
+    String::from_utf8_lossy(&host.read(BOOT_ID).unwrap_or_default()).trim().to_owned()
 }

@@ -77,5 +77,10 @@ async fn lab_an_image_for_another_architecture_is_not_present_until_the_right_on
         must_run(ctr.arg(dir.join("image.tar"))).await;
         becomes(expected).await;
     }
+    assert_eq!(images(&socket).await.unwrap(), [NAME]);
+    let directories = image_directories(&socket).await.unwrap();
+    assert!(matches!(&directories[..], [it] if Path::new(it).starts_with(dir.join("root"))), "{directories:?}");
+    remove_image(&socket, NAME).await.unwrap();
+    becomes(ImageState::Absent).await;
     containerd.kill().await.unwrap();
 }

@@ -21,6 +21,7 @@ const YAML: &str = "kind: JoinConfiguration\nskipPhases: [control-plane-join/mar
 
 mod endpoint;
 mod existing_cluster;
+mod image_pulls;
 mod jobs;
 mod leftovers;
 mod readiness;
@@ -44,6 +45,8 @@ struct FakeHost {
     locked: &'static str,
     /// Members of etcd that do not answer. With any, the own one runs.
     silent: Vec<String>,
+    /// `None` if the container runtime does not answer.
+    images: Mutex<Option<Vec<String>>>,
 }
 
 const RESET: &str = "kubeadm reset -f --skip-phases=remove-etcd-member";
@@ -95,6 +98,13 @@ impl Host for FakeHost {
     }
     fn remove(&self, path: &str) -> io::Result<()> {
         self.files.lock().unwrap().remove(path);
+        Ok(())
+    }
+    async fn images(&self, _: &str) -> io::Result<Vec<String>> {
+        self.images.lock().unwrap().clone().ok_or_else(|| io::ErrorKind::NotFound.into())
+    }
+    async fn remove_image(&self, _: &str, image: &str) -> io::Result<()> {
+        self.images.lock().unwrap().iter_mut().for_each(|images| images.retain(|other| other != image));
         Ok(())
     }
     fn has_program(&self, program: &str) -> bool {

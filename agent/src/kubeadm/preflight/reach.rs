@@ -144,7 +144,7 @@ impl Checks<'_> {
         if needs.image_repository.is_empty() || self.report.cri_socket.is_empty() {
             return Vec::new();
         }
-        let there = self.host.images(&self.report.cri_socket).await;
+        let there = self.host.images(&self.report.cri_socket).await.unwrap_or_default();
         let has = |image: &str| there.iter().any(|name| name.starts_with(image));
         let has_mirrors = settings.contains("registry.mirrors.")
             || self.with_drop_ins("/etc/containers/registries.conf").contains("location");

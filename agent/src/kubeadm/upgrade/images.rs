@@ -12,7 +12,6 @@ use super::{TRIES, TRY_AGAIN, Upgrade, failed, reworded, unwritten};
 use crate::host::ImageState;
 use crate::kubeadm::Cause;
 use crate::kubeadm::control_plane::ETCD;
-use crate::kubeadm::preflight::answering;
 use crate::report::Ended;
 
 /// Images that a worker needs, by a part of their names.
@@ -61,27 +60,30 @@ impl Upgrade<'_> {
     /// Sees to it that the runtime has these images. Each job looks again, because the kubelet
     /// deletes unused images when its disk fills.
     pub(super) async fn get_images(&self, images: &[String]) -> Result<(), Ended> {
-        let named = self.kubeadm.requirements().map(|needs| needs.cri_socket).filter(|socket| !socket.is_empty());
-        let socket = match named {
-            Some(socket) => socket,
-            None => answering(self.host).await.first().copied().unwrap_or_default().to_owned(),
-        };
-        let mut missing = self.missing(&socket, images).await?;
+        let pulls = self.kubeadm.image_pulls().await;
+        pulls.begin(|image| images.iter().any(|needed| needed == image), self.feed).await;
+        let fetched = self.fetch_missing(&pulls.socket, images).await;
+        pulls.end(fetched.is_ok()).await;
+        fetched
+    }
+
+    async fn fetch_missing(&self, socket: &str, images: &[String]) -> Result<(), Ended> {
+        let mut missing = self.missing(socket, images).await?;
         for archive in self.files().filter(|file| file.name.ends_with(".tar")) {
             if missing.is_empty() {
                 break;
             }
             let path = format!("{STAGE}/{}", archive.name);
             self.download(archive, &path).await?;
-            let imported = self.import(&socket, &path).await;
+            let imported = self.import(socket, &path).await;
             self.host.remove(&path).map_err(unwritten(&path))?;
             imported.map_err(|ended| reworded(ended, |why| format!("{} was not imported: {why}", archive.name)))?;
-            missing = self.missing(&socket, &missing).await?;
+            missing = self.missing(socket, &missing).await?;
         }
         for image in missing {
-            let pulled = self.pull(&socket, &image).await;
+            let pulled = self.pull(socket, &image).await;
             if pulled != Err(Ended::Stopped)
-                && let ImageState::WrongArchitecture(other) = self.image_state(&socket, &image).await?
+                && let ImageState::WrongArchitecture(other) = self.image_state(socket, &image).await?
             {
                 let own = std::env::consts::ARCH;
                 let message = format!("{image} is for {other}: put an image for {own} into the registry or an archive");

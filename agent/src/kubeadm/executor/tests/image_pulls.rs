@@ -1,0 +1,60 @@
+//! Which images are removed after a reboot. `tests/lab/matrix.sh` cuts the power of a real containerd.
+
+use super::*;
+
+const PRELOADED: &str = "k8s/etcd:1";
+const PULLED: &str = "k8s/kube-apiserver:1";
+const WORKLOAD: &str = "other/app:1";
+
+fn feed() -> Feed {
+    Feed::new(Key { attempt: 1, step: "step".to_owned() }, mpsc::channel(1).0)
+}
+
+/// Returns the images that the next attempt finds. `end` is the outcome of the step, if it ended before the reboot.
+async fn images_after(end: Option<bool>, next_boot: &str, resumed: Option<bool>) -> Vec<String> {
+    let host = Arc::new(FakeHost { images: Mutex::new(Some(vec![PRELOADED.to_owned()])), ..FakeHost::default() });
+    let boot = |id: &str| host.lay("/proc/sys/kernel/random/boot_id", 0, id.as_bytes()).unwrap();
+    let (kubeadm, feed) = (Kubeadm::new(host.clone()), feed());
+    let (pulls, will_fetch) = (kubeadm.image_pulls().await, |image: &str| image.starts_with("k8s/"));
+    boot("first");
+    pulls.begin(will_fetch, &feed).await;
+    host.images.lock().unwrap().as_mut().unwrap().extend([PULLED, WORKLOAD].map(str::to_owned));
+    if let Some(has_succeeded) = end {
+        pulls.end(has_succeeded).await;
+    }
+    boot(next_boot);
+    if let Some(has_succeeded) = resumed {
+        pulls.end(has_succeeded).await;
+    }
+    pulls.begin(will_fetch, &feed).await;
+    host.images("").await.unwrap()
+}
+
+#[tokio::test]
+async fn reboot_before_the_flush_removes_only_the_images_that_the_step_pulled() {
+    assert_eq!(images_after(None, "second", None).await, [PRELOADED, WORKLOAD]);
+    assert_eq!(images_after(None, "second", Some(false)).await, [PRELOADED, WORKLOAD]);
+}
+
+#[tokio::test]
+async fn images_stay_if_they_were_flushed_or_have_run_or_there_was_no_reboot() {
+    for (end, next_boot, resumed) in [
+        (Some(true), "second", None),
+        (Some(false), "second", None),
+        (None, "second", Some(true)),
+        (None, "first", None),
+    ] {
+        assert_eq!(images_after(end, next_boot, resumed).await, [PRELOADED, PULLED, WORKLOAD]);
+    }
+}
+
+#[tokio::test]
+async fn runtime_that_did_not_answer_is_not_recorded_as_empty() {
+    let host = Arc::new(FakeHost::default());
+    let (kubeadm, feed) = (Kubeadm::new(host.clone()), feed());
+    kubeadm.image_pulls().await.begin(|_| true, &feed).await;
+    host.lay("/proc/sys/kernel/random/boot_id", 0, b"second").unwrap();
+    *host.images.lock().unwrap() = Some(vec![PRELOADED.to_owned()]);
+    kubeadm.image_pulls().await.begin(|_| true, &feed).await;
+    assert_eq!(host.images("").await.unwrap(), [PRELOADED]);
+}

@@ -1,0 +1,90 @@
+//! Protects the images of a join or an upgrade against power loss.
+//!
+//! By default containerd (1.7 and 2) commits an image to its database without flushing the unpacked
+//! files (containerd/containerd#5854). After a power loss the image is listed but its files are
+//! empty, and neither `kubeadm reset` nor another pull repairs it. So the agent records which images
+//! were on disk before the pulls. If the machine rebooted before the pulls were flushed, it removes
+//! the new images, and they are pulled again.
+
+use std::io;
+
+use serde::{Deserialize, Serialize};
+
+use super::reboot::boot_id;
+use super::{Kubeadm, preflight};
+use crate::executor::Feed;
+use crate::host::Host;
+
+/// Exists from [`ImagePulls::begin`] until the pulled images are flushed.
+const RECORD: &str = "/var/lib/muster-agent-pulls.json";
+
+#[derive(Serialize, Deserialize)]
+struct Record {
+    boot_id: String,
+    flushed_images: Vec<String>,
+}
+
+/// The image pulls of one container runtime. Errors are only logged: if the runtime is down, the pull reports it.
+pub(super) struct ImagePulls<'a> {
+    host: &'a dyn Host,
+    /// The path of the runtime's CRI socket.
+    pub(super) socket: String,
+}
+
+impl Kubeadm {
+    /// Selects the runtime that the cluster file names, or else the first that answers.
+    pub(super) async fn image_pulls(&self) -> ImagePulls<'_> {
+        let host = self.host.as_ref();
+        let socket = match self.requirements().map(|needs| needs.cri_socket).filter(|socket| !socket.is_empty()) {
+            Some(socket) => socket,
+            None => preflight::answering(host).await.first().copied().unwrap_or_default().to_owned(),
+        };
+        ImagePulls { host, socket }
+    }
+}
+
+impl ImagePulls<'_> {
+    /// Removes the images that a power loss may have damaged, and starts a new record.
+    /// Only images for which `will_fetch` is true are removed.
+    pub(super) async fn begin(&self, will_fetch: impl Fn(&str) -> bool, feed: &Feed) {
+        if let Err(error) = self.try_begin(will_fetch, feed).await {
+            tracing::debug!(%error, "cannot protect image pulls against power loss");
+        }
+    }
+
+    async fn try_begin(&self, will_fetch: impl Fn(&str) -> bool, feed: &Feed) -> io::Result<()> {
+        let mut images = self.host.images(&self.socket).await?;
+        if let Some(record) = self.record_of_earlier_boot() {
+            for image in images.iter().filter(|image| will_fetch(image) && !record.flushed_images.contains(image)) {
+                feed.line(format!("removing image {image}: the machine rebooted before it was flushed to disk"));
+                self.host.remove_image(&self.socket, image).await?;
+            }
+            images = self.host.images(&self.socket).await?;
+        }
+        self.flush().await?;
+        let record = Record { boot_id: boot_id(self.host), flushed_images: images };
+        self.host.lay(RECORD, 0o600, &serde_json::to_vec(&record)?)
+    }
+
+    /// Flushes the pulled images and deletes the record. After a failure, a record from an earlier
+    /// boot is kept, because a damaged image may be the cause.
+    pub(super) async fn end(&self, has_succeeded: bool) {
+        if self.host.exists(RECORD)
+            && (has_succeeded || self.record_of_earlier_boot().is_none())
+            && let Err(error) = self.flush().await.and_then(|()| self.host.remove(RECORD))
+        {
+            tracing::error!(%error, "cannot flush the pulled images; a power loss may damage them");
+        }
+    }
+
+    /// Flushes the file systems that hold the runtime's images.
+    async fn flush(&self) -> io::Result<()> {
+        let directories = self.host.image_directories(&self.socket).await?;
+        self.host.synchronise(&directories.iter().map(String::as_str).collect::<Vec<_>>())
+    }
+
+    fn record_of_earlier_boot(&self) -> Option<Record> {
+        let record: Record = serde_json::from_slice(&self.host.read(RECORD).ok()?).ok()?;
+        (record.boot_id != boot_id(self.host)).then_some(record)
+    }
+}
