@@ -43,6 +43,8 @@ spec:
             - sh
             - -c
             - |
+              # PID 1 ignores SIGTERM without a handler, which delays a reboot by 90 s.
+              trap 'exit 0' TERM
               cd /var/run/secrets/kubernetes.io/serviceaccount
               while :; do
                 echo "Authorization: Bearer $(cat token)" |
@@ -57,4 +59,5 @@ spec:
                     mv /cni/new /cni/10-lab.conflist
                   done
                 sleep 0.5
-              done
+              done &
+              wait

@@ -36,7 +36,7 @@ spec:
       containers:
         - name: web
           image: TOOLS_IMAGE
-          command: [sh, -c, "hostname >/tmp/index.html; httpd -f -h /tmp"]
+          command: [sh, -c, "trap 'exit 0' TERM; hostname >/tmp/index.html; httpd -f -h /tmp & wait"]
 ---
 apiVersion: v1
 kind: Service

@@ -3,6 +3,7 @@
 #
 #   debian/           Debian with systemd and containerd
 #   tools/            the registry, CoreDNS and two versions of etcd
+#   grpcurl/          a gRPC client that is independent of Muster
 #   registry/         the storage of the lab's container registry
 #   VERSION/bin/      Kubernetes, etcd and containerd binaries
 #   VERSION/apt/      an apt repository with kubeadm, kubelet and kubectl
@@ -88,6 +89,12 @@ build_tools() {
   mv "$(find conda -path '*/bin/etcd' -type f)" etcd-older
   mv "$(find conda -path '*/bin/coredns' -type f)" coredns
   rm -r stable next conda
+}
+
+build_grpcurl() {
+  from_conda_forge "$PWD/conda" grpcurl=1.9.3
+  mv "$(find conda -path '*/bin/grpcurl' -type f)" grpcurl
+  rm -r conda
 }
 
 build_binaries() {
@@ -193,6 +200,7 @@ flock 9
 install_host_packages
 stage debian build_debian "$RELEASE" "$MACHINE_PACKAGES"
 stage tools build_tools "$RELEASE" "$NEXT_RELEASE"
+stage grpcurl build_grpcurl
 for VERSION in "${@#v}"; do
   stage "$VERSION/bin" build_binaries "$(built debian tools)"
   stage "$VERSION/apt" build_apt "$(built "$VERSION/bin")" "$(digest packages)"
