@@ -1,11 +1,11 @@
 #!/bin/bash
 # all.sh [PATTERN]: runs the lab tests that CI does not run, and the main ones on every Kubernetes version. Requires root.
 #
-# PATTERN is a regular expression for "VERSION SCRIPT ARGUMENT…". Output goes to target/lab/results/REVISION. A test that has passed at
-# this revision is not run again.
+# PATTERN is a regular expression for "VERSION SCRIPT ARGUMENT…". Output goes to $LAB_RESULTS/scripts, by default below target/lab.
+# A test that has passed is not run again, so delete its .passed file to repeat it.
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd)
-RESULTS=$TOP/target/lab/results/$(git -C "$TOP" describe --always --dirty)
+RESULTS=${LAB_RESULTS:-$TOP/target/lab}/scripts
 
 list_tests() {
   local version previous='' script
@@ -19,6 +19,7 @@ list_tests() {
   done < <(sed -n 's/.*kubernetes-server-\([0-9.]*\)-.*/\1/p' "$HERE/prepare/conda-forge.sha256")
 }
 
+tests=$(list_tests | grep -E -- "${1:-}") || { echo "error: no test matches '$1'. The tests are:" >&2; list_tests >&2; exit 2; }
 mkdir -p "$RESULTS"
 status=0
 while read -r version script arguments; do
@@ -32,5 +33,5 @@ while read -r version script arguments; do
     echo "FAILED: $version $script $arguments: see $result.log"
     status=1
   fi
-done < <(list_tests | grep -E -- "${1:-}")
+done <<<"$tests"
 exit $status

@@ -54,7 +54,7 @@ for_each() { # FUNCTION ARGUMENT…
   for job in "${jobs[@]}"; do wait "$job"; done
 }
 
-# Builds Muster's debs from $BIN, once for all labs, and links them into WORK.
+# Builds Muster's debs from $BIN, once for all labs, and copies them into WORK.
 build_packages() {
   local cache stamp
   cache=$(dirname "$K8S_LAB")/packages
@@ -67,7 +67,7 @@ build_packages() {
       "$TOP/deploy/package.sh" --from-binaries "$BIN" --out "$cache/new" >/dev/null
       mv "$cache/new" "$cache/$stamp"
     fi
-    ln "$cache/$stamp"/*.deb "$WORK/"
+    cp "$cache/$stamp"/*.deb "$WORK/"
   ) 7>"$cache/lock"
 }
 install_package() { # NODE PACKAGE
@@ -206,6 +206,9 @@ verify_cluster() ( # CONTROL-PLANES WORKERS [VERSION]
   for address in "${addresses[@]}"; do check_eventually 120 "the API server at $address is ready at $version" "$version" api_version "$address"; done
   [ -n "${EXTERNAL_ETCD:-}" ] ||
     check_eventually 30 "etcd has one voter per control plane, and no other member" "$(printf 'https://%s:2380\n' "${addresses[@]}" | xargs)" voters
+  # The observer's probes need only one working Node.
+  unready_daemonsets() { kubectl get daemonsets -A -o json | jq -c '[.items[] | select(.status.numberReady < .status.desiredNumberScheduled) | .metadata.name]'; }
+  check_eventually 120 "kube-proxy and the network plugin run on every Node" "[]" unready_daemonsets
   wait_for_observer
   check_eventually 30 "no acknowledged write is lost" 0 lost_writes
   check "the observer ran without errors" "$(cat "$WORK/observer/errors")" ""

@@ -4,7 +4,7 @@
 # APPROVAL=strict has requests held until nobody else can make one with the same token; so it does with run.sh.
 #
 # Starts `muster serve`, applies linked.yaml, runs the five printed lines verbatim on five machines, and does nothing else. A watcher
-# in the first machine notes when each bootstrap token's Secret comes and goes. Then it looks: all Ready, every token gone retry 15 s
+# in the first machine notes when each bootstrap token's Secret comes and goes. Then it looks: all Ready, every token gone within 15 s
 # of its node's join, no kubeadm-certs, nobody but Muster approves, cluster-info closed, and the chain of each node.
 set -euo pipefail
 NODES=(n1 n2 n3 n4 n5)

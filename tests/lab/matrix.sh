@@ -1,12 +1,12 @@
 #!/bin/bash
 # matrix.sh VERSION [STEP…]: injects each fault at each step of kubeadm, on real Kubernetes. Requires root.
 #
-# A cell passes if the node becomes Ready without a command, the cluster keeps its quorum and every acknowledged write, and no node is
-# locked. Results are in target/lab/matrix/VERSION/STEP.FAULT; a cell that has passed is not
-# run again, so delete its file to repeat it. $FAULTS selects faults.
+# A cell passes if the node becomes Ready without a command, the cluster ends with a quorum and every acknowledged write, and no node is
+# locked. Results are in $LAB_RESULTS/matrix/VERSION/STEP.FAULT, by default below target/lab. A cell that has passed is not run again,
+# so delete its file to repeat it. $FAULTS selects faults.
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd) VERSION=${1:?name a Kubernetes version, such as 1.34.3}
-RESULTS=$HERE/../../target/lab/matrix/$VERSION
+RESULTS=${LAB_RESULTS:-$HERE/../../target/lab}/matrix/$VERSION
 FAULTS=${FAULTS:-agent-killed agent-restarted kubelet-restarted power-cut servers-down}
 # All of kubeadm's timeouts, in seconds.
 TIMEOUT=45

@@ -128,7 +128,15 @@ impl Kubeadm {
         // Left if the agent died at the very end of the join.
         kept::forget(host);
         let since_ms = host.unix_ms().saturating_sub(EARLIER_MS);
-        match kubectl::wait_ready(host, job, feed).await {
+        let pulls = self.image_pulls().await;
+        let ended = tokio::select! {
+            ended = kubectl::wait_ready(host, job, feed) => ended,
+            never = pulls.keep_flushing() => match never {},
+        };
+        if let Err(error) = pulls.flush().await {
+            tracing::debug!(%error, "cannot flush the images that the kubelet has pulled");
+        }
+        match ended {
             Ended::Failed(failure) if failure.cause == Cause::NotReady => {
                 let message = logs::explain(host, (&failure.message, 0), since_ms, &Scrubber::default(), feed).await;
                 Ended::Failed(Failure { message: super::advice::added(failure.cause, &message, 0), ..failure })

@@ -6,7 +6,9 @@
 //! were on disk before the pulls. If the machine rebooted before the pulls were flushed, it removes
 //! the new images, and they are pulled again.
 
+use std::convert::Infallible;
 use std::io;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -17,6 +19,9 @@ use crate::host::Host;
 
 /// Exists from [`ImagePulls::begin`] until the pulled images are flushed.
 const RECORD: &str = "/var/lib/muster-agent-pulls.json";
+
+/// The kernel by itself writes dirty pages only after 30 s.
+const FLUSH_INTERVAL: Duration = Duration::from_secs(2);
 
 #[derive(Serialize, Deserialize)]
 struct Record {
@@ -77,8 +82,17 @@ impl ImagePulls<'_> {
         }
     }
 
+    /// Flushes at intervals while the kubelet pulls the images of a new Node. A join is not
+    /// repeated at that point, so these cannot be pulled again.
+    pub(super) async fn keep_flushing(&self) -> Infallible {
+        loop {
+            tokio::time::sleep(FLUSH_INTERVAL).await;
+            drop(self.flush().await);
+        }
+    }
+
     /// Flushes the file systems that hold the runtime's images.
-    async fn flush(&self) -> io::Result<()> {
+    pub(super) async fn flush(&self) -> io::Result<()> {
         let directories = self.host.image_directories(&self.socket).await?;
         self.host.synchronise(&directories.iter().map(String::as_str).collect::<Vec<_>>())
     }

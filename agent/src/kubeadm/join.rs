@@ -158,7 +158,8 @@ impl Kubeadm {
 
     /// Flushes the control plane's files and images while kubeadm runs, because kubeadm does not fsync.
     /// Without its certificates the machine cannot remove its own learner after a power cut, so they
-    /// are flushed before kubeadm adds the member. Without its manifest a voter cannot restart.
+    /// are flushed first; kubeadm does not wait for that, but needs seconds until it adds the member.
+    /// Without its manifest a voter cannot restart.
     async fn sync_before_etcd_starts(&self, job: &Job, pulls: &ImagePulls<'_>) -> std::convert::Infallible {
         if matches!(job.kind, JobKind::Init | JobKind::JoinEtcd | JobKind::JoinWhole) {
             let is_written = |path| self.host.read(path).is_ok_and(|content| !content.is_empty());

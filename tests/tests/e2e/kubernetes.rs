@@ -27,6 +27,7 @@ fn run_lab(version: &str, script: &str, args: &[&str]) -> Result<()> {
     ensure!(output.status.success(), "{script} failed ({}):\n{stdout}\n{stderr}", output.status);
     let checks = stdout.lines().filter(|line| line.starts_with("ok: ")).count();
     muster_tests::report(&format!("{version} {script} {}: {checks} checks, {:.0?}", args.join(" "), start.elapsed()));
+    stdout.lines().filter(|line| line.starts_with("observer: ")).for_each(muster_tests::report);
     Ok(())
 }
 

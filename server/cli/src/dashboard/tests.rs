@@ -387,9 +387,9 @@ async fn what_was_removed_is_not_shown_until_its_removal_is_taken_back() {
 }
 
 #[tokio::test]
+#[ignore = "e2e: needs IPv6"]
 async fn no_pages_are_served_on_a_port_that_somebody_else_has_for_ipv6() {
-    // Without IPv6 nobody can have it.
-    let Ok(other) = std::net::TcpListener::bind("[::1]:0") else { return };
+    let other = std::net::TcpListener::bind("[::1]:0").unwrap();
     assert!(super::listen(other.local_addr().unwrap().port()).await.is_err());
 }
 
