@@ -60,7 +60,7 @@ fi
 
 %postun
 if [ $1 -eq 0 ] && [ -e /var/lib/muster ]; then
-  echo "muster: the fleet's data stays in /var/lib/muster. If no server needs it any more: rm -r /var/lib/muster /var/lib/muster-seal"
+  echo "muster: the fleet's data stays in /var/lib/muster. If no server needs it any more: rm -rf /var/lib/muster /var/lib/muster-seal /etc/muster/seal-key.cred"
 fi
 
 %post -n muster-agent

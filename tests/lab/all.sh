@@ -9,7 +9,7 @@ RESULTS=${LAB_RESULTS:-$TOP/target/lab}/scripts
 
 list_tests() {
   local version previous='' script
-  for script in ahead external-etcd https installers machines maintenance power-cut "renew 5m" repair restore; do echo "1.34.3 $script"; done
+  for script in ahead external-etcd https installers machines maintenance power-cut power-cut-after-join "renew 5m" repair restore; do echo "1.34.3 $script"; done
   printf '1.33.4 upgrade %s\n' packages faults diskless refused
   printf '1.33.4 upgrade-by-hand %s\n' linked detached
   while read -r version; do

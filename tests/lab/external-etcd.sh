@@ -17,7 +17,8 @@ for n in "${NODES[@]}"; do
   machine "$n"
   tar c ca.crt client.crt client.key | node exec "$n" sh -c 'mkdir -p /etc/etcd-client; tar x -C /etc/etcd-client'
 done
-background "$K8S_LAB/bin/etcd" --data-dir "$WORK/etcd" --listen-client-urls https://192.0.2.1:2379 \
+# kubeadm 1.34.3 requires 3.5.24 or later of an external etcd.
+background "$K8S_LAB/../tools/etcd-newer" --data-dir "$WORK/etcd" --listen-client-urls https://192.0.2.1:2379 \
   --advertise-client-urls https://192.0.2.1:2379 --listen-peer-urls http://127.0.0.1:2380 --cert-file server.crt --key-file server.key \
   --client-cert-auth --trusted-ca-file ca.crt >"$WORK/etcd.log" 2>&1
 serve

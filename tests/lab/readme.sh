@@ -15,6 +15,14 @@ echo "ok: a Pod reaches a Service by name"
 on_server timeout 60 sh -c 'until muster status; do sleep 1; done'
 on_server kubectl get node n1
 echo "ok: muster and kubectl work for root after a power cut of the server's host"
+on_server useradd --create-home ann
+on_server sh -c 'echo "ann ALL=(ALL) NOPASSWD:SETENV: ALL" >/etc/sudoers.d/ann'
+as_ann() { on_server runuser --login ann --command "$1" 2>&1; }
+[[ $(as_ann 'sudo -E muster kubeconfig prod') == *'belongs to another user'* ]]
+on_server test ! -e /home/ann/.kube
+[[ $(as_ann 'sudo muster kubeconfig prod') == *'sudo kubectl get nodes'* ]]
+as_ann 'sudo kubectl get nodes'
+echo "ok: under sudo, muster kubeconfig writes only root's file and prints a command that works"
 
 # Each case ends with the repair that the error advises.
 expect_init_error() { # EXIT-CODE PATTERN

@@ -34,7 +34,7 @@ const BY_WORDS: &[(&[&str], &str)] = &[
     (&["/dev/kmsg"], "pass /dev/kmsg into the container that this machine is, or link it to /dev/console"),
     (&["invalid kernel flag"], "set the named values in /etc/sysctl.d, or protectKernelDefaults to false in kubeadm.kubelet"),
     (&["_manager_state"], "remove the named state file in /var/lib/kubelet, which an earlier kubelet wrote"),
-    (&["exec format error"], "the program or image is for another processor (`uname -m`), or a power loss has damaged the image: remove it with `crictl rmi`"),
+    (&["exec format error"], "the program or image is for another processor (`uname -m`), or a power loss has damaged the image: remove its containers, then the image"),
     (&["apparmor_parser"], "install the package apparmor, and restart the container runtime"),
     (&["resolv.conf", "no such file"], "make that file, or set resolv-conf in kubeadm.join.nodeRegistration.kubeletExtraArgs"),
     (&["lookup localhost"], "add `127.0.0.1 localhost` to /etc/hosts"),

@@ -14,6 +14,8 @@ pub(super) struct Environment {
     pub(super) config: Option<PathBuf>,
     /// The context of the packaged service; `None` unless this process runs as root.
     pub(super) service: Option<ServiceContext>,
+    /// Whether `sudo` runs this process as root for another user.
+    pub(super) is_sudo: bool,
     /// The first file of `KUBECONFIG`.
     pub(super) kubeconfig: Option<PathBuf>,
     /// `NO_COLOR` is set to something, or `TERM` is `dumb`.
@@ -28,10 +30,12 @@ impl Environment {
     pub(super) fn of_process() -> Self {
         let set = |name| std::env::var_os(name).filter(|value| !value.is_empty());
         let is_dumb = set("TERM").is_some_and(|term| term == "dumb");
+        let is_root = rustix::process::geteuid().is_root();
         Self {
             home: set("HOME").map(PathBuf::from),
             config: set("MUSTER_CONFIG").map(PathBuf::from),
-            service: rustix::process::geteuid().is_root().then(ServiceContext::packaged),
+            service: is_root.then(ServiceContext::packaged),
+            is_sudo: is_root && set("SUDO_USER").is_some_and(|user| user != "root"),
             kubeconfig: set("KUBECONFIG")
                 .and_then(|files| std::env::split_paths(&files).find(|file| !file.as_os_str().is_empty())),
             no_colour: set("NO_COLOR").is_some() || is_dumb,

@@ -77,7 +77,8 @@ pub(super) async fn run(
     console.answer("Kubeconfig", &written, &name, &words)?;
     // `view` does not include Nodes.
     let may_see_nodes = cluster_role == operator_rbac::ADMINISTRATORS.cluster_role;
-    console.next(if may_see_nodes { "kubectl get nodes" } else { "kubectl get pods -A" });
+    let sudo = if environment.is_sudo { "sudo " } else { "" };
+    console.next(&format!("{sudo}kubectl get {}", if may_see_nodes { "nodes" } else { "pods -A" }));
     Ok(Exit::Done)
 }
 

@@ -3,6 +3,7 @@
 
 use std::fs::{self, File};
 use std::io::ErrorKind;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use muster_common::files;
@@ -21,6 +22,12 @@ pub(super) fn add(environment: &Environment, own: &Value) -> Result<PathBuf, Fai
     let failed = |why: String| {
         Failure::new(Exit::Failed, format!("{} was left as it is: {why}", path.display())).with_next(instead)
     };
+    // `sudo -E` keeps the user's HOME. That user could read neither root's file nor the credentials that it names.
+    let owner = path.ancestors().find_map(|path| fs::metadata(path).ok()).map(|metadata| metadata.uid());
+    if environment.is_sudo && owner.is_some_and(|owner| owner != 0) {
+        let next = "run it as that user with their own operator (muster operator add), or write root's kubeconfig: sudo muster kubeconfig";
+        return Err(failed("it belongs to another user".to_owned()).with_next(next));
+    }
     files::make_directory(files::folder_of(&path), 0o700).map_err(|error| failed(error.to_string()))?;
     // kubectl locks the file in this way while it writes.
     let lock = PathBuf::from(format!("{}.lock", path.display()));
