@@ -3,7 +3,7 @@
 #
 # n1 is a cluster of plain kubeadm with Kubespray's folder for certificates, and a kube-proxy that looks for the API on each node itself.
 # n2 has Kubespray's link from pki to ssl, its programs in /usr/local/bin and a static Pod of its own. n3 has a name that MAAS made up, that name
-# at 127.0.1.1, and a file for swap. Both join as workers; n3 by an inventory.
+# at 127.0.1.1, and a file for swap. Both join as workers; n3 by an inventory, once its swap is off.
 set -euo pipefail
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
@@ -53,8 +53,10 @@ echo "muster-agent run --server $SERVER_ADDRESS:9443 --ca-hash $(muster snippet 
 agent n3
 for _ in $(seq 100); do muster get nodes | grep PendingApproval >/dev/null && break; sleep 0.3; done
 muster node approve --matching --yes
+check_eventually 60 "swap keeps calm-heron from joining" 1 count '^calm-heron.*Preflight' muster get nodes
+retry 60 node exec s1 sh -c 'muster describe node calm-heron | grep "swapoff -a"'
+node exec n3 sh -c 'echo "Filename Type Size Used Priority" >/run/proc-swaps'
 muster wait cluster/old --for workers=2 --timeout 4m || { muster get nodes; exit 1; }
-muster describe node calm-heron | grep -i swap || true
 
 section "what Kubernetes says"
 kubectl get nodes -o wide

@@ -151,8 +151,9 @@ scan_for_secrets() { # NODE…
 
 kubectl() { node exec "$CONTROL_PLANE" kubectl --kubeconfig /etc/kubernetes/admin.conf "$@"; }
 etcdctl() {
-  node exec "$CONTROL_PLANE" etcdctl --endpoints https://127.0.0.1:2379 --cacert /etc/kubernetes/pki/etcd/ca.crt \
-    --cert /etc/kubernetes/pki/etcd/healthcheck-client.crt --key /etc/kubernetes/pki/etcd/healthcheck-client.key "$@"
+  local pki=${CERTIFICATES:-/etc/kubernetes/pki}/etcd
+  node exec "$CONTROL_PLANE" etcdctl --endpoints https://127.0.0.1:2379 --cacert "$pki/ca.crt" \
+    --cert "$pki/healthcheck-client.crt" --key "$pki/healthcheck-client.key" "$@"
 }
 etcd_members() { etcdctl member list -w table; }
 wait_for_ready_nodes() { check_eventually 180 "$1 Nodes are Ready" "$1" count ' Ready' kubectl get nodes --no-headers; } # NUMBER

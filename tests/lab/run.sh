@@ -88,7 +88,9 @@ check_eventually 90 "a worker does the job that was ordered" 1 inspected
 renewed() { muster job list n2 | grep -c 'renew-certificates  *Done .*restarted: kube-controller-manager, kube-scheduler' || true; }
 check_eventually 90 "a control plane has renewed its certificates, and restarted who needs that" 1 renewed
 check "its API server serves a new one" "$([ "$(serial)" != "$SERIAL" ] && echo yes)" yes
-check "its key is of the cluster file's kind" "$(node exec n2 openssl x509 -noout -text -in /etc/kubernetes/pki/apiserver.crt | grep -c P-256)" 1
+# Before 1.31 kubeadm has no encryptionAlgorithm: it creates RSA keys, and a renewal keeps the type.
+case $KUBERNETES in v1.2?.* | v1.30.*) KEY_TYPE=rsaEncryption ;; *) KEY_TYPE=P-256 ;; esac
+check "its key is of type $KEY_TYPE" "$(node exec n2 openssl x509 -noout -text -in /etc/kubernetes/pki/apiserver.crt | grep -c "$KEY_TYPE")" 1
 muster job list
 
 section "a snapshot of etcd is taken and exported"
