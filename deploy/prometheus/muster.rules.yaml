@@ -206,7 +206,7 @@ groups:
 
       - alert: MusterMachineStuck
         expr: >-
-          max by (job, phase) (muster_node_phase_age_seconds{phase=~"Approved|Preflight|Initialising|WaitingForCustodian|Preparing|JoiningEtcd|Joining|WaitingForNodeReady"}) > 900
+          max by (job, phase) (muster_node_phase_age_seconds{phase=~"Approved|Preflight|Initialising|WaitingForToken|Preparing|JoiningEtcd|Joining|WaitingForNodeReady"}) > 900
         labels: {severity: warning}
         annotations:
           summary: "A machine of {{ $labels.job }} has been in {{ $labels.phase }} for {{ $value | humanizeDuration }}"

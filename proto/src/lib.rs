@@ -8,9 +8,11 @@
 mod channel;
 mod cluster_spec;
 mod codec;
+mod etcd_report;
 mod json;
 mod redacted;
 mod timestamp;
+pub mod tunnel;
 
 pub use json::{FactsJson, Json, PreflightJson};
 

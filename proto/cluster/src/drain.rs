@@ -1,5 +1,4 @@
-//! Cordons and evictions: what a custodian is told, and what it reports. Each is the argument or
-//! the result of a job, as JSON. docs/maintenance.md has the rules.
+//! The input and the result of one round of cordons and evictions. docs/maintenance.md has the rules.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,8 +8,8 @@ pub const CORDONED_BY: &str = "muster/cordoned";
 /// The finding of a machine whose packages want a reboot. It is not fatal.
 pub const REBOOT_REQUIRED: &str = "RebootRequired";
 
-/// One round of cordons and evictions, which takes some seconds at most. The argument of
-/// `drain-nodes`. The conductor repeats it until no Pod is left.
+/// One round of cordons and evictions, which takes some seconds at most. The leader
+/// repeats it until no Pod is left.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Drain {
@@ -32,7 +31,7 @@ pub struct DrainedNode {
     pub force: bool,
 }
 
-/// The result of `drain-nodes`.
+/// The result of a round.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Drained {

@@ -127,6 +127,8 @@ fields! {
         /// Of a control plane, also before it has joined: `etcd` and `kube-apiserver` if they fail
         /// their readiness checks, as when etcd has no quorum.
         unready_pods: Vec<String> = ("Not ready", No),
+        /// Of a simulated machine: the faults that its simulated cluster shows, separated by spaces.
+        simulated_faults: String = ("", No),
         /// Checks that did not pass.
         findings: Vec<Finding> = ("Finding", No),
     }

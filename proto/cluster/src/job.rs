@@ -13,8 +13,6 @@ use strum::{Display, EnumString, IntoStaticStr, VariantArray};
 pub enum JobKind {
     /// `kubeadm init`.
     Init,
-    /// The first control plane applies the RBAC of Muster's own groups.
-    Custodian,
     /// A control-plane join up to, not including, etcd.
     JoinPrepare,
     /// The etcd phase of a control-plane join.
@@ -29,30 +27,8 @@ pub enum JobKind {
     WaitReady,
     /// `kubeadm reset`, and removal of what was laid down.
     Reset,
-    /// Make bootstrap tokens Secrets of the cluster.
-    ApplyTokens,
-    /// Delete the Secrets of bootstrap tokens.
-    DeleteTokens,
-    /// Upload `kubeadm-certs` under the stored certificate key.
-    UploadCertificates,
-    /// List the members of the own etcd.
-    ListEtcdMembers,
-    /// List pending certificate requests of kubelets.
-    ObserveRequests,
-    /// Approve and deny certificate requests.
-    ConcludeRequests,
-    /// Check that the cluster names an endpoint as its own.
-    ConfirmEndpoint,
-    /// Give the cluster back the binding by which it approves renewals of its kubelets.
-    RestoreRenewals,
-    /// Bring changed labels and taints of a pool to Nodes that exist.
-    LabelNodes,
     /// Run the preflight checks now, and report versions and findings anew.
     Inspect,
-    /// Apply the cluster's manifests.
-    ApplyManifests,
-    /// Bind the groups of operators' certificates to their ClusterRoles.
-    BindOperators,
     /// Renew the certificates of a control plane, and restart the programs that do not read them
     /// again.
     RenewCertificates,
@@ -60,20 +36,10 @@ pub enum JobKind {
     TakeSnapshot,
     /// Check that a control plane of the cluster runs here already. It takes the place of a join.
     Adopt,
-    /// Undo what kubeadm has brought back into the cluster: bindings and add-ons.
-    KeepCluster,
-    /// Give Nodes back the labels and taints of their pool.
-    KeepLabels,
     /// Give a control plane back its patches, and its kubeconfigs their second authority.
     KeepControlPlane,
     /// Give a worker's kubelet back its patches.
     KeepWorker,
-    /// Look for members of etcd whose Node is missing or not Ready.
-    CheckMembers,
-    /// Look at the cluster for what speaks against an upgrade.
-    CheckUpgrade,
-    /// One round of cordons and evictions, and of cordons that are lifted.
-    DrainNodes,
     /// Get the programs and images of another version, and check them. Nothing that runs changes.
     FetchPrograms,
     /// Give the own member of etcd another image, within the same version of Kubernetes.
@@ -86,10 +52,6 @@ pub enum JobKind {
     Reboot,
 }
 
-/// The kinds of objects that [`JobKind::ApplyManifests`] applies before all others, which may need
-/// them.
-pub const APPLIED_FIRST: [&str; 2] = ["Namespace", "CustomResourceDefinition"];
-
 /// The path of the kubeadm configuration that resumes a [`JobKind::JoinWhole`]. It discovers the
 /// cluster through `admin.conf`, because the bootstrap token may have ended.
 pub const RESUME_CONFIG: &str = "/run/muster/resume.yaml";
@@ -99,7 +61,7 @@ pub const RESUME_CONFIG: &str = "/run/muster/resume.yaml";
 pub enum JobScope {
     /// A step of the machine's own join. The conductor starts it.
     Join,
-    /// A task of a custodian for its cluster. A server starts it.
+    /// Host work for the cluster, such as an upgrade or a snapshot. A server starts it.
     Cluster,
     /// Work on a machine that has joined. An operator orders it.
     Node(Orderable),
@@ -137,26 +99,12 @@ impl JobKind {
         match self {
             Self::Init | Self::JoinPrepare | Self::JoinFinish | Self::JoinWhole => (JobScope::Join, 30),
             Self::JoinEtcd | Self::JoinWorker => (JobScope::Join, 20),
-            Self::Custodian | Self::Reset | Self::Adopt => (JobScope::Join, 5),
+            Self::Reset | Self::Adopt => (JobScope::Join, 5),
             // Some GB over a slow line, and still before the next one is due.
             Self::TakeSnapshot => (JobScope::Cluster, 50),
             // A Node waits for a network plugin as long as it takes.
             Self::WaitReady => (JobScope::Join, 24 * 60),
-            Self::ApplyTokens
-            | Self::DeleteTokens
-            | Self::UploadCertificates
-            | Self::ListEtcdMembers
-            | Self::ObserveRequests
-            | Self::ConcludeRequests
-            | Self::ConfirmEndpoint
-            | Self::RestoreRenewals
-            | Self::ApplyManifests
-            | Self::BindOperators
-            | Self::LabelNodes => (JobScope::Cluster, 5),
-            Self::KeepCluster | Self::KeepLabels | Self::KeepControlPlane | Self::KeepWorker | Self::CheckMembers => {
-                (JobScope::Cluster, 5)
-            }
-            Self::CheckUpgrade | Self::DrainNodes => (JobScope::Cluster, 5),
+            Self::KeepControlPlane | Self::KeepWorker => (JobScope::Cluster, 5),
             // Some hundred MB for each of hundreds of machines, from one place.
             Self::FetchPrograms => (JobScope::Cluster, 60),
             // kubeadm waits five minutes for each static Pod, and as long again when it goes back.
@@ -233,7 +181,7 @@ impl JobKind {
     /// It is a step after the machine has become a member: its failure undoes nothing, and it alone
     /// is tried again.
     pub const fn follows_join(self) -> bool {
-        matches!(self, Self::Custodian | Self::WaitReady)
+        matches!(self, Self::WaitReady)
     }
 
     /// Whether the machine's etcd member may vote during this step. If such a step fails and the
@@ -296,7 +244,7 @@ mod tests {
     fn a_kind_keeps_its_word_and_its_bit() {
         let known: JobKinds =
             ["init", "join-worker", "inspect"].iter().map(|word| word.parse::<JobKind>().unwrap()).collect();
-        assert_eq!(known, JobKinds(1 | (1 << 6) | (1 << 18)));
+        assert_eq!(known, JobKinds(1 | (1 << 5) | (1 << 8)));
         assert!(known.contains(JobKind::Inspect) && !known.contains(JobKind::Reset));
     }
 

@@ -109,7 +109,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::{Access, Admission, Certificates, KeyAlgorithm};
+    use crate::{Admission, Certificates, KeyAlgorithm};
 
     /// All fields there are.
     fn whole() -> Value {
@@ -117,7 +117,7 @@ mod tests {
             "name": "prod",
             "kubernetes": {
                 "version": "v1.36.2", "endpoint": "k8s.prod:6443", "podSubnet": "10.244.0.0/16", "serviceSubnet": "10.96.0.0/12",
-                "dnsDomain": "cluster.local", "access": "linked", "csrApproval": "strict", "clusterInfo": "closed",
+                "dnsDomain": "cluster.local", "csrApproval": "strict", "clusterInfo": "closed",
             },
             "keyAlgorithm": "ECDSA-P256",
             "admission": "bound",
@@ -135,7 +135,7 @@ mod tests {
     fn a_spec_comes_back_as_it_was_written_with_every_field() {
         let spec = ClusterSpec::from_json(&whole().to_string()).unwrap();
         assert_eq!(spec.to_json(), whole());
-        assert_eq!((spec.kubernetes.access, spec.key_algorithm), (Some(Access::Linked), Some(KeyAlgorithm::EcdsaP256)));
+        assert_eq!(spec.key_algorithm, Some(KeyAlgorithm::EcdsaP256));
         let pool = &spec.pools[0];
         assert_eq!((spec.admission(pool), pool.certificates), (Admission::Token, Certificates::Direct));
     }

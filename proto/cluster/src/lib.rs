@@ -17,7 +17,9 @@ pub mod certificates;
 mod changes;
 pub mod check;
 pub mod claim;
+pub mod condition;
 pub mod drain;
+pub mod etcd;
 pub mod facts;
 pub mod job;
 pub mod json;
@@ -46,7 +48,7 @@ pub use labelling::{Labelling, Relabel};
 pub use names::NodeName;
 pub use requirements::Requirements;
 pub use selector::Selector;
-pub use words::{Access, Admission, Certificates, ClusterInfo, CsrApproval, Discovery, KeyAlgorithm, ProviderId, Role};
+pub use words::{Admission, Certificates, ClusterInfo, CsrApproval, Discovery, KeyAlgorithm, ProviderId, Role};
 
 /// What an operator wrote about a cluster. The fields are those of the cluster file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -102,9 +104,6 @@ pub struct Kubernetes {
     /// Empty for kubeadm's default.
     #[serde(skip_serializing_if = "is_default")]
     pub dns_domain: String,
-    /// Who speaks to the cluster's API.
-    #[serde(skip_serializing_if = "is_default")]
-    pub access: Option<Access>,
     /// Who approves the certificate requests of joining nodes.
     #[serde(skip_serializing_if = "is_default")]
     pub csr_approval: Option<CsrApproval>,
@@ -130,7 +129,7 @@ pub struct Pool {
     /// Which machines it is for.
     #[serde(rename = "match", default, skip_serializing_if = "is_default")]
     pub selector: Selector,
-    /// Labels of its Nodes. The kubelet sets those that it may; the leader or a custodian sets the
+    /// Labels of its Nodes. The kubelet sets those that it may; the leader sets the
     /// others, and what changes later.
     #[serde(default, skip_serializing_if = "is_default")]
     pub labels: BTreeMap<String, String>,
@@ -256,13 +255,6 @@ impl ClusterSpec {
                 *fields = Value::Null;
             }
         }
-    }
-
-    /// Whether the leader speaks to the cluster's API itself; if not, a custodian acts for the
-    /// cluster.
-    #[must_use]
-    pub fn is_linked(&self) -> bool {
-        self.kubernetes.access == Some(Access::Linked)
     }
 
     /// Who approves the certificate requests of joining nodes.

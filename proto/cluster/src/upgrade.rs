@@ -1,6 +1,5 @@
-//! An upgrade of Kubernetes: what a machine is told, and what machines and custodians find out for
-//! it. Each is the argument or the result of a job, as JSON. docs/upgrade-kubernetes.md has the
-//! rules.
+//! What a machine is told for an upgrade of Kubernetes, and what the leader checks before one.
+//! docs/upgrade-kubernetes.md has the rules.
 
 use serde::{Deserialize, Serialize};
 
@@ -45,8 +44,7 @@ pub struct NamedFile {
     pub control_planes_only: bool,
 }
 
-/// What a custodian sees of its cluster before an upgrade. The result of `check-upgrade`, whose
-/// argument is empty.
+/// The state of a cluster that matters before and during an upgrade.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Survey {

@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{ClusterSpec, JobKind, Labelling, Relabel, claim};
+use crate::{ClusterSpec, JobKind, Labelling, Relabel};
 
 /// The ClusterRoleBinding by which a cluster approves the first certificate of any token of
 /// kubeadm's own group (kubeadm cmd/phases/bootstraptoken/node).
@@ -77,26 +77,6 @@ impl MachineSettings {
     /// The kind of the job that keeps them.
     pub const fn kind(&self) -> JobKind {
         if self.control_plane { JobKind::KeepControlPlane } else { JobKind::KeepWorker }
-    }
-}
-
-/// A member of etcd whose Node is missing or not Ready.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct LostMember {
-    /// Hexadecimal.
-    pub id: String,
-    /// kubeadm gives it the name of its Node.
-    pub name: String,
-    /// Its Node exists.
-    pub has_node: bool,
-}
-
-impl LostMember {
-    /// The same with texts that may stand in a sentence.
-    #[must_use]
-    pub fn bounded(&self) -> Self {
-        Self { id: claim::word(&self.id), name: claim::word(&self.name), has_node: self.has_node }
     }
 }
 

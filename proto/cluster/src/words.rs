@@ -67,16 +67,6 @@ words! {
         Bound = "bound",
     }
 
-    /// Who speaks to a cluster's API.
-    #[derive(Default)]
-    Access {
-        /// A custodian, the agent of a joined control plane, acts for the cluster.
-        #[default]
-        Detached = "detached",
-        /// The leader speaks to the API itself.
-        Linked = "linked",
-    }
-
     /// Who approves the certificate requests of joining nodes.
     #[derive(Default)]
     CsrApproval {

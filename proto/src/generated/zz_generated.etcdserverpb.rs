@@ -57,12 +57,18 @@ pub struct StatusResponse {
     /// Of its program, e.g. "3.5.30".
     #[prost(string, tag = "2")]
     pub version: ::prost::alloc::string::String,
+    /// Size of the database file in bytes. The quota applies to it.
+    #[prost(int64, tag = "3")]
+    pub db_size: i64,
     /// Id of the member that leads; 0: it knows of none.
     #[prost(uint64, tag = "4")]
     pub leader: u64,
     /// Alarms, and what else is wrong with it.
     #[prost(string, repeated, tag = "8")]
     pub errors: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The quota in bytes. etcd 3.5 does not send it.
+    #[prost(int64, tag = "12")]
+    pub db_size_quota: i64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SnapshotRequest {}

@@ -412,7 +412,7 @@ pub struct ImportClusterRequest {
     pub spec: ::core::option::Option<ClusterSpec>,
     #[prost(message, repeated, tag = "3")]
     pub pki: ::prost::alloc::vec::Vec<PkiFile>,
-    /// Inline credentials only; sealed before anything is stored. Empty: the cluster is detached.
+    /// Inline credentials only; sealed before anything is stored. Empty: the PKI must have ca.key.
     #[prost(string, tag = "4")]
     pub kubeconfig: ::prost::alloc::string::String,
 }
@@ -528,6 +528,75 @@ pub struct ClusterList {
     #[prost(message, repeated, tag = "1")]
     pub items: ::prost::alloc::vec::Vec<Cluster>,
 }
+/// One aspect of the health of a cluster or a node, as in the Kubernetes API conventions.
+/// docs/conditions.md lists the types and their reasons.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Condition {
+    /// Such as EtcdQuorum. True is healthy for every type.
+    #[prost(string, tag = "1")]
+    pub r#type: ::prost::alloc::string::String,
+    #[prost(enumeration = "condition::Status", tag = "2")]
+    pub status: i32,
+    /// One word in upper camel case, such as QuorumLost.
+    #[prost(string, tag = "3")]
+    pub reason: ::prost::alloc::string::String,
+    /// For people. It may quote the cluster.
+    #[prost(string, tag = "4")]
+    pub message: ::prost::alloc::string::String,
+    /// When the status last changed; absent if that is not known.
+    #[prost(message, optional, tag = "5")]
+    pub last_transition_time: ::core::option::Option<crate::Timestamp>,
+    /// The names of the first few nodes that cause an unhealthy status.
+    #[prost(string, repeated, tag = "6")]
+    pub nodes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// Nested message and enum types in `Condition`.
+pub mod condition {
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Status {
+        /// It could not be observed recently. This is never healthy.
+        Unknown = 0,
+        True = 1,
+        False = 2,
+        /// The component is absent by design.
+        NotApplicable = 3,
+    }
+    impl Status {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Unknown => "Unknown",
+                Self::True => "True",
+                Self::False => "False",
+                Self::NotApplicable => "NotApplicable",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "Unknown" => Some(Self::Unknown),
+                "True" => Some(Self::True),
+                "False" => Some(Self::False),
+                "NotApplicable" => Some(Self::NotApplicable),
+                _ => None,
+            }
+        }
+    }
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Cluster {
     #[prost(string, tag = "1")]
@@ -548,12 +617,15 @@ pub struct Cluster {
     pub certificates: ::prost::alloc::vec::Vec<CertificateExpiry>,
     #[prost(message, optional, tag = "8")]
     pub created: ::core::option::Option<crate::Timestamp>,
-    /// Detached (a custodian acts), or Linked (the leader speaks to the API itself).
-    #[prost(string, tag = "9")]
-    pub mode: ::prost::alloc::string::String,
-    /// Id of the node that is custodian; empty: none yet.
-    #[prost(string, tag = "10")]
-    pub custodian: ::prost::alloc::string::String,
+    /// Empty until the cluster is initialised. Causes come before their effects.
+    #[prost(message, repeated, tag = "9")]
+    pub conditions: ::prost::alloc::vec::Vec<Condition>,
+    /// The version that each API server reports, by node name; empty for one that does not answer.
+    #[prost(btree_map = "string, string", tag = "10")]
+    pub api_server_versions: ::prost::alloc::collections::BTreeMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
     /// The first control plane has been initialised.
     #[prost(bool, tag = "11")]
     pub initialised: bool,
@@ -574,16 +646,7 @@ pub struct Cluster {
     /// Sentences an operator should read, e.g. a CA that expires soon.
     #[prost(string, repeated, tag = "16")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// Of a linked cluster: how the link is in a word, and in a sentence; not set while nothing is
-    /// known of it.
-    #[prost(enumeration = "cluster::Link", tag = "17")]
-    pub link: i32,
-    #[prost(string, tag = "18")]
-    pub link_message: ::prost::alloc::string::String,
-    #[prost(message, optional, tag = "19")]
-    pub link_since: ::core::option::Option<crate::Timestamp>,
-    /// Of a linked cluster: "public" if everybody may read kube-public/cluster-info, "closed" if not;
-    /// empty while that is not known.
+    /// "public" if everybody may read kube-public/cluster-info, "closed" if not; empty if unknown.
     #[prost(string, tag = "20")]
     pub cluster_info: ::prost::alloc::string::String,
     /// Of a cluster that was brought in with a kubeconfig.
@@ -592,8 +655,7 @@ pub struct Cluster {
     /// Why no control plane can be added, in a sentence; empty: they can.
     #[prost(string, tag = "31")]
     pub workers_only: ::prost::alloc::string::String,
-    /// Of a linked cluster whose etcd authority's key is here: what the leader sees of its etcd;
-    /// absent until it has looked.
+    /// The members of its etcd; absent until they have been observed.
     #[prost(message, optional, tag = "32")]
     pub etcd: ::core::option::Option<Etcd>,
     /// Only Muster approves the renewals of its kubelets' certificates.
@@ -615,76 +677,12 @@ pub struct Cluster {
     /// unknown. The version in `spec` is only the desired one.
     #[prost(string, tag = "71")]
     pub running_version: ::prost::alloc::string::String,
-    /// Members of its etcd whose Node is missing or not Ready, as they were last seen.
-    #[prost(message, repeated, tag = "80")]
-    pub lost_members: ::prost::alloc::vec::Vec<LostMember>,
     /// The snapshots of its etcd.
     #[prost(message, optional, tag = "90")]
     pub snapshots: ::core::option::Option<EtcdSnapshots>,
     /// Its last upgrade, and what its drains and reboots wait for. Absent if there is nothing to say.
     #[prost(message, optional, tag = "139")]
     pub maintenance: ::core::option::Option<ClusterMaintenance>,
-}
-/// Nested message and enum types in `Cluster`.
-pub mod cluster {
-    /// How the leader's link to the API of a cluster is.
-    #[derive(
-        Clone,
-        Copy,
-        Debug,
-        PartialEq,
-        Eq,
-        Hash,
-        PartialOrd,
-        Ord,
-        ::prost::Enumeration
-    )]
-    #[repr(i32)]
-    pub enum Link {
-        Unspecified = 0,
-        Connected = 1,
-        Unreachable = 2,
-        Untrusted = 3,
-        Unauthorized = 4,
-        Forbidden = 5,
-        Throttled = 6,
-        Failing = 7,
-        NoKey = 8,
-    }
-    impl Link {
-        /// String value of the enum field names used in the ProtoBuf definition.
-        ///
-        /// The values are not transformed in any way and thus are considered stable
-        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
-        pub fn as_str_name(&self) -> &'static str {
-            match self {
-                Self::Unspecified => "Unspecified",
-                Self::Connected => "Connected",
-                Self::Unreachable => "Unreachable",
-                Self::Untrusted => "Untrusted",
-                Self::Unauthorized => "Unauthorized",
-                Self::Forbidden => "Forbidden",
-                Self::Throttled => "Throttled",
-                Self::Failing => "Failing",
-                Self::NoKey => "NoKey",
-            }
-        }
-        /// Creates an enum from field names used in the ProtoBuf definition.
-        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
-            match value {
-                "Unspecified" => Some(Self::Unspecified),
-                "Connected" => Some(Self::Connected),
-                "Unreachable" => Some(Self::Unreachable),
-                "Untrusted" => Some(Self::Untrusted),
-                "Unauthorized" => Some(Self::Unauthorized),
-                "Forbidden" => Some(Self::Forbidden),
-                "Throttled" => Some(Self::Throttled),
-                "Failing" => Some(Self::Failing),
-                "NoKey" => Some(Self::NoKey),
-                _ => None,
-            }
-        }
-    }
 }
 /// The certificates on one control plane, as its agent has reported them last.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -1127,17 +1125,6 @@ pub struct RenewCertificatesRequest {
     #[prost(bool, tag = "3")]
     pub force: bool,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct LostMember {
-    /// Hex, as etcdctl shows it.
-    #[prost(string, tag = "1")]
-    pub id: ::prost::alloc::string::String,
-    #[prost(string, tag = "2")]
-    pub name: ::prost::alloc::string::String,
-    /// Its Node exists.
-    #[prost(bool, tag = "3")]
-    pub has_node: bool,
-}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Etcd {
     #[prost(message, repeated, tag = "1")]
@@ -1171,6 +1158,9 @@ pub struct EtcdMember {
     /// It is being taken out.
     #[prost(bool, tag = "7")]
     pub removing: bool,
+    /// As the member reports it, such as 3.6.5; empty if it does not answer.
+    #[prost(string, tag = "8")]
+    pub version: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RemoveEtcdMemberRequest {
@@ -1343,8 +1333,7 @@ pub struct Node {
     pub agent_version: ::prost::alloc::string::String,
     #[prost(string, tag = "25")]
     pub boot_id: ::prost::alloc::string::String,
-    /// "agent-reported", or "api-reported" where the cluster is linked and its API has said something
-    /// of the Node.
+    /// "agent-reported", or "api-reported" once the cluster's API has shown the Node.
     #[prost(string, tag = "26")]
     pub ready_source: ::prost::alloc::string::String,
     /// The one command that moves it on, empty if none is needed.
@@ -1355,7 +1344,7 @@ pub struct Node {
     /// Phases with the time spent in each, in order.
     #[prost(message, repeated, tag = "29")]
     pub timeline: ::prost::alloc::vec::Vec<PhaseTime>,
-    /// Of a linked cluster: uid of the Node, as its API says.
+    /// The uid of the Node, as its API says.
     #[prost(string, tag = "30")]
     pub node_uid: ::prost::alloc::string::String,
     /// Certificate requests that were judged in its name, oldest first.
@@ -1413,6 +1402,9 @@ pub struct Node {
     /// It has proved the lasting key of a worker, and is on its way to be that one again, by itself.
     #[prost(bool, tag = "139")]
     pub comes_back: bool,
+    /// Empty until it has joined.
+    #[prost(message, repeated, tag = "141")]
+    pub conditions: ::prost::alloc::vec::Vec<Condition>,
 }
 /// Nested message and enum types in `Node`.
 pub mod node {
@@ -1433,8 +1425,6 @@ pub mod node {
         NoTrouble = 0,
         /// A finding of its preflight report, or a Node of its name, holds its join back.
         Unfit = 1,
-        /// It needs a custodian, and the agent of no joined control plane is connected.
-        NoCustodian = 2,
         /// It has joined, and its agent says that its kubelet does not run.
         KubeletDown = 3,
         /// It had been Ready and is not any more, for another reason.
@@ -1451,7 +1441,6 @@ pub mod node {
             match self {
                 Self::NoTrouble => "NoTrouble",
                 Self::Unfit => "Unfit",
-                Self::NoCustodian => "NoCustodian",
                 Self::KubeletDown => "KubeletDown",
                 Self::NotReady => "NotReady",
                 Self::NoNetworkPlugin => "NoNetworkPlugin",
@@ -1462,7 +1451,6 @@ pub mod node {
             match value {
                 "NoTrouble" => Some(Self::NoTrouble),
                 "Unfit" => Some(Self::Unfit),
-                "NoCustodian" => Some(Self::NoCustodian),
                 "KubeletDown" => Some(Self::KubeletDown),
                 "NotReady" => Some(Self::NotReady),
                 "NoNetworkPlugin" => Some(Self::NoNetworkPlugin),
@@ -1943,7 +1931,7 @@ pub struct JobList {
     #[prost(message, repeated, tag = "1")]
     pub items: ::prost::alloc::vec::Vec<Job>,
 }
-/// A piece of work for one node: a step of its join, a custodian's task, or an operator's order.
+/// A piece of work for one node: a step of its join, a task, or an operator's order.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Job {
     #[prost(string, tag = "1")]
@@ -2149,7 +2137,7 @@ pub mod event {
         StepDone = 21,
         StepFailed = 22,
         JobFailed = 23,
-        TaskTakenOver = 24,
+        ConditionChanged = 24,
         SecretsReleased = 25,
         PermitGranted = 26,
         PermitReleased = 27,
@@ -2186,7 +2174,7 @@ pub mod event {
         TokenMisused = 56,
         TokenDiffers = 57,
         TokenAgrees = 58,
-        TokensDeleted = 59,
+        RbacInstalled = 59,
         JoinLineStolen = 60,
         /// The fleet, its servers and its operators.
         FleetFounded = 61,
@@ -2259,7 +2247,7 @@ pub mod event {
                 Self::StepDone => "StepDone",
                 Self::StepFailed => "StepFailed",
                 Self::JobFailed => "JobFailed",
-                Self::TaskTakenOver => "TaskTakenOver",
+                Self::ConditionChanged => "ConditionChanged",
                 Self::SecretsReleased => "SecretsReleased",
                 Self::PermitGranted => "PermitGranted",
                 Self::PermitReleased => "PermitReleased",
@@ -2294,7 +2282,7 @@ pub mod event {
                 Self::TokenMisused => "TokenMisused",
                 Self::TokenDiffers => "TokenDiffers",
                 Self::TokenAgrees => "TokenAgrees",
-                Self::TokensDeleted => "TokensDeleted",
+                Self::RbacInstalled => "RbacInstalled",
                 Self::JoinLineStolen => "JoinLineStolen",
                 Self::FleetFounded => "FleetFounded",
                 Self::FleetRestored => "FleetRestored",
@@ -2363,7 +2351,7 @@ pub mod event {
                 "StepDone" => Some(Self::StepDone),
                 "StepFailed" => Some(Self::StepFailed),
                 "JobFailed" => Some(Self::JobFailed),
-                "TaskTakenOver" => Some(Self::TaskTakenOver),
+                "ConditionChanged" => Some(Self::ConditionChanged),
                 "SecretsReleased" => Some(Self::SecretsReleased),
                 "PermitGranted" => Some(Self::PermitGranted),
                 "PermitReleased" => Some(Self::PermitReleased),
@@ -2398,7 +2386,7 @@ pub mod event {
                 "TokenMisused" => Some(Self::TokenMisused),
                 "TokenDiffers" => Some(Self::TokenDiffers),
                 "TokenAgrees" => Some(Self::TokenAgrees),
-                "TokensDeleted" => Some(Self::TokensDeleted),
+                "RbacInstalled" => Some(Self::RbacInstalled),
                 "JoinLineStolen" => Some(Self::JoinLineStolen),
                 "FleetFounded" => Some(Self::FleetFounded),
                 "FleetRestored" => Some(Self::FleetRestored),
@@ -3376,7 +3364,7 @@ pub mod admin_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Has the leader take a member out of a linked cluster's etcd, a voter too; refused where etcd
+        /// Has the leader take a member out of a cluster's etcd, a voter too; refused where etcd
         /// would not go on without it.
         pub async fn remove_etcd_member(
             &mut self,
@@ -3432,7 +3420,7 @@ pub mod admin_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Has a custodian take a snapshot of the cluster's etcd now. The one message comes when it is
+        /// Has a control plane take a snapshot of the cluster's etcd now. The one message comes when it is
         /// stored, which can take minutes. Answered by voters only.
         pub async fn take_etcd_snapshot(
             &mut self,
@@ -3931,7 +3919,7 @@ pub mod admin_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// What an upgrade of Kubernetes would do, and all that speaks against it. A custodian looks at
+        /// What an upgrade of Kubernetes would do, and all that speaks against it. The server inspects
         /// the cluster first, so the one message takes some seconds. Answered by voters only.
         pub async fn plan_upgrade(
             &mut self,
@@ -4657,7 +4645,7 @@ pub mod admin_service_server {
             &self,
             request: tonic::Request<super::DeleteClusterRequest>,
         ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status>;
-        /// Has the leader take a member out of a linked cluster's etcd, a voter too; refused where etcd
+        /// Has the leader take a member out of a cluster's etcd, a voter too; refused where etcd
         /// would not go on without it.
         async fn remove_etcd_member(
             &self,
@@ -4678,7 +4666,7 @@ pub mod admin_service_server {
             >
             + std::marker::Send
             + 'static;
-        /// Has a custodian take a snapshot of the cluster's etcd now. The one message comes when it is
+        /// Has a control plane take a snapshot of the cluster's etcd now. The one message comes when it is
         /// stored, which can take minutes. Answered by voters only.
         async fn take_etcd_snapshot(
             &self,
@@ -4805,7 +4793,7 @@ pub mod admin_service_server {
             >
             + std::marker::Send
             + 'static;
-        /// What an upgrade of Kubernetes would do, and all that speaks against it. A custodian looks at
+        /// What an upgrade of Kubernetes would do, and all that speaks against it. The server inspects
         /// the cluster first, so the one message takes some seconds. Answered by voters only.
         async fn plan_upgrade(
             &self,

@@ -2030,10 +2030,10 @@ impl serde::Serialize for Cluster {
         if self.created.is_some() {
             len += 1;
         }
-        if !self.mode.is_empty() {
+        if !self.conditions.is_empty() {
             len += 1;
         }
-        if !self.custodian.is_empty() {
+        if !self.api_server_versions.is_empty() {
             len += 1;
         }
         if self.initialised {
@@ -2058,15 +2058,6 @@ impl serde::Serialize for Cluster {
             len += 1;
         }
         if !self.warnings.is_empty() {
-            len += 1;
-        }
-        if self.link != 0 {
-            len += 1;
-        }
-        if !self.link_message.is_empty() {
-            len += 1;
-        }
-        if self.link_since.is_some() {
             len += 1;
         }
         if !self.cluster_info.is_empty() {
@@ -2097,9 +2088,6 @@ impl serde::Serialize for Cluster {
             len += 1;
         }
         if !self.running_version.is_empty() {
-            len += 1;
-        }
-        if !self.lost_members.is_empty() {
             len += 1;
         }
         if self.snapshots.is_some() {
@@ -2135,11 +2123,11 @@ impl serde::Serialize for Cluster {
         if let Some(v) = self.created.as_ref() {
             struct_ser.serialize_field("created", v)?;
         }
-        if !self.mode.is_empty() {
-            struct_ser.serialize_field("mode", &self.mode)?;
+        if !self.conditions.is_empty() {
+            struct_ser.serialize_field("conditions", &self.conditions)?;
         }
-        if !self.custodian.is_empty() {
-            struct_ser.serialize_field("custodian", &self.custodian)?;
+        if !self.api_server_versions.is_empty() {
+            struct_ser.serialize_field("apiServerVersions", &self.api_server_versions)?;
         }
         if self.initialised {
             struct_ser.serialize_field("initialised", &self.initialised)?;
@@ -2164,17 +2152,6 @@ impl serde::Serialize for Cluster {
         }
         if !self.warnings.is_empty() {
             struct_ser.serialize_field("warnings", &self.warnings)?;
-        }
-        if self.link != 0 {
-            let v = cluster::Link::try_from(self.link)
-                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.link)))?;
-            struct_ser.serialize_field("link", &v)?;
-        }
-        if !self.link_message.is_empty() {
-            struct_ser.serialize_field("linkMessage", &self.link_message)?;
-        }
-        if let Some(v) = self.link_since.as_ref() {
-            struct_ser.serialize_field("linkSince", v)?;
         }
         if !self.cluster_info.is_empty() {
             struct_ser.serialize_field("clusterInfo", &self.cluster_info)?;
@@ -2206,9 +2183,6 @@ impl serde::Serialize for Cluster {
         if !self.running_version.is_empty() {
             struct_ser.serialize_field("runningVersion", &self.running_version)?;
         }
-        if !self.lost_members.is_empty() {
-            struct_ser.serialize_field("lostMembers", &self.lost_members)?;
-        }
         if let Some(v) = self.snapshots.as_ref() {
             struct_ser.serialize_field("snapshots", v)?;
         }
@@ -2235,8 +2209,9 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             "caCertificatePem",
             "certificates",
             "created",
-            "mode",
-            "custodian",
+            "conditions",
+            "api_server_versions",
+            "apiServerVersions",
             "initialised",
             "control_planes_away",
             "controlPlanesAway",
@@ -2251,11 +2226,6 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             "workers_wanted",
             "workersWanted",
             "warnings",
-            "link",
-            "link_message",
-            "linkMessage",
-            "link_since",
-            "linkSince",
             "cluster_info",
             "clusterInfo",
             "credentials",
@@ -2273,8 +2243,6 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             "controlPlaneCertificates",
             "running_version",
             "runningVersion",
-            "lost_members",
-            "lostMembers",
             "snapshots",
             "maintenance",
         ];
@@ -2289,8 +2257,8 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             CaCertificatePem,
             Certificates,
             Created,
-            Mode,
-            Custodian,
+            Conditions,
+            ApiServerVersions,
             Initialised,
             ControlPlanesAway,
             WorkersAway,
@@ -2299,9 +2267,6 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             WorkersReady,
             WorkersWanted,
             Warnings,
-            Link,
-            LinkMessage,
-            LinkSince,
             ClusterInfo,
             Credentials,
             WorkersOnly,
@@ -2312,7 +2277,6 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             IssuesCertificates,
             ControlPlaneCertificates,
             RunningVersion,
-            LostMembers,
             Snapshots,
             Maintenance,
         }
@@ -2344,8 +2308,8 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             "caCertificatePem" | "ca_certificate_pem" => Ok(GeneratedField::CaCertificatePem),
                             "certificates" => Ok(GeneratedField::Certificates),
                             "created" => Ok(GeneratedField::Created),
-                            "mode" => Ok(GeneratedField::Mode),
-                            "custodian" => Ok(GeneratedField::Custodian),
+                            "conditions" => Ok(GeneratedField::Conditions),
+                            "apiServerVersions" | "api_server_versions" => Ok(GeneratedField::ApiServerVersions),
                             "initialised" => Ok(GeneratedField::Initialised),
                             "controlPlanesAway" | "control_planes_away" => Ok(GeneratedField::ControlPlanesAway),
                             "workersAway" | "workers_away" => Ok(GeneratedField::WorkersAway),
@@ -2354,9 +2318,6 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             "workersReady" | "workers_ready" => Ok(GeneratedField::WorkersReady),
                             "workersWanted" | "workers_wanted" => Ok(GeneratedField::WorkersWanted),
                             "warnings" => Ok(GeneratedField::Warnings),
-                            "link" => Ok(GeneratedField::Link),
-                            "linkMessage" | "link_message" => Ok(GeneratedField::LinkMessage),
-                            "linkSince" | "link_since" => Ok(GeneratedField::LinkSince),
                             "clusterInfo" | "cluster_info" => Ok(GeneratedField::ClusterInfo),
                             "credentials" => Ok(GeneratedField::Credentials),
                             "workersOnly" | "workers_only" => Ok(GeneratedField::WorkersOnly),
@@ -2367,7 +2328,6 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             "issuesCertificates" | "issues_certificates" => Ok(GeneratedField::IssuesCertificates),
                             "controlPlaneCertificates" | "control_plane_certificates" => Ok(GeneratedField::ControlPlaneCertificates),
                             "runningVersion" | "running_version" => Ok(GeneratedField::RunningVersion),
-                            "lostMembers" | "lost_members" => Ok(GeneratedField::LostMembers),
                             "snapshots" => Ok(GeneratedField::Snapshots),
                             "maintenance" => Ok(GeneratedField::Maintenance),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
@@ -2397,8 +2357,8 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                 let mut ca_certificate_pem__ = None;
                 let mut certificates__ = None;
                 let mut created__ = None;
-                let mut mode__ = None;
-                let mut custodian__ = None;
+                let mut conditions__ = None;
+                let mut api_server_versions__ = None;
                 let mut initialised__ = None;
                 let mut control_planes_away__ = None;
                 let mut workers_away__ = None;
@@ -2407,9 +2367,6 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                 let mut workers_ready__ = None;
                 let mut workers_wanted__ = None;
                 let mut warnings__ = None;
-                let mut link__ = None;
-                let mut link_message__ = None;
-                let mut link_since__ = None;
                 let mut cluster_info__ = None;
                 let mut credentials__ = None;
                 let mut workers_only__ = None;
@@ -2420,7 +2377,6 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                 let mut issues_certificates__ = None;
                 let mut control_plane_certificates__ = None;
                 let mut running_version__ = None;
-                let mut lost_members__ = None;
                 let mut snapshots__ = None;
                 let mut maintenance__ = None;
                 while let Some(k) = map_.next_key()? {
@@ -2475,17 +2431,19 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             }
                             created__ = map_.next_value()?;
                         }
-                        GeneratedField::Mode => {
-                            if mode__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("mode"));
+                        GeneratedField::Conditions => {
+                            if conditions__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("conditions"));
                             }
-                            mode__ = Some(map_.next_value()?);
+                            conditions__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::Custodian => {
-                            if custodian__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("custodian"));
+                        GeneratedField::ApiServerVersions => {
+                            if api_server_versions__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("apiServerVersions"));
                             }
-                            custodian__ = Some(map_.next_value()?);
+                            api_server_versions__ = Some(
+                                map_.next_value::<std::collections::BTreeMap<_, _>>()?
+                            );
                         }
                         GeneratedField::Initialised => {
                             if initialised__.is_some() {
@@ -2547,24 +2505,6 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             }
                             warnings__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::Link => {
-                            if link__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("link"));
-                            }
-                            link__ = Some(map_.next_value::<cluster::Link>()? as i32);
-                        }
-                        GeneratedField::LinkMessage => {
-                            if link_message__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("linkMessage"));
-                            }
-                            link_message__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::LinkSince => {
-                            if link_since__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("linkSince"));
-                            }
-                            link_since__ = map_.next_value()?;
-                        }
                         GeneratedField::ClusterInfo => {
                             if cluster_info__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("clusterInfo"));
@@ -2625,12 +2565,6 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             }
                             running_version__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::LostMembers => {
-                            if lost_members__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("lostMembers"));
-                            }
-                            lost_members__ = Some(map_.next_value()?);
-                        }
                         GeneratedField::Snapshots => {
                             if snapshots__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("snapshots"));
@@ -2654,8 +2588,8 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                     ca_certificate_pem: ca_certificate_pem__.unwrap_or_default(),
                     certificates: certificates__.unwrap_or_default(),
                     created: created__,
-                    mode: mode__.unwrap_or_default(),
-                    custodian: custodian__.unwrap_or_default(),
+                    conditions: conditions__.unwrap_or_default(),
+                    api_server_versions: api_server_versions__.unwrap_or_default(),
                     initialised: initialised__.unwrap_or_default(),
                     control_planes_away: control_planes_away__.unwrap_or_default(),
                     workers_away: workers_away__.unwrap_or_default(),
@@ -2664,9 +2598,6 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                     workers_ready: workers_ready__.unwrap_or_default(),
                     workers_wanted: workers_wanted__.unwrap_or_default(),
                     warnings: warnings__.unwrap_or_default(),
-                    link: link__.unwrap_or_default(),
-                    link_message: link_message__.unwrap_or_default(),
-                    link_since: link_since__,
                     cluster_info: cluster_info__.unwrap_or_default(),
                     credentials: credentials__,
                     workers_only: workers_only__.unwrap_or_default(),
@@ -2677,105 +2608,12 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                     issues_certificates: issues_certificates__.unwrap_or_default(),
                     control_plane_certificates: control_plane_certificates__.unwrap_or_default(),
                     running_version: running_version__.unwrap_or_default(),
-                    lost_members: lost_members__.unwrap_or_default(),
                     snapshots: snapshots__,
                     maintenance: maintenance__,
                 })
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.Cluster", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for cluster::Link {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        let variant = match self {
-            Self::Unspecified => "Unspecified",
-            Self::Connected => "Connected",
-            Self::Unreachable => "Unreachable",
-            Self::Untrusted => "Untrusted",
-            Self::Unauthorized => "Unauthorized",
-            Self::Forbidden => "Forbidden",
-            Self::Throttled => "Throttled",
-            Self::Failing => "Failing",
-            Self::NoKey => "NoKey",
-        };
-        serializer.serialize_str(variant)
-    }
-}
-impl<'de> serde::Deserialize<'de> for cluster::Link {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "Unspecified",
-            "Connected",
-            "Unreachable",
-            "Untrusted",
-            "Unauthorized",
-            "Forbidden",
-            "Throttled",
-            "Failing",
-            "NoKey",
-        ];
-
-        struct GeneratedVisitor;
-
-        impl serde::de::Visitor<'_> for GeneratedVisitor {
-            type Value = cluster::Link;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                write!(formatter, "expected one of: {:?}", &FIELDS)
-            }
-
-            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
-            where
-                E: serde::de::Error,
-            {
-                i32::try_from(v)
-                    .ok()
-                    .and_then(|x| x.try_into().ok())
-                    .ok_or_else(|| {
-                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
-                    })
-            }
-
-            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
-            where
-                E: serde::de::Error,
-            {
-                i32::try_from(v)
-                    .ok()
-                    .and_then(|x| x.try_into().ok())
-                    .ok_or_else(|| {
-                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
-                    })
-            }
-
-            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
-            where
-                E: serde::de::Error,
-            {
-                match value {
-                    "Unspecified" => Ok(cluster::Link::Unspecified),
-                    "Connected" => Ok(cluster::Link::Connected),
-                    "Unreachable" => Ok(cluster::Link::Unreachable),
-                    "Untrusted" => Ok(cluster::Link::Untrusted),
-                    "Unauthorized" => Ok(cluster::Link::Unauthorized),
-                    "Forbidden" => Ok(cluster::Link::Forbidden),
-                    "Throttled" => Ok(cluster::Link::Throttled),
-                    "Failing" => Ok(cluster::Link::Failing),
-                    "NoKey" => Ok(cluster::Link::NoKey),
-                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
-                }
-            }
-        }
-        deserializer.deserialize_any(GeneratedVisitor)
     }
 }
 impl serde::Serialize for ClusterCertificate {
@@ -3744,6 +3582,262 @@ impl<'de> serde::Deserialize<'de> for cluster_upgrade::Stage {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.ClusterUpgrade.Stage", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for Condition {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.r#type.is_empty() {
+            len += 1;
+        }
+        if self.status != 0 {
+            len += 1;
+        }
+        if !self.reason.is_empty() {
+            len += 1;
+        }
+        if !self.message.is_empty() {
+            len += 1;
+        }
+        if self.last_transition_time.is_some() {
+            len += 1;
+        }
+        if !self.nodes.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Condition", len)?;
+        if !self.r#type.is_empty() {
+            struct_ser.serialize_field("type", &self.r#type)?;
+        }
+        if self.status != 0 {
+            let v = condition::Status::try_from(self.status)
+                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.status)))?;
+            struct_ser.serialize_field("status", &v)?;
+        }
+        if !self.reason.is_empty() {
+            struct_ser.serialize_field("reason", &self.reason)?;
+        }
+        if !self.message.is_empty() {
+            struct_ser.serialize_field("message", &self.message)?;
+        }
+        if let Some(v) = self.last_transition_time.as_ref() {
+            struct_ser.serialize_field("lastTransitionTime", v)?;
+        }
+        if !self.nodes.is_empty() {
+            struct_ser.serialize_field("nodes", &self.nodes)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Condition {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "type",
+            "status",
+            "reason",
+            "message",
+            "last_transition_time",
+            "lastTransitionTime",
+            "nodes",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Type,
+            Status,
+            Reason,
+            Message,
+            LastTransitionTime,
+            Nodes,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "type" => Ok(GeneratedField::Type),
+                            "status" => Ok(GeneratedField::Status),
+                            "reason" => Ok(GeneratedField::Reason),
+                            "message" => Ok(GeneratedField::Message),
+                            "lastTransitionTime" | "last_transition_time" => Ok(GeneratedField::LastTransitionTime),
+                            "nodes" => Ok(GeneratedField::Nodes),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Condition;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.Condition")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Condition, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut r#type__ = None;
+                let mut status__ = None;
+                let mut reason__ = None;
+                let mut message__ = None;
+                let mut last_transition_time__ = None;
+                let mut nodes__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Type => {
+                            if r#type__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("type"));
+                            }
+                            r#type__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Status => {
+                            if status__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("status"));
+                            }
+                            status__ = Some(map_.next_value::<condition::Status>()? as i32);
+                        }
+                        GeneratedField::Reason => {
+                            if reason__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("reason"));
+                            }
+                            reason__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Message => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("message"));
+                            }
+                            message__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::LastTransitionTime => {
+                            if last_transition_time__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("lastTransitionTime"));
+                            }
+                            last_transition_time__ = map_.next_value()?;
+                        }
+                        GeneratedField::Nodes => {
+                            if nodes__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodes"));
+                            }
+                            nodes__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(Condition {
+                    r#type: r#type__.unwrap_or_default(),
+                    status: status__.unwrap_or_default(),
+                    reason: reason__.unwrap_or_default(),
+                    message: message__.unwrap_or_default(),
+                    last_transition_time: last_transition_time__,
+                    nodes: nodes__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.Condition", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for condition::Status {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        let variant = match self {
+            Self::Unknown => "Unknown",
+            Self::True => "True",
+            Self::False => "False",
+            Self::NotApplicable => "NotApplicable",
+        };
+        serializer.serialize_str(variant)
+    }
+}
+impl<'de> serde::Deserialize<'de> for condition::Status {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "Unknown",
+            "True",
+            "False",
+            "NotApplicable",
+        ];
+
+        struct GeneratedVisitor;
+
+        impl serde::de::Visitor<'_> for GeneratedVisitor {
+            type Value = condition::Status;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                write!(formatter, "expected one of: {:?}", &FIELDS)
+            }
+
+            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
+                    })
+            }
+
+            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
+                    })
+            }
+
+            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                match value {
+                    "Unknown" => Ok(condition::Status::Unknown),
+                    "True" => Ok(condition::Status::True),
+                    "False" => Ok(condition::Status::False),
+                    "NotApplicable" => Ok(condition::Status::NotApplicable),
+                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
+                }
+            }
+        }
+        deserializer.deserialize_any(GeneratedVisitor)
     }
 }
 impl serde::Serialize for ControlPlaneCertificates {
@@ -5409,6 +5503,9 @@ impl serde::Serialize for EtcdMember {
         if self.removing {
             len += 1;
         }
+        if !self.version.is_empty() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.EtcdMember", len)?;
         if !self.id.is_empty() {
             struct_ser.serialize_field("id", &self.id)?;
@@ -5431,6 +5528,9 @@ impl serde::Serialize for EtcdMember {
         if self.removing {
             struct_ser.serialize_field("removing", &self.removing)?;
         }
+        if !self.version.is_empty() {
+            struct_ser.serialize_field("version", &self.version)?;
+        }
         struct_ser.end()
     }
 }
@@ -5449,6 +5549,7 @@ impl<'de> serde::Deserialize<'de> for EtcdMember {
             "started",
             "healthy",
             "removing",
+            "version",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -5460,6 +5561,7 @@ impl<'de> serde::Deserialize<'de> for EtcdMember {
             Started,
             Healthy,
             Removing,
+            Version,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -5488,6 +5590,7 @@ impl<'de> serde::Deserialize<'de> for EtcdMember {
                             "started" => Ok(GeneratedField::Started),
                             "healthy" => Ok(GeneratedField::Healthy),
                             "removing" => Ok(GeneratedField::Removing),
+                            "version" => Ok(GeneratedField::Version),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -5514,6 +5617,7 @@ impl<'de> serde::Deserialize<'de> for EtcdMember {
                 let mut started__ = None;
                 let mut healthy__ = None;
                 let mut removing__ = None;
+                let mut version__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Id => {
@@ -5558,6 +5662,12 @@ impl<'de> serde::Deserialize<'de> for EtcdMember {
                             }
                             removing__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Version => {
+                            if version__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("version"));
+                            }
+                            version__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(EtcdMember {
@@ -5568,6 +5678,7 @@ impl<'de> serde::Deserialize<'de> for EtcdMember {
                     started: started__.unwrap_or_default(),
                     healthy: healthy__.unwrap_or_default(),
                     removing: removing__.unwrap_or_default(),
+                    version: version__.unwrap_or_default(),
                 })
             }
         }
@@ -6312,7 +6423,7 @@ impl serde::Serialize for event::Reason {
             Self::StepDone => "StepDone",
             Self::StepFailed => "StepFailed",
             Self::JobFailed => "JobFailed",
-            Self::TaskTakenOver => "TaskTakenOver",
+            Self::ConditionChanged => "ConditionChanged",
             Self::SecretsReleased => "SecretsReleased",
             Self::PermitGranted => "PermitGranted",
             Self::PermitReleased => "PermitReleased",
@@ -6347,7 +6458,7 @@ impl serde::Serialize for event::Reason {
             Self::TokenMisused => "TokenMisused",
             Self::TokenDiffers => "TokenDiffers",
             Self::TokenAgrees => "TokenAgrees",
-            Self::TokensDeleted => "TokensDeleted",
+            Self::RbacInstalled => "RbacInstalled",
             Self::JoinLineStolen => "JoinLineStolen",
             Self::FleetFounded => "FleetFounded",
             Self::FleetRestored => "FleetRestored",
@@ -6422,7 +6533,7 @@ impl<'de> serde::Deserialize<'de> for event::Reason {
             "StepDone",
             "StepFailed",
             "JobFailed",
-            "TaskTakenOver",
+            "ConditionChanged",
             "SecretsReleased",
             "PermitGranted",
             "PermitReleased",
@@ -6457,7 +6568,7 @@ impl<'de> serde::Deserialize<'de> for event::Reason {
             "TokenMisused",
             "TokenDiffers",
             "TokenAgrees",
-            "TokensDeleted",
+            "RbacInstalled",
             "JoinLineStolen",
             "FleetFounded",
             "FleetRestored",
@@ -6561,7 +6672,7 @@ impl<'de> serde::Deserialize<'de> for event::Reason {
                     "StepDone" => Ok(event::Reason::StepDone),
                     "StepFailed" => Ok(event::Reason::StepFailed),
                     "JobFailed" => Ok(event::Reason::JobFailed),
-                    "TaskTakenOver" => Ok(event::Reason::TaskTakenOver),
+                    "ConditionChanged" => Ok(event::Reason::ConditionChanged),
                     "SecretsReleased" => Ok(event::Reason::SecretsReleased),
                     "PermitGranted" => Ok(event::Reason::PermitGranted),
                     "PermitReleased" => Ok(event::Reason::PermitReleased),
@@ -6596,7 +6707,7 @@ impl<'de> serde::Deserialize<'de> for event::Reason {
                     "TokenMisused" => Ok(event::Reason::TokenMisused),
                     "TokenDiffers" => Ok(event::Reason::TokenDiffers),
                     "TokenAgrees" => Ok(event::Reason::TokenAgrees),
-                    "TokensDeleted" => Ok(event::Reason::TokensDeleted),
+                    "RbacInstalled" => Ok(event::Reason::RbacInstalled),
                     "JoinLineStolen" => Ok(event::Reason::JoinLineStolen),
                     "FleetFounded" => Ok(event::Reason::FleetFounded),
                     "FleetRestored" => Ok(event::Reason::FleetRestored),
@@ -10738,132 +10849,6 @@ impl<'de> serde::Deserialize<'de> for LogLine {
         deserializer.deserialize_struct("muster.admin.v1.LogLine", FIELDS, GeneratedVisitor)
     }
 }
-impl serde::Serialize for LostMember {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.id.is_empty() {
-            len += 1;
-        }
-        if !self.name.is_empty() {
-            len += 1;
-        }
-        if self.has_node {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.LostMember", len)?;
-        if !self.id.is_empty() {
-            struct_ser.serialize_field("id", &self.id)?;
-        }
-        if !self.name.is_empty() {
-            struct_ser.serialize_field("name", &self.name)?;
-        }
-        if self.has_node {
-            struct_ser.serialize_field("hasNode", &self.has_node)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for LostMember {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "id",
-            "name",
-            "has_node",
-            "hasNode",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            Id,
-            Name,
-            HasNode,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "id" => Ok(GeneratedField::Id),
-                            "name" => Ok(GeneratedField::Name),
-                            "hasNode" | "has_node" => Ok(GeneratedField::HasNode),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = LostMember;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.LostMember")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<LostMember, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut id__ = None;
-                let mut name__ = None;
-                let mut has_node__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::Id => {
-                            if id__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("id"));
-                            }
-                            id__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Name => {
-                            if name__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("name"));
-                            }
-                            name__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::HasNode => {
-                            if has_node__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("hasNode"));
-                            }
-                            has_node__ = Some(map_.next_value()?);
-                        }
-                    }
-                }
-                Ok(LostMember {
-                    id: id__.unwrap_or_default(),
-                    name: name__.unwrap_or_default(),
-                    has_node: has_node__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.LostMember", FIELDS, GeneratedVisitor)
-    }
-}
 impl serde::Serialize for MaintainNodesRequest {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -11894,6 +11879,9 @@ impl serde::Serialize for Node {
         if self.comes_back {
             len += 1;
         }
+        if !self.conditions.is_empty() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Node", len)?;
         if !self.id.is_empty() {
             struct_ser.serialize_field("id", &self.id)?;
@@ -12047,6 +12035,9 @@ impl serde::Serialize for Node {
         if self.comes_back {
             struct_ser.serialize_field("comesBack", &self.comes_back)?;
         }
+        if !self.conditions.is_empty() {
+            struct_ser.serialize_field("conditions", &self.conditions)?;
+        }
         struct_ser.end()
     }
 }
@@ -12126,6 +12117,7 @@ impl<'de> serde::Deserialize<'de> for Node {
             "lastingKey",
             "comes_back",
             "comesBack",
+            "conditions",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -12178,6 +12170,7 @@ impl<'de> serde::Deserialize<'de> for Node {
             Maintenance,
             LastingKey,
             ComesBack,
+            Conditions,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -12247,6 +12240,7 @@ impl<'de> serde::Deserialize<'de> for Node {
                             "maintenance" => Ok(GeneratedField::Maintenance),
                             "lastingKey" | "lasting_key" => Ok(GeneratedField::LastingKey),
                             "comesBack" | "comes_back" => Ok(GeneratedField::ComesBack),
+                            "conditions" => Ok(GeneratedField::Conditions),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -12314,6 +12308,7 @@ impl<'de> serde::Deserialize<'de> for Node {
                 let mut maintenance__ = None;
                 let mut lasting_key__ = None;
                 let mut comes_back__ = None;
+                let mut conditions__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Id => {
@@ -12610,6 +12605,12 @@ impl<'de> serde::Deserialize<'de> for Node {
                             }
                             comes_back__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Conditions => {
+                            if conditions__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("conditions"));
+                            }
+                            conditions__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Node {
@@ -12661,6 +12662,7 @@ impl<'de> serde::Deserialize<'de> for Node {
                     maintenance: maintenance__,
                     lasting_key: lasting_key__.unwrap_or_default(),
                     comes_back: comes_back__.unwrap_or_default(),
+                    conditions: conditions__.unwrap_or_default(),
                 })
             }
         }
@@ -12676,7 +12678,6 @@ impl serde::Serialize for node::Trouble {
         let variant = match self {
             Self::NoTrouble => "NoTrouble",
             Self::Unfit => "Unfit",
-            Self::NoCustodian => "NoCustodian",
             Self::KubeletDown => "KubeletDown",
             Self::NotReady => "NotReady",
             Self::NoNetworkPlugin => "NoNetworkPlugin",
@@ -12693,7 +12694,6 @@ impl<'de> serde::Deserialize<'de> for node::Trouble {
         const FIELDS: &[&str] = &[
             "NoTrouble",
             "Unfit",
-            "NoCustodian",
             "KubeletDown",
             "NotReady",
             "NoNetworkPlugin",
@@ -12739,7 +12739,6 @@ impl<'de> serde::Deserialize<'de> for node::Trouble {
                 match value {
                     "NoTrouble" => Ok(node::Trouble::NoTrouble),
                     "Unfit" => Ok(node::Trouble::Unfit),
-                    "NoCustodian" => Ok(node::Trouble::NoCustodian),
                     "KubeletDown" => Ok(node::Trouble::KubeletDown),
                     "NotReady" => Ok(node::Trouble::NotReady),
                     "NoNetworkPlugin" => Ok(node::Trouble::NoNetworkPlugin),

@@ -410,8 +410,8 @@ pub enum Phase {
     WaitingForInit = 6,
     /// It is the first control plane and runs `kubeadm init`.
     Initialising = 7,
-    /// What it needs must be done through the cluster's API, by a custodian.
-    WaitingForCustodian = 8,
+    /// Its bootstrap token is not in the cluster yet, or its join is held back.
+    WaitingForToken = 8,
     /// It lays down certificates and manifests and starts its kubelet (control planes).
     Preparing = 9,
     /// It waits for its turn to join etcd.
@@ -444,7 +444,7 @@ impl Phase {
             Self::Preflight => "Preflight",
             Self::WaitingForInit => "WaitingForInit",
             Self::Initialising => "Initialising",
-            Self::WaitingForCustodian => "WaitingForCustodian",
+            Self::WaitingForToken => "WaitingForToken",
             Self::Preparing => "Preparing",
             Self::WaitingForEtcdPermit => "WaitingForEtcdPermit",
             Self::JoiningEtcd => "JoiningEtcd",
@@ -466,7 +466,7 @@ impl Phase {
             "Preflight" => Some(Self::Preflight),
             "WaitingForInit" => Some(Self::WaitingForInit),
             "Initialising" => Some(Self::Initialising),
-            "WaitingForCustodian" => Some(Self::WaitingForCustodian),
+            "WaitingForToken" => Some(Self::WaitingForToken),
             "Preparing" => Some(Self::Preparing),
             "WaitingForEtcdPermit" => Some(Self::WaitingForEtcdPermit),
             "JoiningEtcd" => Some(Self::JoiningEtcd),

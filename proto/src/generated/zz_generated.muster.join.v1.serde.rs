@@ -174,216 +174,6 @@ impl<'de> serde::Deserialize<'de> for AgentMessage {
         deserializer.deserialize_struct("muster.join.v1.AgentMessage", FIELDS, GeneratedVisitor)
     }
 }
-impl serde::Serialize for CertificateRequest {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.uid.is_empty() {
-            len += 1;
-        }
-        if !self.name.is_empty() {
-            len += 1;
-        }
-        if !self.version.is_empty() {
-            len += 1;
-        }
-        if !self.signer.is_empty() {
-            len += 1;
-        }
-        if !self.user.is_empty() {
-            len += 1;
-        }
-        if !self.groups.is_empty() {
-            len += 1;
-        }
-        if !self.usages.is_empty() {
-            len += 1;
-        }
-        if !self.request.is_empty() {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.join.v1.CertificateRequest", len)?;
-        if !self.uid.is_empty() {
-            struct_ser.serialize_field("uid", &self.uid)?;
-        }
-        if !self.name.is_empty() {
-            struct_ser.serialize_field("name", &self.name)?;
-        }
-        if !self.version.is_empty() {
-            struct_ser.serialize_field("version", &self.version)?;
-        }
-        if !self.signer.is_empty() {
-            struct_ser.serialize_field("signer", &self.signer)?;
-        }
-        if !self.user.is_empty() {
-            struct_ser.serialize_field("user", &self.user)?;
-        }
-        if !self.groups.is_empty() {
-            struct_ser.serialize_field("groups", &self.groups)?;
-        }
-        if !self.usages.is_empty() {
-            struct_ser.serialize_field("usages", &self.usages)?;
-        }
-        if !self.request.is_empty() {
-            struct_ser.serialize_field("request", &self.request)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for CertificateRequest {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "uid",
-            "name",
-            "version",
-            "signer",
-            "user",
-            "groups",
-            "usages",
-            "request",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            Uid,
-            Name,
-            Version,
-            Signer,
-            User,
-            Groups,
-            Usages,
-            Request,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "uid" => Ok(GeneratedField::Uid),
-                            "name" => Ok(GeneratedField::Name),
-                            "version" => Ok(GeneratedField::Version),
-                            "signer" => Ok(GeneratedField::Signer),
-                            "user" => Ok(GeneratedField::User),
-                            "groups" => Ok(GeneratedField::Groups),
-                            "usages" => Ok(GeneratedField::Usages),
-                            "request" => Ok(GeneratedField::Request),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = CertificateRequest;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.join.v1.CertificateRequest")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<CertificateRequest, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut uid__ = None;
-                let mut name__ = None;
-                let mut version__ = None;
-                let mut signer__ = None;
-                let mut user__ = None;
-                let mut groups__ = None;
-                let mut usages__ = None;
-                let mut request__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::Uid => {
-                            if uid__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("uid"));
-                            }
-                            uid__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Name => {
-                            if name__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("name"));
-                            }
-                            name__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Version => {
-                            if version__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("version"));
-                            }
-                            version__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Signer => {
-                            if signer__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("signer"));
-                            }
-                            signer__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::User => {
-                            if user__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("user"));
-                            }
-                            user__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Groups => {
-                            if groups__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("groups"));
-                            }
-                            groups__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Usages => {
-                            if usages__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("usages"));
-                            }
-                            usages__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Request => {
-                            if request__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("request"));
-                            }
-                            request__ = Some(map_.next_value()?);
-                        }
-                    }
-                }
-                Ok(CertificateRequest {
-                    uid: uid__.unwrap_or_default(),
-                    name: name__.unwrap_or_default(),
-                    version: version__.unwrap_or_default(),
-                    signer: signer__.unwrap_or_default(),
-                    user: user__.unwrap_or_default(),
-                    groups: groups__.unwrap_or_default(),
-                    usages: usages__.unwrap_or_default(),
-                    request: request__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.join.v1.CertificateRequest", FIELDS, GeneratedVisitor)
-    }
-}
 impl serde::Serialize for EtcdMember {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -1349,6 +1139,9 @@ impl serde::Serialize for Instruction {
         if self.wants_firmware_key {
             len += 1;
         }
+        if self.wants_tunnel {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.Instruction", len)?;
         if self.revision != 0 {
             #[allow(clippy::needless_borrow)]
@@ -1393,6 +1186,9 @@ impl serde::Serialize for Instruction {
         if self.wants_firmware_key {
             struct_ser.serialize_field("wantsFirmwareKey", &self.wants_firmware_key)?;
         }
+        if self.wants_tunnel {
+            struct_ser.serialize_field("wantsTunnel", &self.wants_tunnel)?;
+        }
         struct_ser.end()
     }
 }
@@ -1421,6 +1217,8 @@ impl<'de> serde::Deserialize<'de> for Instruction {
             "requirementsJson",
             "wants_firmware_key",
             "wantsFirmwareKey",
+            "wants_tunnel",
+            "wantsTunnel",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -1438,6 +1236,7 @@ impl<'de> serde::Deserialize<'de> for Instruction {
             RemovedServers,
             RequirementsJson,
             WantsFirmwareKey,
+            WantsTunnel,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -1472,6 +1271,7 @@ impl<'de> serde::Deserialize<'de> for Instruction {
                             "removedServers" | "removed_servers" => Ok(GeneratedField::RemovedServers),
                             "requirementsJson" | "requirements_json" => Ok(GeneratedField::RequirementsJson),
                             "wantsFirmwareKey" | "wants_firmware_key" => Ok(GeneratedField::WantsFirmwareKey),
+                            "wantsTunnel" | "wants_tunnel" => Ok(GeneratedField::WantsTunnel),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -1504,6 +1304,7 @@ impl<'de> serde::Deserialize<'de> for Instruction {
                 let mut removed_servers__ = None;
                 let mut requirements_json__ = None;
                 let mut wants_firmware_key__ = None;
+                let mut wants_tunnel__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Revision => {
@@ -1591,6 +1392,12 @@ impl<'de> serde::Deserialize<'de> for Instruction {
                             }
                             wants_firmware_key__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::WantsTunnel => {
+                            if wants_tunnel__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("wantsTunnel"));
+                            }
+                            wants_tunnel__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Instruction {
@@ -1607,6 +1414,7 @@ impl<'de> serde::Deserialize<'de> for Instruction {
                     removed_servers: removed_servers__.unwrap_or_default(),
                     requirements_json: requirements_json__.unwrap_or_default(),
                     wants_firmware_key: wants_firmware_key__.unwrap_or_default(),
+                    wants_tunnel: wants_tunnel__.unwrap_or_default(),
                 })
             }
         }
@@ -1972,132 +1780,6 @@ impl<'de> serde::Deserialize<'de> for LogLines {
         deserializer.deserialize_struct("muster.join.v1.LogLines", FIELDS, GeneratedVisitor)
     }
 }
-impl serde::Serialize for LostMember {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.id.is_empty() {
-            len += 1;
-        }
-        if !self.name.is_empty() {
-            len += 1;
-        }
-        if self.has_node {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.join.v1.LostMember", len)?;
-        if !self.id.is_empty() {
-            struct_ser.serialize_field("id", &self.id)?;
-        }
-        if !self.name.is_empty() {
-            struct_ser.serialize_field("name", &self.name)?;
-        }
-        if self.has_node {
-            struct_ser.serialize_field("hasNode", &self.has_node)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for LostMember {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "id",
-            "name",
-            "has_node",
-            "hasNode",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            Id,
-            Name,
-            HasNode,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "id" => Ok(GeneratedField::Id),
-                            "name" => Ok(GeneratedField::Name),
-                            "hasNode" | "has_node" => Ok(GeneratedField::HasNode),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = LostMember;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.join.v1.LostMember")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<LostMember, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut id__ = None;
-                let mut name__ = None;
-                let mut has_node__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::Id => {
-                            if id__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("id"));
-                            }
-                            id__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Name => {
-                            if name__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("name"));
-                            }
-                            name__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::HasNode => {
-                            if has_node__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("hasNode"));
-                            }
-                            has_node__ = Some(map_.next_value()?);
-                        }
-                    }
-                }
-                Ok(LostMember {
-                    id: id__.unwrap_or_default(),
-                    name: name__.unwrap_or_default(),
-                    has_node: has_node__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.join.v1.LostMember", FIELDS, GeneratedVisitor)
-    }
-}
 impl serde::Serialize for NodeObservation {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -2273,114 +1955,6 @@ impl<'de> serde::Deserialize<'de> for NodeObservation {
             }
         }
         deserializer.deserialize_struct("muster.join.v1.NodeObservation", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for NodeReady {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.name.is_empty() {
-            len += 1;
-        }
-        if self.ready {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.join.v1.NodeReady", len)?;
-        if !self.name.is_empty() {
-            struct_ser.serialize_field("name", &self.name)?;
-        }
-        if self.ready {
-            struct_ser.serialize_field("ready", &self.ready)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for NodeReady {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "name",
-            "ready",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            Name,
-            Ready,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "name" => Ok(GeneratedField::Name),
-                            "ready" => Ok(GeneratedField::Ready),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = NodeReady;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.join.v1.NodeReady")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<NodeReady, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut name__ = None;
-                let mut ready__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::Name => {
-                            if name__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("name"));
-                            }
-                            name__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Ready => {
-                            if ready__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("ready"));
-                            }
-                            ready__ = Some(map_.next_value()?);
-                        }
-                    }
-                }
-                Ok(NodeReady {
-                    name: name__.unwrap_or_default(),
-                    ready: ready__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.join.v1.NodeReady", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for Outcome {
@@ -2934,16 +2508,7 @@ impl serde::Serialize for Report {
         if self.node.is_some() {
             len += 1;
         }
-        if self.requests.is_some() {
-            len += 1;
-        }
         if !self.summary.is_empty() {
-            len += 1;
-        }
-        if !self.lost_members.is_empty() {
-            len += 1;
-        }
-        if !self.result_json.is_empty() {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.Report", len)?;
@@ -2980,17 +2545,8 @@ impl serde::Serialize for Report {
         if let Some(v) = self.node.as_ref() {
             struct_ser.serialize_field("node", v)?;
         }
-        if let Some(v) = self.requests.as_ref() {
-            struct_ser.serialize_field("requests", v)?;
-        }
         if !self.summary.is_empty() {
             struct_ser.serialize_field("summary", &self.summary)?;
-        }
-        if !self.lost_members.is_empty() {
-            struct_ser.serialize_field("lostMembers", &self.lost_members)?;
-        }
-        if !self.result_json.is_empty() {
-            struct_ser.serialize_field("resultJson", &self.result_json)?;
         }
         struct_ser.end()
     }
@@ -3013,12 +2569,7 @@ impl<'de> serde::Deserialize<'de> for Report {
             "etcd_members",
             "etcdMembers",
             "node",
-            "requests",
             "summary",
-            "lost_members",
-            "lostMembers",
-            "result_json",
-            "resultJson",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -3032,10 +2583,7 @@ impl<'de> serde::Deserialize<'de> for Report {
             Failure,
             EtcdMembers,
             Node,
-            Requests,
             Summary,
-            LostMembers,
-            ResultJson,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -3066,10 +2614,7 @@ impl<'de> serde::Deserialize<'de> for Report {
                             "failure" => Ok(GeneratedField::Failure),
                             "etcdMembers" | "etcd_members" => Ok(GeneratedField::EtcdMembers),
                             "node" => Ok(GeneratedField::Node),
-                            "requests" => Ok(GeneratedField::Requests),
                             "summary" => Ok(GeneratedField::Summary),
-                            "lostMembers" | "lost_members" => Ok(GeneratedField::LostMembers),
-                            "resultJson" | "result_json" => Ok(GeneratedField::ResultJson),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -3098,10 +2643,7 @@ impl<'de> serde::Deserialize<'de> for Report {
                 let mut failure__ = None;
                 let mut etcd_members__ = None;
                 let mut node__ = None;
-                let mut requests__ = None;
                 let mut summary__ = None;
-                let mut lost_members__ = None;
-                let mut result_json__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Sequence => {
@@ -3164,29 +2706,11 @@ impl<'de> serde::Deserialize<'de> for Report {
                             }
                             node__ = map_.next_value()?;
                         }
-                        GeneratedField::Requests => {
-                            if requests__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("requests"));
-                            }
-                            requests__ = map_.next_value()?;
-                        }
                         GeneratedField::Summary => {
                             if summary__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("summary"));
                             }
                             summary__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::LostMembers => {
-                            if lost_members__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("lostMembers"));
-                            }
-                            lost_members__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::ResultJson => {
-                            if result_json__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("resultJson"));
-                            }
-                            result_json__ = Some(map_.next_value()?);
                         }
                     }
                 }
@@ -3200,10 +2724,7 @@ impl<'de> serde::Deserialize<'de> for Report {
                     failure: failure__,
                     etcd_members: etcd_members__,
                     node: node__,
-                    requests: requests__,
                     summary: summary__.unwrap_or_default(),
-                    lost_members: lost_members__.unwrap_or_default(),
-                    result_json: result_json__.unwrap_or_default(),
                 })
             }
         }
@@ -3303,435 +2824,6 @@ impl<'de> serde::Deserialize<'de> for ReportAck {
             }
         }
         deserializer.deserialize_struct("muster.join.v1.ReportAck", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for RequestVerdict {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.uid.is_empty() {
-            len += 1;
-        }
-        if !self.name.is_empty() {
-            len += 1;
-        }
-        if !self.version.is_empty() {
-            len += 1;
-        }
-        if self.approve {
-            len += 1;
-        }
-        if !self.why.is_empty() {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.join.v1.RequestVerdict", len)?;
-        if !self.uid.is_empty() {
-            struct_ser.serialize_field("uid", &self.uid)?;
-        }
-        if !self.name.is_empty() {
-            struct_ser.serialize_field("name", &self.name)?;
-        }
-        if !self.version.is_empty() {
-            struct_ser.serialize_field("version", &self.version)?;
-        }
-        if self.approve {
-            struct_ser.serialize_field("approve", &self.approve)?;
-        }
-        if !self.why.is_empty() {
-            struct_ser.serialize_field("why", &self.why)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for RequestVerdict {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "uid",
-            "name",
-            "version",
-            "approve",
-            "why",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            Uid,
-            Name,
-            Version,
-            Approve,
-            Why,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "uid" => Ok(GeneratedField::Uid),
-                            "name" => Ok(GeneratedField::Name),
-                            "version" => Ok(GeneratedField::Version),
-                            "approve" => Ok(GeneratedField::Approve),
-                            "why" => Ok(GeneratedField::Why),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = RequestVerdict;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.join.v1.RequestVerdict")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<RequestVerdict, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut uid__ = None;
-                let mut name__ = None;
-                let mut version__ = None;
-                let mut approve__ = None;
-                let mut why__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::Uid => {
-                            if uid__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("uid"));
-                            }
-                            uid__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Name => {
-                            if name__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("name"));
-                            }
-                            name__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Version => {
-                            if version__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("version"));
-                            }
-                            version__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Approve => {
-                            if approve__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("approve"));
-                            }
-                            approve__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Why => {
-                            if why__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("why"));
-                            }
-                            why__ = Some(map_.next_value()?);
-                        }
-                    }
-                }
-                Ok(RequestVerdict {
-                    uid: uid__.unwrap_or_default(),
-                    name: name__.unwrap_or_default(),
-                    version: version__.unwrap_or_default(),
-                    approve: approve__.unwrap_or_default(),
-                    why: why__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.join.v1.RequestVerdict", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for RequestsSeen {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.requests.is_empty() {
-            len += 1;
-        }
-        if !self.passed_over.is_empty() {
-            len += 1;
-        }
-        if !self.nodes.is_empty() {
-            len += 1;
-        }
-        if self.more {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.join.v1.RequestsSeen", len)?;
-        if !self.requests.is_empty() {
-            struct_ser.serialize_field("requests", &self.requests)?;
-        }
-        if !self.passed_over.is_empty() {
-            struct_ser.serialize_field("passedOver", &self.passed_over)?;
-        }
-        if !self.nodes.is_empty() {
-            struct_ser.serialize_field("nodes", &self.nodes)?;
-        }
-        if self.more {
-            struct_ser.serialize_field("more", &self.more)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for RequestsSeen {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "requests",
-            "passed_over",
-            "passedOver",
-            "nodes",
-            "more",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            Requests,
-            PassedOver,
-            Nodes,
-            More,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "requests" => Ok(GeneratedField::Requests),
-                            "passedOver" | "passed_over" => Ok(GeneratedField::PassedOver),
-                            "nodes" => Ok(GeneratedField::Nodes),
-                            "more" => Ok(GeneratedField::More),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = RequestsSeen;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.join.v1.RequestsSeen")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<RequestsSeen, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut requests__ = None;
-                let mut passed_over__ = None;
-                let mut nodes__ = None;
-                let mut more__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::Requests => {
-                            if requests__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("requests"));
-                            }
-                            requests__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::PassedOver => {
-                            if passed_over__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("passedOver"));
-                            }
-                            passed_over__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Nodes => {
-                            if nodes__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("nodes"));
-                            }
-                            nodes__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::More => {
-                            if more__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("more"));
-                            }
-                            more__ = Some(map_.next_value()?);
-                        }
-                    }
-                }
-                Ok(RequestsSeen {
-                    requests: requests__.unwrap_or_default(),
-                    passed_over: passed_over__.unwrap_or_default(),
-                    nodes: nodes__.unwrap_or_default(),
-                    more: more__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.join.v1.RequestsSeen", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for RequestsTask {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.passed_over.is_empty() {
-            len += 1;
-        }
-        if !self.node_names.is_empty() {
-            len += 1;
-        }
-        if !self.verdicts.is_empty() {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.join.v1.RequestsTask", len)?;
-        if !self.passed_over.is_empty() {
-            struct_ser.serialize_field("passedOver", &self.passed_over)?;
-        }
-        if !self.node_names.is_empty() {
-            struct_ser.serialize_field("nodeNames", &self.node_names)?;
-        }
-        if !self.verdicts.is_empty() {
-            struct_ser.serialize_field("verdicts", &self.verdicts)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for RequestsTask {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "passed_over",
-            "passedOver",
-            "node_names",
-            "nodeNames",
-            "verdicts",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            PassedOver,
-            NodeNames,
-            Verdicts,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "passedOver" | "passed_over" => Ok(GeneratedField::PassedOver),
-                            "nodeNames" | "node_names" => Ok(GeneratedField::NodeNames),
-                            "verdicts" => Ok(GeneratedField::Verdicts),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = RequestsTask;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.join.v1.RequestsTask")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<RequestsTask, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut passed_over__ = None;
-                let mut node_names__ = None;
-                let mut verdicts__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::PassedOver => {
-                            if passed_over__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("passedOver"));
-                            }
-                            passed_over__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::NodeNames => {
-                            if node_names__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("nodeNames"));
-                            }
-                            node_names__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Verdicts => {
-                            if verdicts__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("verdicts"));
-                            }
-                            verdicts__ = Some(map_.next_value()?);
-                        }
-                    }
-                }
-                Ok(RequestsTask {
-                    passed_over: passed_over__.unwrap_or_default(),
-                    node_names: node_names__.unwrap_or_default(),
-                    verdicts: verdicts__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.join.v1.RequestsTask", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for SealContext {
@@ -4534,9 +3626,6 @@ impl serde::Serialize for Step {
         if self.limit_ms != 0 {
             len += 1;
         }
-        if self.requests.is_some() {
-            len += 1;
-        }
         if !self.argument.is_empty() {
             len += 1;
         }
@@ -4561,9 +3650,6 @@ impl serde::Serialize for Step {
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("limitMs", ToString::to_string(&self.limit_ms).as_str())?;
         }
-        if let Some(v) = self.requests.as_ref() {
-            struct_ser.serialize_field("requests", v)?;
-        }
         if !self.argument.is_empty() {
             struct_ser.serialize_field("argument", &self.argument)?;
         }
@@ -4584,7 +3670,6 @@ impl<'de> serde::Deserialize<'de> for Step {
             "payload",
             "limit_ms",
             "limitMs",
-            "requests",
             "argument",
         ];
 
@@ -4596,7 +3681,6 @@ impl<'de> serde::Deserialize<'de> for Step {
             Done,
             Payload,
             LimitMs,
-            Requests,
             Argument,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
@@ -4625,7 +3709,6 @@ impl<'de> serde::Deserialize<'de> for Step {
                             "done" => Ok(GeneratedField::Done),
                             "payload" => Ok(GeneratedField::Payload),
                             "limitMs" | "limit_ms" => Ok(GeneratedField::LimitMs),
-                            "requests" => Ok(GeneratedField::Requests),
                             "argument" => Ok(GeneratedField::Argument),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
@@ -4652,7 +3735,6 @@ impl<'de> serde::Deserialize<'de> for Step {
                 let mut done__ = None;
                 let mut payload__ = None;
                 let mut limit_ms__ = None;
-                let mut requests__ = None;
                 let mut argument__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
@@ -4694,12 +3776,6 @@ impl<'de> serde::Deserialize<'de> for Step {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
-                        GeneratedField::Requests => {
-                            if requests__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("requests"));
-                            }
-                            requests__ = map_.next_value()?;
-                        }
                         GeneratedField::Argument => {
                             if argument__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("argument"));
@@ -4715,7 +3791,6 @@ impl<'de> serde::Deserialize<'de> for Step {
                     done: done__.unwrap_or_default(),
                     payload: payload__,
                     limit_ms: limit_ms__.unwrap_or_default(),
-                    requests: requests__,
                     argument: argument__.unwrap_or_default(),
                 })
             }
@@ -4737,19 +3812,10 @@ impl serde::Serialize for StepPayload {
         if !self.config_path.is_empty() {
             len += 1;
         }
-        if !self.manifest.is_empty() {
-            len += 1;
-        }
-        if !self.delete.is_empty() {
-            len += 1;
-        }
         if !self.scrub.is_empty() {
             len += 1;
         }
         if self.needs_kubelet_certificate {
-            len += 1;
-        }
-        if !self.node_names.is_empty() {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.StepPayload", len)?;
@@ -4759,22 +3825,11 @@ impl serde::Serialize for StepPayload {
         if !self.config_path.is_empty() {
             struct_ser.serialize_field("configPath", &self.config_path)?;
         }
-        if !self.manifest.is_empty() {
-            #[allow(clippy::needless_borrow)]
-            #[allow(clippy::needless_borrows_for_generic_args)]
-            struct_ser.serialize_field("manifest", pbjson::private::base64::encode(&self.manifest).as_str())?;
-        }
-        if !self.delete.is_empty() {
-            struct_ser.serialize_field("delete", &self.delete)?;
-        }
         if !self.scrub.is_empty() {
             struct_ser.serialize_field("scrub", &self.scrub)?;
         }
         if self.needs_kubelet_certificate {
             struct_ser.serialize_field("needsKubeletCertificate", &self.needs_kubelet_certificate)?;
-        }
-        if !self.node_names.is_empty() {
-            struct_ser.serialize_field("nodeNames", &self.node_names)?;
         }
         struct_ser.end()
     }
@@ -4789,24 +3844,17 @@ impl<'de> serde::Deserialize<'de> for StepPayload {
             "files",
             "config_path",
             "configPath",
-            "manifest",
-            "delete",
             "scrub",
             "needs_kubelet_certificate",
             "needsKubeletCertificate",
-            "node_names",
-            "nodeNames",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             Files,
             ConfigPath,
-            Manifest,
-            Delete,
             Scrub,
             NeedsKubeletCertificate,
-            NodeNames,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -4830,11 +3878,8 @@ impl<'de> serde::Deserialize<'de> for StepPayload {
                         match value {
                             "files" => Ok(GeneratedField::Files),
                             "configPath" | "config_path" => Ok(GeneratedField::ConfigPath),
-                            "manifest" => Ok(GeneratedField::Manifest),
-                            "delete" => Ok(GeneratedField::Delete),
                             "scrub" => Ok(GeneratedField::Scrub),
                             "needsKubeletCertificate" | "needs_kubelet_certificate" => Ok(GeneratedField::NeedsKubeletCertificate),
-                            "nodeNames" | "node_names" => Ok(GeneratedField::NodeNames),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -4856,11 +3901,8 @@ impl<'de> serde::Deserialize<'de> for StepPayload {
             {
                 let mut files__ = None;
                 let mut config_path__ = None;
-                let mut manifest__ = None;
-                let mut delete__ = None;
                 let mut scrub__ = None;
                 let mut needs_kubelet_certificate__ = None;
-                let mut node_names__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Files => {
@@ -4875,20 +3917,6 @@ impl<'de> serde::Deserialize<'de> for StepPayload {
                             }
                             config_path__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::Manifest => {
-                            if manifest__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("manifest"));
-                            }
-                            manifest__ = 
-                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
-                            ;
-                        }
-                        GeneratedField::Delete => {
-                            if delete__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("delete"));
-                            }
-                            delete__ = Some(map_.next_value()?);
-                        }
                         GeneratedField::Scrub => {
                             if scrub__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("scrub"));
@@ -4901,26 +3929,312 @@ impl<'de> serde::Deserialize<'de> for StepPayload {
                             }
                             needs_kubelet_certificate__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::NodeNames => {
-                            if node_names__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("nodeNames"));
-                            }
-                            node_names__ = Some(map_.next_value()?);
-                        }
                     }
                 }
                 Ok(StepPayload {
                     files: files__.unwrap_or_default(),
                     config_path: config_path__.unwrap_or_default(),
-                    manifest: manifest__.unwrap_or_default(),
-                    delete: delete__.unwrap_or_default(),
                     scrub: scrub__.unwrap_or_default(),
                     needs_kubelet_certificate: needs_kubelet_certificate__.unwrap_or_default(),
-                    node_names: node_names__.unwrap_or_default(),
                 })
             }
         }
         deserializer.deserialize_struct("muster.join.v1.StepPayload", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for TunnelFrame {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.frame.is_some() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.join.v1.TunnelFrame", len)?;
+        if let Some(v) = self.frame.as_ref() {
+            match v {
+                tunnel_frame::Frame::Open(v) => {
+                    let v = TunnelTarget::try_from(*v)
+                        .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", *v)))?;
+                    struct_ser.serialize_field("open", &v)?;
+                }
+                tunnel_frame::Frame::Opened(v) => {
+                    struct_ser.serialize_field("opened", v)?;
+                }
+                tunnel_frame::Frame::Data(v) => {
+                    #[allow(clippy::needless_borrow)]
+                    #[allow(clippy::needless_borrows_for_generic_args)]
+                    struct_ser.serialize_field("data", pbjson::private::base64::encode(&v).as_str())?;
+                }
+            }
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for TunnelFrame {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "open",
+            "opened",
+            "data",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Open,
+            Opened,
+            Data,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "open" => Ok(GeneratedField::Open),
+                            "opened" => Ok(GeneratedField::Opened),
+                            "data" => Ok(GeneratedField::Data),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = TunnelFrame;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.join.v1.TunnelFrame")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<TunnelFrame, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut frame__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Open => {
+                            if frame__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("open"));
+                            }
+                            frame__ = map_.next_value::<::std::option::Option<TunnelTarget>>()?.map(|x| tunnel_frame::Frame::Open(x as i32));
+                        }
+                        GeneratedField::Opened => {
+                            if frame__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("opened"));
+                            }
+                            frame__ = map_.next_value::<::std::option::Option<_>>()?.map(tunnel_frame::Frame::Opened)
+;
+                        }
+                        GeneratedField::Data => {
+                            if frame__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("data"));
+                            }
+                            frame__ = map_.next_value::<::std::option::Option<::pbjson::private::BytesDeserialize<_>>>()?.map(|x| tunnel_frame::Frame::Data(x.0));
+                        }
+                    }
+                }
+                Ok(TunnelFrame {
+                    frame: frame__,
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.join.v1.TunnelFrame", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for TunnelOpened {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.error.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.join.v1.TunnelOpened", len)?;
+        if !self.error.is_empty() {
+            struct_ser.serialize_field("error", &self.error)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for TunnelOpened {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "error",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Error,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "error" => Ok(GeneratedField::Error),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = TunnelOpened;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.join.v1.TunnelOpened")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<TunnelOpened, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut error__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Error => {
+                            if error__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("error"));
+                            }
+                            error__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(TunnelOpened {
+                    error: error__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.join.v1.TunnelOpened", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for TunnelTarget {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        let variant = match self {
+            Self::Unspecified => "TUNNEL_TARGET_UNSPECIFIED",
+            Self::ApiServer => "TUNNEL_TARGET_API_SERVER",
+            Self::Etcd => "TUNNEL_TARGET_ETCD",
+            Self::Endpoint => "TUNNEL_TARGET_ENDPOINT",
+            Self::EtcdReport => "TUNNEL_TARGET_ETCD_REPORT",
+        };
+        serializer.serialize_str(variant)
+    }
+}
+impl<'de> serde::Deserialize<'de> for TunnelTarget {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "TUNNEL_TARGET_UNSPECIFIED",
+            "TUNNEL_TARGET_API_SERVER",
+            "TUNNEL_TARGET_ETCD",
+            "TUNNEL_TARGET_ENDPOINT",
+            "TUNNEL_TARGET_ETCD_REPORT",
+        ];
+
+        struct GeneratedVisitor;
+
+        impl serde::de::Visitor<'_> for GeneratedVisitor {
+            type Value = TunnelTarget;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                write!(formatter, "expected one of: {:?}", &FIELDS)
+            }
+
+            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
+                    })
+            }
+
+            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
+                    })
+            }
+
+            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                match value {
+                    "TUNNEL_TARGET_UNSPECIFIED" => Ok(TunnelTarget::Unspecified),
+                    "TUNNEL_TARGET_API_SERVER" => Ok(TunnelTarget::ApiServer),
+                    "TUNNEL_TARGET_ETCD" => Ok(TunnelTarget::Etcd),
+                    "TUNNEL_TARGET_ENDPOINT" => Ok(TunnelTarget::Endpoint),
+                    "TUNNEL_TARGET_ETCD_REPORT" => Ok(TunnelTarget::EtcdReport),
+                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
+                }
+            }
+        }
+        deserializer.deserialize_any(GeneratedVisitor)
     }
 }
 impl serde::Serialize for Welcome {

@@ -114,7 +114,7 @@ impl Unsigned {
             let is_news = |id: &&TokenId| state.bootstrap_tokens.get(*id).is_some_and(|token| token.differs != word);
             overdue.map(|(id, _)| id).filter(is_news).cloned().collect()
         });
-        for part in news.chunks(limits::TASK_TOKENS_MAX) {
+        for part in news.chunks(limits::COMMAND_TOKENS_MAX) {
             let tokens = part.iter().map(|id| (id.clone(), word)).collect();
             server.ledger.propose(CompareTokens { cluster: cluster.clone(), tokens }).await?;
         }

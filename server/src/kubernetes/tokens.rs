@@ -82,7 +82,7 @@ fn holder<'a>(state: &'a State, token: &TokenId) -> Option<&'a Node> {
 }
 
 async fn note(server: &Server, cluster: &ClusterId, tokens: &[TokenId], to: TokenStep) -> Result<(), Trouble> {
-    for part in tokens.chunks(limits::TASK_TOKENS_MAX) {
+    for part in tokens.chunks(limits::COMMAND_TOKENS_MAX) {
         server.ledger.propose(MoveTokens { cluster: cluster.clone(), tokens: part.to_vec(), to }).await?;
     }
     Ok(())

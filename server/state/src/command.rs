@@ -48,7 +48,6 @@ mod move_certificates;
 mod move_tokens;
 mod observe_etcd;
 mod observe_nodes;
-mod open_task;
 mod order_job;
 mod promote_server;
 mod record_clock;
@@ -64,7 +63,11 @@ mod record_same_hello;
 mod record_server;
 mod record_snapshot;
 mod record_snapshot_copies;
-mod record_task;
+mod record_applied;
+mod record_drain;
+mod record_health;
+mod record_settings;
+mod record_survey;
 mod record_token_misuse;
 mod release;
 mod release_backup;
@@ -257,7 +260,6 @@ commands! {
     instruct::Instruct: Changes -> u32,
     grant_permit::GrantPermit: Changes -> (),
     mint_bootstrap_token::MintBootstrapToken: Changes -> (),
-    open_task::OpenTask: Changes -> u64,
     release::Release: Changes -> (),
     release_join_command::ReleaseJoinCommand: Changes -> (),
     release_backup::ReleaseBackup: Spares -> (),
@@ -306,7 +308,11 @@ commands! {
     move_certificates::MoveCertificates: Changes -> (),
     set_credentials::SetCredentials: Changes -> (),
     set_manifests::SetManifests: Adds -> (),
-    record_task::RecordTask: Changes -> (),
+    record_applied::RecordApplied: Changes -> (),
+    record_drain::RecordDrain: Changes -> (),
+    record_health::RecordHealth: Changes -> (),
+    record_settings::RecordSettings: Changes -> (),
+    record_survey::RecordSurvey: Changes -> (),
     release_cluster_certificate::ReleaseClusterCertificate: Changes -> (),
     delete_cluster::DeleteCluster: Spares -> (),
     renew_authorities::RenewAuthorities: Changes -> (),
@@ -331,6 +337,7 @@ pub use maintain_nodes::NodeAction;
 pub use move_certificates::CertificatesStep;
 pub use move_tokens::TokenStep;
 pub use observe_etcd::EtcdSeen;
+pub use record_applied::Applied;
 pub use report::JobOutcome;
 pub use request_server::ServerRequested;
 pub use reseal_secrets::Resealed;

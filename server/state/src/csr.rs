@@ -5,7 +5,6 @@
 //! authenticated, and what the state knows about that token or node. Kubernetes' names are those of
 //! pkg/apis/certificates/helpers.go.
 
-mod detached;
 mod judge;
 mod strict;
 

@@ -55,7 +55,7 @@ impl State {
         if self.version < SNAPSHOTS || cluster.spec.etcd_snapshots == Some(false) || cluster.spec.has_external_etcd() {
             return None;
         }
-        let steps = self.custodians(&cluster.id).flat_map(|node| &node.steps);
+        let steps = self.joined_control_planes(&cluster.id).flat_map(|node| &node.steps);
         let joined_ms = steps.filter(|step| step.kind.ends_join()).map(|step| step.finished_ms).min();
         let newest = self.newest_snapshot(cluster).or(cluster.snapshots.kept.last().filter(|_| joined_ms.is_none()));
         newest.map(|snapshot| snapshot.taken_ms).or(joined_ms)
@@ -90,9 +90,9 @@ impl State {
         if cluster.spec.has_external_etcd() {
             return Err("its etcd is external: whoever runs that etcd backs it up");
         }
-        let mut able: Vec<&Node> = self.custodians(&cluster.id).filter(|node| node.attached.is_some()).collect();
+        let mut able: Vec<&Node> = self.joined_control_planes(&cluster.id).filter(|node| node.attached.is_some()).collect();
         // Made-up snapshots must not take the place of real ones.
-        if self.custodians(&cluster.id).any(|node| !node.rehearsed) {
+        if self.joined_control_planes(&cluster.id).any(|node| !node.rehearsed) {
             able.retain(|node| !node.rehearsed);
         }
         if able.is_empty() {

@@ -94,7 +94,6 @@ pub fn mk_state() -> State {
     let create = CreateCluster {
         id: CLUSTER.into(),
         spec: mk_spec(),
-        custodian_secrets: false,
         tokens: NodeTokens::default(),
         origin: Origin::Created,
         certificates: ["ca.crt", "front-proxy-ca.crt", "etcd/ca.crt"].map(certificate).into(),

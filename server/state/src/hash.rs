@@ -64,7 +64,7 @@ fn decided(node: &Node) -> impl Serialize {
         id, created_ms, facts: _, facts_revision, identity, standing, enrolment_token, phase, message, timeline, locked,
         preflight, preflight_revision, preflight_judged, preflight_passed, boot_id, instances, agent_version, rehearsed,
         last_seen_ms, attempt, steps, jobs, job_kinds, labelling, upkeep, maintenance, failure, failures,
-        bootstrap_token, observation, missed_tasks, attached, departure, probed_ms, other_than, api, requests, revision,
+        bootstrap_token, observation, attached, departure, probed_ms, other_than, api, requests, revision,
     } = node;
     let Identity { generation, key, csr: _, sealing_key: _, certificate: _, next, previous, lasting_key } = identity;
     let next = next.as_ref().map(|next| (&next.key, &next.lasting_key));
@@ -74,7 +74,7 @@ fn decided(node: &Node) -> impl Serialize {
         (generation, key, identity.certified_until_ms(), next, previous, lasting_key),
         (findings, preflight_revision, preflight_judged, preflight_passed),
         (boot_id, instances, agent_version, rehearsed, last_seen_ms, attached, departure, probed_ms, other_than),
-        (attempt, steps, jobs, job_kinds, failure, failures, bootstrap_token, missed_tasks),
+        (attempt, steps, jobs, job_kinds, failure, failures, bootstrap_token),
         (labelling, upkeep, maintenance, observation, api, requests),
     )
 }

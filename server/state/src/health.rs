@@ -15,8 +15,6 @@ use crate::{
 pub enum Trouble {
     /// A finding of its preflight report, or a Node of its name, holds its join back.
     Unfit,
-    /// It needs a custodian, and the agent of no joined control plane is connected.
-    NoCustodian,
     /// It has joined, and its agent says that its kubelet does not run.
     KubeletDown,
     /// It had been Ready and is not any more, for another reason.
@@ -51,11 +49,6 @@ impl State {
         if node.phase == Phase::Preflight {
             let has_finding = !node.preflight_passed && node.preflight.as_ref().is_some_and(|report| !report.passes());
             return (has_finding || node.finds_its_name_taken()).then_some(Trouble::Unfit);
-        }
-        if node.phase == Phase::WaitingForCustodian {
-            let cluster = self.clusters.get(&node.placement()?.cluster)?;
-            let has_one = self.custodians(&cluster.id).any(|custodian| custodian.attached.is_some());
-            return (cluster.secrets_by_custodian() && !has_one).then_some(Trouble::NoCustodian);
         }
         let was_ready =
             matches!(node.phase, Phase::Ready | Phase::WaitingForNodeReady) && node.current_step().is_none();

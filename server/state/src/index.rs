@@ -25,7 +25,7 @@ pub(crate) struct Index {
     /// Nodes and waiting machines by their lasting key.
     lasting_keys: BTreeMap<Digest, BTreeSet<NodeId>>,
     names: BTreeMap<(ClusterId, NodeName), NodeId>,
-    /// The possible custodians. Looked up whenever a node waits for one.
+    /// The control planes of each cluster.
     control_planes: BTreeMap<ClusterId, BTreeSet<NodeId>>,
     /// Those that were let in, by marks of their hardware.
     marks: BTreeMap<Mark, BTreeSet<NodeId>>,

@@ -2,7 +2,7 @@
 
 use crate::{
     Change, ClusterId, JobId, NodeId, State, limits,
-    record::{Cluster, Job, JobKind, JobState, Labelling, Node, PermitKind, Relabel, Task},
+    record::{Cluster, Job, JobKind, Labelling, Node, PermitKind, Relabel, Task},
 };
 
 impl State {
@@ -27,55 +27,10 @@ impl State {
         !joins_first && node.locked.is_none() && node.is_turn_of(job) && self.may_run(node, job.kind)
     }
 
-    /// The jobs of a cluster's custodians, each with its task.
+    /// Returns the tasks of a cluster's control planes, each with its job.
     pub fn tasks<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = (&'a Job, &'a Task)> {
         let control_planes = self.index.control_planes(cluster).filter_map(|id| self.nodes.get(id));
         control_planes.flat_map(|node| &node.jobs).filter_map(|job| Some((job, job.task()?)))
-    }
-
-    /// The custodian for a kind of task: among those whose agent knows the kind, and for which
-    /// `is_there` holds.
-    pub fn custodian_for<'a>(
-        &'a self,
-        cluster: &'a ClusterId,
-        kind: JobKind,
-        is_there: impl Fn(&Node) -> bool,
-    ) -> Option<&'a Node> {
-        self.custodian_among(cluster, |node| node.job_kinds.contains(kind) && is_there(node))
-    }
-
-    /// Whether manifests and bindings go through the link. That is so in an imported cluster until
-    /// one of Muster's control planes has joined it. Elsewhere a custodian applies them, so that
-    /// the link never needs an administrator's rights.
-    pub fn applies_through_link(&self, cluster: &Cluster) -> bool {
-        cluster.is_linked_from_outside() && self.custodian(&cluster.id).is_none()
-    }
-
-    /// Whether the custodian can be given this task: its agent knows the kind, and no other task of
-    /// the same things is in the way.
-    pub fn may_open(&self, cluster: &ClusterId, task: &Task, custodian: &NodeId, now_ms: u64) -> bool {
-        self.nodes.get(custodian).is_some_and(|node| node.job_kinds.contains(task.kind()))
-            && !self.tasks_in_the_way(cluster, custodian, now_ms).any(|other| other.overlaps(task))
-    }
-
-    /// The tasks that block overlapping ones for that custodian: they are running, or failed a
-    /// moment ago. The caller passes the time, because the state's time advances only with
-    /// commands.
-    pub fn tasks_in_the_way<'a>(
-        &'a self,
-        cluster: &'a ClusterId,
-        custodian: &'a NodeId,
-        now_ms: u64,
-    ) -> impl Iterator<Item = &'a Task> {
-        let is_in_the_way = move |(job, task): &(&Job, &Task)| match job.state {
-            // Another custodian may take over what is overdue.
-            JobState::Waiting | JobState::Running => {
-                job.node == *custodian || now_ms.saturating_sub(job.created_ms) < task.patience_ms()
-            }
-            JobState::Failed => now_ms < job.retry_at_ms(),
-            JobState::Done | JobState::Cancelled => false,
-        };
-        self.tasks(cluster).filter(is_in_the_way).map(|(_, task)| task)
     }
 
     /// Gives a node a task or an order, which `fill` completes. Gives its number.
@@ -89,14 +44,14 @@ impl State {
         self.last_job
     }
 
-    /// Drops tasks; a late report on one says nothing. Their custodians are told.
+    /// Drops tasks; a late report on one says nothing. Their nodes are told.
     pub(crate) fn drop_tasks(&mut self, cluster: &ClusterId, is_moot: impl Fn(&Job, &Task) -> bool) {
         let moot = self.tasks(cluster).filter(|(job, task)| is_moot(job, task));
-        for (custodian, id) in moot.map(|(job, _)| (job.node.clone(), job.id.clone())).collect::<Vec<_>>() {
-            if let Some(node) = self.nodes.get_mut(&custodian) {
+        for (owner, id) in moot.map(|(job, _)| (job.node.clone(), job.id.clone())).collect::<Vec<_>>() {
+            if let Some(node) = self.nodes.get_mut(&owner) {
                 node.jobs.retain(|job| job.id != id);
             }
-            self.touch(&custodian);
+            self.touch(&owner);
         }
     }
 

@@ -99,7 +99,7 @@ impl State {
     fn has_nobody_to_ask(&self, node: &Node) -> bool {
         let link = node.placement().and_then(|place| self.clusters.get(&place.cluster)?.link.as_ref());
         node.departure.is_some_and(|departure| departure.how == StreamEnd::Finished)
-            && link.is_none_or(|link| link.condition != LinkCondition::Connected)
+            && (node.api.is_none() || link.is_none_or(|link| link.condition != LinkCondition::Connected))
     }
 
     /// Whether a node has a lasting key that counts, and a waiting machine has not proved it.

@@ -16,6 +16,7 @@ mod audit;
 pub mod bytes;
 mod certificates;
 pub mod command;
+mod conditions;
 mod control_plane_permit;
 pub mod csr;
 pub mod etcd;

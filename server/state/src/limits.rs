@@ -99,37 +99,20 @@ pub const OPEN_ORDERS_MAX: usize = 8;
 /// A machine that comes back next week must not do what was meant for today. Permits have no such
 /// limit: silence never passes one on.
 pub const ORDER_PATIENCE_MS: u64 = 3600 * 1000;
-/// Nodes in one change of labels and taints: each takes two runs of kubectl, and the custodian's
-/// other tasks wait meanwhile.
+/// Nodes in one change of labels and taints.
 pub const RELABELLED_MAX: usize = 16;
-/// Nodes that one round drains, and that it uncordons. The custodian's other tasks wait meanwhile.
+/// Nodes that one round drains, and that it uncordons.
 pub const ROUND_NODES_MAX: usize = 50;
 /// Versions of one upgrade: a diskless machine takes only the last, and a kubelet may be three
 /// minor versions behind.
 pub const RELEASES_MAX: usize = 3;
-/// The result of a survey or a round, bytes: the names of ten thousand Nodes that are not Ready.
-pub const RESULT_MAX: usize = 384 * 1024;
-/// Tokens in one task: its objects must fit one message to the custodian.
-pub const TASK_TOKENS_MAX: usize = 500;
-/// A task that its custodian has left alone for this long may be given to another: 5 minutes, many
-/// times what kubectl or `upload-certs` take.
-pub const TASK_PATIENCE_MS: u64 = 5 * 60 * 1000;
-/// How long a task about certificate requests may stay undone before another custodian gets it.
-/// kubectl lists or answers them in less than a second.
-pub const REQUESTS_PATIENCE_MS: u64 = 45 * 1000;
-/// Pending certificate requests in one report. The others follow in the next.
-pub const REQUESTS_SEEN_MAX: usize = 32;
-/// Answers to certificate requests in one task: each is a run of kubectl.
-pub const REQUESTS_CONCLUDED_MAX: usize = 16;
+/// Nodes that one condition names.
+pub const CONDITION_NODES_MAX: usize = 16;
+/// Tokens in one command.
+pub const COMMAND_TOKENS_MAX: usize = 500;
 /// Events per minute about certificate requests without a machine's token. Kubelets and strangers
 /// can ask without limit, and must not push out all other events.
 pub const REQUESTS_TOLD_MAX: u32 = 60;
-/// Pending certificate requests of a detached cluster that Muster leaves to others, and that
-/// custodians do not report again.
-pub const REQUESTS_PASSED_MAX: usize = 512;
-/// Nodes that a custodian is asked about in one list: those of pending requests from join lines for
-/// one name.
-pub const REQUESTS_NODES_MAX: usize = 64;
 /// Longest certificate request, bytes: an RSA-4096 one is 1.7 KiB.
 pub const CSR_MAX: usize = 8 * 1024;
 /// Longest caller or id of a request, bytes: a SPIFFE id or a UUID.

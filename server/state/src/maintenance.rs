@@ -2,7 +2,7 @@
 //!
 //! In reading order: [`record::maintenance`](crate::record::maintenance), `view`, `planner`, then
 //! `observe`, which makes the view of a cluster. The command `AdvanceMaintenance` makes the
-//! planner's moves, and `reports` takes what the jobs have found.
+//! planner's moves, and `reports` takes the results of jobs, drains and surveys.
 //!
 //! The planner runs when that command is applied, so no budget rests on an earlier state. A change
 //! of its rules therefore needs a new version of the state.
@@ -23,7 +23,6 @@ pub use view::{Etcd, Machine, Move, Needs, Plan, View, Wait};
 
 use crate::{
     Command, State,
-    command::JobOutcome,
     record::{
         Cluster, Job, JobKind, Node,
         maintenance::{ClusterUpgrade, Step, Turn},
@@ -31,9 +30,7 @@ use crate::{
 };
 
 /// The kinds of jobs that a machine's agent must know.
-pub const KINDS: [JobKind; 7] = [
-    JobKind::CheckUpgrade,
-    JobKind::DrainNodes,
+pub const KINDS: [JobKind; 5] = [
     JobKind::FetchPrograms,
     JobKind::UpgradeEtcd,
     JobKind::UpgradeControlPlane,
@@ -56,7 +53,7 @@ pub struct Outlook<'a> {
     pub nodes: Vec<&'a Node>,
     /// What the planner was given.
     pub view: View,
-    /// Its answer. A round or a survey is in it only if a custodian can be asked now.
+    /// Its answer. A round or a survey is in it only if it is due now.
     pub plan: Plan,
 }
 
@@ -189,11 +186,7 @@ impl State {
         let view = self.view_of(cluster, &nodes, now_ms);
         let mut plan = plan(&view);
         let record = &cluster.maintenance;
-        let may_ask = |kind| {
-            now_ms >= record.retry_at_ms
-                && !self.tasks(&cluster.id).any(|(job, _)| job.kind == kind && job.is_open())
-                && self.custodian_for(&cluster.id, kind, |node| node.attached.is_some()).is_some()
-        };
+        let may_ask = now_ms >= record.retry_at_ms;
         let is_outdated = record.running().is_some_and(|upgrade| record.survey_ms < upgrade.survey_from_ms);
         let pause_ms = pause_ms(now_ms.saturating_sub(record.moved_ms));
         let is_round_due =
@@ -201,8 +194,8 @@ impl State {
         let is_survey_due = is_outdated
             || record.survey_ms < record.moved_ms.min(now_ms.saturating_sub(QUICK_PAUSE_MS))
             || now_ms.saturating_sub(record.survey_ms) >= pause_ms.max(PAUSE_MS.0);
-        plan.round = plan.round && is_round_due && may_ask(JobKind::DrainNodes);
-        plan.survey = plan.survey && is_survey_due && may_ask(JobKind::CheckUpgrade);
+        plan.round = plan.round && is_round_due && may_ask;
+        plan.survey = plan.survey && is_survey_due && may_ask;
         Some(Outlook { nodes, view, plan })
     }
 
@@ -223,6 +216,4 @@ pub(crate) fn is_used_by(command: &Command) -> bool {
     ) || matches!(command, Command::CreateCluster(it) if it.spec.speaks_of_maintenance())
         || matches!(command, Command::UpdateCluster(it) if it.spec.speaks_of_maintenance())
         || matches!(command, Command::OrderJob(it) if KINDS.contains(&it.kind))
-        || matches!(command, Command::OpenTask(it) if it.task.is_maintenance())
-        || matches!(command, Command::Report(it) if matches!(it.outcome, JobOutcome::Found(_)))
 }

@@ -162,36 +162,31 @@ impl State {
         if node.is_control_plane()
             && self.clusters.get(cluster).is_some_and(|it| it.maintenance.changes_control_planes())
         {
-            return (Phase::WaitingForCustodian, "it joins when the other control planes have been upgraded".into());
+            return (Phase::WaitingForToken, "it joins when the other control planes have been upgraded".into());
         }
         let token = node.bootstrap_token.as_ref().and_then(|id| self.bootstrap_tokens.get(id));
         if let Some((id, differs)) = token.and_then(|token| Some((&token.id, token.differs?))) {
-            return (Phase::WaitingForCustodian, format!("bootstrap token {id}: {}", differs.sentence()));
+            return (Phase::WaitingForToken, format!("bootstrap token {id}: {}", differs.sentence()));
         }
-        let link = self.clusters.get(cluster).filter(|cluster| !cluster.secrets_by_custodian());
-        let message = match link.map(|cluster| cluster.link.as_ref()) {
-            Some(Some(link)) if link.condition != LinkCondition::Connected => {
-                format!("the link to the cluster's API is {:?}: {}", link.condition, link.message)
+        let message = self.without_control_planes(cluster).unwrap_or_else(|| {
+            match self.clusters.get(cluster).and_then(|cluster| cluster.link.as_ref()) {
+                Some(link) if link.condition != LinkCondition::Connected => {
+                    format!("the link to the cluster's API is {:?}: {}", link.condition, link.message)
+                }
+                Some(_) | None => "its token is made through the cluster's API".into(),
             }
-            Some(_) => "its token is made through the cluster's API".into(),
-            None if self.custodians(cluster).next().is_some() => "a custodian makes its token".into(),
-            None => self.without_custodian(cluster),
-        };
-        (Phase::WaitingForCustodian, message)
+        });
+        (Phase::WaitingForToken, message)
     }
 
-    /// The message for a node that has no custodian. If a cluster that Muster made has lost all
-    /// control planes, it is gone and no machine can join it.
-    fn without_custodian(&self, id: &ClusterId) -> String {
-        let mut control_planes = self.index.control_planes(id).filter_map(|id| self.nodes.get(id));
-        let has_begun = control_planes.any(|node| node.attempt > 0);
-        match self.clusters.get(id).filter(|cluster| cluster.origin == Origin::Created && !has_begun) {
-            Some(Cluster { spec, .. }) => format!(
-                "none of its cluster's control planes is left: let one in again that was removed by mistake (`muster get nodes`). To build the cluster anew, `muster cluster delete {}`, then create it again",
-                spec.name
-            ),
-            None => "no joined control plane with an agent can make its token".into(),
-        }
+    /// Returns the message for a node whose cluster Muster created and has lost all control planes.
+    fn without_control_planes(&self, id: &ClusterId) -> Option<String> {
+        let has_begun = self.control_planes(id).any(|node| node.attempt > 0);
+        let is_gone = |cluster: &&Cluster| cluster.origin == Origin::Created && !has_begun;
+        Some(format!(
+            "none of its cluster's control planes is left: let one in again that was removed by mistake (`muster get nodes`). To build the cluster anew, `muster cluster delete {}`, then create it again",
+            self.clusters.get(id).filter(is_gone)?.spec.name
+        ))
     }
 
     fn permit_holder(&self, cluster: &ClusterId, kind: PermitKind) -> String {
@@ -207,7 +202,7 @@ impl State {
 #[expect(clippy::wildcard_enum_match_arm, reason = "the other kinds are no steps, and change no phase")]
 fn phase_during(step: JobKind) -> Phase {
     match step {
-        JobKind::Init | JobKind::Custodian => Phase::Initialising,
+        JobKind::Init => Phase::Initialising,
         JobKind::JoinPrepare => Phase::Preparing,
         JobKind::JoinEtcd => Phase::JoiningEtcd,
         JobKind::WaitReady => Phase::WaitingForNodeReady,

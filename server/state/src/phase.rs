@@ -35,8 +35,8 @@ pub enum Phase {
     WaitingForInit,
     /// It is the first control plane and runs `kubeadm init`.
     Initialising,
-    /// What it needs must be done through the cluster's API, by a custodian.
-    WaitingForCustodian,
+    /// Its bootstrap token is not in the cluster yet, or its join is held back.
+    WaitingForToken,
     /// It writes certificates and manifests and starts its kubelet (control planes).
     Preparing,
     /// It waits for its turn to join etcd.

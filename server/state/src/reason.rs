@@ -58,8 +58,8 @@ pub enum Reason {
     JobDone,
     /// A job that was ordered was cancelled.
     JobCancelled,
-    /// A task went to another custodian.
-    TaskTakenOver,
+    /// A condition of a cluster has become False, or is healthy again.
+    ConditionChanged,
     /// Secrets were given to a machine or for a join line.
     SecretsReleased,
     /// A node was given a permit.
@@ -152,8 +152,8 @@ pub enum Reason {
     TokenDiffers,
     /// A cluster's copy of a bootstrap token is right again.
     TokenAgrees,
-    /// Bootstrap tokens were deleted from their cluster.
-    TokensDeleted,
+    /// The leader has installed RBAC with administrator credentials.
+    RbacInstalled,
     /// A join line was used twice.
     JoinLineStolen,
     /// The fleet was founded.

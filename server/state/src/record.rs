@@ -4,9 +4,9 @@ mod attachment;
 pub mod audit;
 pub mod cluster;
 pub mod comparison;
+pub mod condition;
 pub mod credential;
 pub mod departure;
-mod detached_requests;
 pub mod etcd;
 mod etcd_snapshot;
 pub mod event;
@@ -26,11 +26,11 @@ pub mod upkeep;
 
 pub use attachment::Attachment;
 pub use audit::{AuditLog, AuditRecord};
-pub use cluster::{CaCertificate, Cluster, Credentials, Origin, PastNames, Permit, Renewal};
+pub use cluster::{CaCertificate, Cluster, Credentials, Origin, PastNames, Permit, Renewal, RequestsTold};
 pub use comparison::Comparison;
+pub use condition::{ClusterHealth, Condition};
 pub use credential::{BootstrapToken, BootstrapTokenState, EnrolmentToken, Purpose, TokenDifference, TokenStanding};
 pub use departure::{Departure, StreamEnd};
-pub use detached_requests::{DetachedRequests, RequestsSeen, RequestsTold, SeenRequest, Verdict};
 pub use etcd::{EtcdProblem, EtcdRemoval, EtcdView, WatchedMember};
 pub use etcd_snapshot::{Snapshot, SnapshotContent, SnapshotKey, Snapshots};
 pub use event::Event;
@@ -40,7 +40,7 @@ pub use lasting_key::{LastingKey, ProvedKey};
 pub use link::{Hold, JudgedRequest, LinkCondition, LinkStatus};
 pub use manifests::{Manifests, ManifestsOutcome};
 pub use muster_cluster::{
-    Access, Admission, Certificates, ClusterInfo, ClusterSpec, CsrApproval, Discovery, JobKind, JobKinds, KeyAlgorithm,
+    Admission, Certificates, ClusterInfo, ClusterSpec, CsrApproval, Discovery, JobKind, JobKinds, KeyAlgorithm,
     Kubernetes, Labelling, NamedNode, PermitKind, Pool, Relabel, Role,
 };
 pub use node::{

@@ -271,21 +271,8 @@ impl State {
         self.nodes.values().filter(move |node| node.placement().is_some_and(|place| place.cluster == *cluster))
     }
 
-    /// The custodian for a task: the joined control plane that missed the fewest recent tasks, then
-    /// the first by id.
-    pub fn custodian<'a>(&'a self, cluster: &'a ClusterId) -> Option<&'a Node> {
-        self.custodian_among(cluster, |_| true)
-    }
-
-    /// The custodian for a task, among the nodes for which `is_there` holds. One that is being
-    /// upgraded or rebooted comes last: its agent does one job at a time.
-    pub fn custodian_among<'a>(&'a self, cluster: &'a ClusterId, is_there: impl Fn(&Node) -> bool) -> Option<&'a Node> {
-        let there = self.custodians(cluster).filter(|node| is_there(node));
-        there.min_by_key(|node| (node.is_in_maintenance(), node.missed_tasks, &node.id))
-    }
-
-    /// All control planes of a cluster that can do tasks.
-    pub fn custodians<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = &'a Node> {
+    /// Returns the control planes of a cluster that have joined, are proven and are not locked.
+    pub fn joined_control_planes<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = &'a Node> {
         let control_planes = self.index.control_planes(cluster).filter_map(|id| self.nodes.get(id));
         control_planes.filter(|node| node.locked.is_none() && node.is_proven() && node.has_joined())
     }
@@ -376,12 +363,12 @@ impl State {
         }
     }
 
-    /// Marks a bootstrap token as no longer needed; a custodian deletes it if the cluster knows it.
+    /// Marks a bootstrap token as no longer needed; the leader deletes it if the cluster knows it.
     pub(crate) fn end_bootstrap_token(&mut self, id: &TokenId) {
         if let Some(token) = self.bootstrap_tokens.get_mut(id) {
             let shown = token.differs.take().and(token.purpose.node().cloned());
             token.state = match token.state {
-                // Even a minted token must be deleted: a custodian may be creating it right now.
+                // Even a minted token must be deleted: the leader may be creating it right now.
                 BootstrapTokenState::Minted | BootstrapTokenState::Present => BootstrapTokenState::Ending,
                 ended @ (BootstrapTokenState::Ending | BootstrapTokenState::Deleted) => ended,
             };

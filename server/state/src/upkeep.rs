@@ -3,7 +3,7 @@
 
 use muster_cluster::{
     claim,
-    upkeep::{AUTHORITY_LOST, ClusterSettings, LostMember, MachineSettings},
+    upkeep::{AUTHORITY_LOST, ClusterSettings, MachineSettings},
 };
 
 use crate::{
@@ -18,10 +18,6 @@ const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
 const DAY_MS: u64 = 24 * HOUR_MS;
 
-/// The shortest pause between two checks of etcd's members. An agent that restarts is back sooner.
-const MEMBERS_PAUSE_MS: u64 = 15_000;
-/// While a member is known to be lost, the pause is at most this long: a repair is to show soon.
-const LOST_PAUSE_MS: u64 = 5 * MINUTE_MS;
 /// While control planes run different versions, somebody is upgrading them, and none is restarted.
 /// After this long that upgrade is taken to rest.
 const UPGRADE_RESTS_MS: u64 = 10 * MINUTE_MS;
@@ -33,19 +29,15 @@ const QUIET_MS: u64 = 20_000;
 pub(crate) const SET_AGAIN: &str = "what was set had been undone, and is set again";
 
 impl State {
-    /// What a custodian is to check in the cluster's API, if that is due. In an imported cluster
+    /// Returns what the leader must reconcile in the cluster's API, if that is due. In an imported cluster
     /// Muster has removed no binding and left out no add-on.
     pub fn settings_due(&self, cluster: &Cluster, now_ms: u64) -> Option<ClusterSettings> {
         let times = cluster.upkeep.settings;
         let is_old = now_ms.saturating_sub(times.checked_ms.max(cluster.created_ms)) >= DAY_MS;
-        // A cluster that is being deleted has just been given one of the bindings back.
-        let is_left = |(job, task): (&Job, &Task)| {
-            *task == Task::RestoreRenewals && now_ms.saturating_sub(job.created_ms) < HOUR_MS
-        };
         if cluster.safety_pause().is_some() {
             return None;
         }
-        if self.version < UPKEEP || !(times.is_outdated() || is_old) || self.tasks(&cluster.id).any(is_left) {
+        if self.version < UPKEEP || !(times.is_outdated() || is_old) {
             return None;
         }
         Some(ClusterSettings {
@@ -100,7 +92,7 @@ impl State {
     fn may_restart(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
         let version = |node: &Node| node.preflight.as_ref().map(|report| report.api_server_version.clone());
         let ago_ms = |node: &Node| now_ms.saturating_sub(node.upkeep.settings.changed_ms);
-        let is_over = self.custodians(&cluster.id).all(|other| version(other) == version(node))
+        let is_over = self.joined_control_planes(&cluster.id).all(|other| version(other) == version(node))
             && self
                 .nodes_of(&cluster.id)
                 .all(|other| ago_ms(other) >= QUIET_MS && (other.has_joined() || other.has_stopped()));
@@ -108,50 +100,6 @@ impl State {
         !is_upgraded_by_muster
             && (is_over || ago_ms(node) >= UPGRADE_RESTS_MS)
             && self.hindrance(node, JobKind::KeepControlPlane, false).is_none()
-    }
-
-    /// Whether etcd's members are to be compared with the Nodes now. That is done each hour, or
-    /// each day with one control plane. After one has gone it is done often at first, then more
-    /// rarely.
-    pub fn members_due(&self, cluster: &Cluster, now_ms: u64) -> bool {
-        // A member that joins has no Node yet.
-        let joins = self.control_planes(&cluster.id).any(|node| !node.has_joined() && !node.has_stopped());
-        if self.version < UPKEEP || cluster.spec.has_external_etcd() || joins {
-            return false;
-        }
-        let troubled_since = |node: &Node| match node.away() {
-            Some(away) => Some(away.at_ms),
-            None if node.current_step().is_some() || node.counts_as_ready() => None,
-            None => node.timeline.last().map(|entry| entry.at_ms),
-        };
-        let (times, planes) = (cluster.upkeep.members, || self.custodians(&cluster.id));
-        let since_ms = planes().filter_map(troubled_since).fold(times.changed_ms, u64::max);
-        let longest = match (cluster.upkeep.lost_members.is_empty(), planes().count()) {
-            (false, _) => LOST_PAUSE_MS,
-            (true, 0 | 1) => DAY_MS,
-            (true, _) => HOUR_MS,
-        };
-        let pause = (now_ms.saturating_sub(since_ms) / 10).clamp(MEMBERS_PAUSE_MS, longest);
-        now_ms.saturating_sub(times.checked_ms.max(cluster.created_ms).max(since_ms)) >= pause
-    }
-
-    /// The members of a cluster's etcd whose Node is missing or not Ready. What the leader sees
-    /// through its link is newer than a custodian's list.
-    pub fn lost_members(&self, cluster: &Cluster) -> Vec<LostMember> {
-        let Some(view) = cluster.etcd.as_ref().filter(|view| view.is_current()) else {
-            return cluster.upkeep.lost_members.clone();
-        };
-        let lost = view.members.iter().filter_map(|watched| {
-            let (id, name) = (watched.member.id.clone(), watched.member.name.clone());
-            let node = self.custodians(&cluster.id).find(|node| self.member_of(node) == Some(watched));
-            match node.and_then(|node| node.api.as_ref()).map(|witnessed| &witnessed.node) {
-                // Whether that member answers is in the view itself.
-                Some(Some(_)) => None,
-                Some(None) => Some(LostMember { id, name, has_node: false }.bounded()),
-                None => cluster.upkeep.lost_members.iter().find(|lost| lost.id == id).cloned(),
-            }
-        });
-        lost.collect()
     }
 
     /// Calls for checks if a machine that has joined says in its new report that it has changed.
@@ -179,40 +127,13 @@ impl State {
         }
     }
 
-    /// Calls for a check of etcd's members if that node, which is being removed, had one.
-    pub(crate) fn note_removed(&mut self, node: &Node) {
-        let place = node.placement().filter(|_| self.version >= UPKEEP && node.is_control_plane() && node.has_joined());
-        if let Some(cluster) = place.and_then(|place| self.clusters.get_mut(&place.cluster)) {
-            cluster.upkeep.members.changed_ms = self.now_ms;
-        }
-    }
-
-    /// Notes that a check has succeeded, and tells of what it has set again.
-    pub(crate) fn note_kept(&mut self, id: &ClusterId, job: &Job, summary: &str, lost: &[LostMember]) {
-        let checked = |checked_ms: &mut u64, made_ms: u64| std::mem::replace(checked_ms, job.created_ms).max(made_ms);
-        let (Some(cluster), Some(node)) = (self.clusters.get_mut(id), self.nodes.get_mut(&job.node)) else { return };
-        // These are frequent. Unless they have done something, they would only crowd out others.
-        if summary.is_empty() && matches!(job.kind, JobKind::KeepLabels | JobKind::CheckMembers) {
-            node.jobs.retain(|other| other.id != job.id);
-        }
-        let (last_ms, about) = match job.task() {
-            Some(Task::KeepCluster(_)) => {
-                (Some(checked(&mut cluster.upkeep.settings.checked_ms, cluster.created_ms)), None)
-            }
-            Some(Task::KeepMachine(_)) => {
-                (Some(checked(&mut node.upkeep.settings.checked_ms, node.created_ms)), Some(job.node.clone()))
-            }
-            Some(Task::KeepLabels(relabel)) => (self.note_labels_checked(id, &relabel.nodes, job.created_ms), None),
-            Some(_) | None => {
-                cluster.upkeep.members.checked_ms = job.created_ms;
-                cluster.upkeep.lost_members =
-                    lost.iter().take(limits::ETCD_MEMBERS_MAX).map(LostMember::bounded).collect();
-                (None, None)
-            }
-        };
-        if let Some(last_ms) = last_ms.filter(|_| !summary.is_empty()) {
+    /// Records a machine's successful check, with an event if it has restored something.
+    pub(crate) fn note_kept(&mut self, id: &ClusterId, job: &Job, summary: &str) {
+        let Some(node) = self.nodes.get_mut(&job.node) else { return };
+        let last_ms = std::mem::replace(&mut node.upkeep.settings.checked_ms, job.created_ms).max(node.created_ms);
+        if !summary.is_empty() {
             let text = claim::quote(&self.set_again_since(last_ms), summary);
-            self.event(true, Reason::SetAgain, text, Some(id.clone()), about);
+            self.event(true, Reason::SetAgain, text, Some(id.clone()), Some(job.node.clone()));
         }
     }
 

@@ -14,8 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::facts::{Facts, Preflight};
 use crate::{
     Command, Refusal, State,
-    command::JobOutcome,
-    record::{ClusterSpec, JobKind, PermitKind, ServerRecord, Task},
+    record::{ClusterSpec, JobKind, PermitKind, ServerRecord},
 };
 
 /// A version. Zero: none yet, before a fleet is founded.
@@ -102,23 +101,17 @@ fn tells_machine_id(command: &Command) -> bool {
 fn is_of_upkeep(command: &Command) -> bool {
     let tells_of_upgrades = |report: &Preflight| !report.api_server_version.is_empty() || report.upgraded_ms != 0;
     let kinds = [
-        JobKind::KeepCluster,
-        JobKind::KeepLabels,
         JobKind::KeepControlPlane,
         JobKind::KeepWorker,
-        JobKind::CheckMembers,
     ];
     matches!(command, Command::FollowVersion(_) | Command::KeepMachine(_) | Command::RecordKept(_))
         // Such an order is refused, but only after it has entered the log.
         || matches!(command, Command::OrderJob(order) if kinds.contains(&order.kind))
-        || matches!(command, Command::OpenTask(open) if open.task.is_upkeep())
-        || matches!(command, Command::Report(report) if matches!(report.outcome, JobOutcome::LostMembers(_)))
         || matches!(command, Command::RecordHello(hello) if tells_of_upgrades(&hello.preflight))
 }
 
 fn is_of_kubectl(command: &Command) -> bool {
-    matches!(command, Command::SetManifests(_) | Command::RecordTask(_) | Command::ReleaseClusterCertificate(_))
-        || matches!(command, Command::OpenTask(open) if matches!(open.task, Task::ApplyManifests(_) | Task::BindOperators))
+    matches!(command, Command::SetManifests(_) | Command::ReleaseClusterCertificate(_))
 }
 
 fn is_of_certificates(command: &Command) -> bool {

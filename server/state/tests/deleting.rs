@@ -81,7 +81,7 @@ fn a_cluster_that_was_torn_down_node_by_node_says_how_it_is_built_again() {
     let new = world.control_plane(2, "cp2");
     world.settle();
     let node = world.node(&new);
-    assert_eq!(node.phase, Phase::WaitingForCustodian);
+    assert_eq!(node.phase, Phase::WaitingForToken);
     assert!(node.message.contains("muster cluster delete c1"), "{}", node.message);
 }
 
@@ -103,7 +103,7 @@ fn nodes_that_wait_hear_of_a_new_control_plane_once_it_begins_to_join() {
         }
     });
     world.done(RemoveNode { node: old, reason: String::new(), force: true });
-    while world.node(&worker).phase != Phase::WaitingForCustodian {
+    while world.node(&worker).phase != Phase::WaitingForToken {
         let command = friendly::next_for(&world.state, world.node(&worker)).expect("it has something to do");
         world.command(CommandEnvelope { request: None, command }).reply.expect("it may");
     }

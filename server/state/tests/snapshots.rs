@@ -148,7 +148,7 @@ fn only_a_control_plane_that_has_not_begun_to_join_is_adopted_after_a_snapshot_w
         assert!(!world.node(&new).has_joined());
         world.done(friendly::report(world.node(&new), step, friendly::done(None)));
     }
-    assert!(world.state.custodians(&"c1".into()).any(|node| node.id == new));
+    assert!(world.state.joined_control_planes(&"c1".into()).any(|node| node.id == new));
 }
 
 #[test]

@@ -267,7 +267,7 @@ fn links_members_of_etcd_and_machines_that_need_somebody_are_named() {
     let away = Node { away: Some(Away { how: away::How::Closed.into(), since: in_days(-2) }), ..node("Ready") };
     let pending = Node { next: "muster node approve n1".into(), ..node("PendingApproval") };
     let unfit = Node { trouble: node::Trouble::Unfit.into(), ..node("Preflight") };
-    let stuck = Node { phase_since: in_days(-1), ..node("WaitingForCustodian") };
+    let stuck = Node { phase_since: in_days(-1), ..node("WaitingForToken") };
     for (node, severity, what, fix) in [
         (node("Failed"), Problem, "w1 has failed to join", "muster describe node w1"),
         (node("Locked"), Problem, "w1 is locked", "muster node unlock w1"),

@@ -74,7 +74,7 @@ fn a_tenth_of_a_pool_needs_a_person_at_once_and_is_one_line() {
 #[test]
 fn a_rack_that_comes_back_by_itself_is_one_line_and_a_stranger_another() {
     let mut nodes = mk_pool(40, &[]);
-    let phases = [Phase::PendingApproval, Phase::WaitingForCustodian, Phase::Joining];
+    let phases = [Phase::PendingApproval, Phase::WaitingForToken, Phase::Joining];
     for (node, phase) in nodes.iter_mut().zip(phases.into_iter().cycle()) {
         (node.phase, node.comes_back, node.phase_since) = (phase.into(), true, ago(30));
     }
@@ -108,7 +108,7 @@ fn a_machine_waits_quietly_for_a_custodian_that_is_expected_back() {
     let kinds = |how, seconds| {
         let mut nodes = mk_pool(2, &[(how, seconds)]);
         nodes[0].role = "control-plane".into();
-        (nodes[1].phase, nodes[1].trouble) = (Phase::WaitingForCustodian.into(), Trouble::NoCustodian.into());
+        (nodes[1].phase, nodes[1].trouble) = (Phase::WaitingForToken.into(), Trouble::NoCustodian.into());
         judged(&nodes, &mk_status()).needs().map(|problem| problem.kind).collect::<Vec<_>>()
     };
     assert!(kinds(How::Unseen, 10).is_empty());

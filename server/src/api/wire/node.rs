@@ -124,7 +124,7 @@ fn trouble(trouble: Trouble) -> WireTrouble {
 /// Whether what is shown of it also rests on other records, and so may change while its own record
 /// does not.
 pub fn depends_on_others(node: &Node) -> bool {
-    matches!(node.phase, Phase::PendingApproval | Phase::WaitingForCustodian)
+    matches!(node.phase, Phase::PendingApproval | Phase::WaitingForToken)
         || node.is_control_plane()
         || node.requests.iter().any(|request| request.hold.is_waiting())
 }
@@ -146,10 +146,10 @@ fn message(state: &State, node: &Node) -> String {
     if !day.is_empty() && node.attached.is_none() && node.preflight.is_some() {
         return format!("its clock shows {day}, and its agent can't attach before that is set right; {}", node.message);
     }
-    let placement = node.placement().filter(|_| node.phase == Phase::WaitingForCustodian);
+    let placement = node.placement().filter(|_| node.phase == Phase::WaitingForToken);
     let cluster = placement.and_then(|placement| state.clusters.get(&placement.cluster));
     let Some(cluster) = cluster.filter(|cluster| cluster.secrets_by_custodian()) else { return node.message.clone() };
-    let custodians: Vec<_> = state.custodians(&cluster.id).collect();
+    let custodians: Vec<_> = state.joined_control_planes(&cluster.id).collect();
     if custodians.is_empty() || custodians.iter().any(|custodian| custodian.attached.is_some()) {
         return node.message.clone();
     }
@@ -283,7 +283,7 @@ fn next(node: &Node) -> String {
         | Phase::Preflight
         | Phase::WaitingForInit
         | Phase::Initialising
-        | Phase::WaitingForCustodian
+        | Phase::WaitingForToken
         | Phase::Preparing
         | Phase::WaitingForEtcdPermit
         | Phase::JoiningEtcd

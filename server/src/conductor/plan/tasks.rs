@@ -63,7 +63,7 @@ fn next_tokens(
     // seconds.
     let in_the_way = view.state.tasks_in_the_way(&cluster.id, &custodian.id, view.now_ms);
     let taken: BTreeSet<&TokenId> = in_the_way.flat_map(Task::tokens).collect();
-    let free: Vec<TokenId> = tokens.filter(|id| !taken.contains(id)).take(limits::TASK_TOKENS_MAX).cloned().collect();
+    let free: Vec<TokenId> = tokens.filter(|id| !taken.contains(id)).take(limits::COMMAND_TOKENS_MAX).cloned().collect();
     (!free.is_empty()).then_some(free)
 }
 

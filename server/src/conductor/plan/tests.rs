@@ -334,7 +334,7 @@ fn without_an_attached_custodian_joins_wait() {
     world.run(4);
     world.attached.remove(&NodeId::from("id-cp0"));
     world.run(10);
-    let waits = matches!(world.node("w0").phase, Phase::WaitingForCustodian | Phase::WaitingForInit);
+    let waits = matches!(world.node("w0").phase, Phase::WaitingForToken | Phase::WaitingForInit);
     let joined_before = world.node("w0").steps.iter().any(|step| step.state == JobState::Done);
     assert!(waits || joined_before, "{:?}", world.node("w0").phase);
     world.attached.insert(NodeId::from("id-cp0"));

@@ -8,7 +8,7 @@ use crate::{
 };
 
 /// An operator says that a control plane of its cluster runs on an admitted machine already, as
-/// after a restore by hand. Its agent checks that, and it becomes a custodian without a join.
+/// after a restore by hand. Its agent checks that, and it counts as joined.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AdoptNode {
@@ -42,7 +42,7 @@ impl AdoptNode {
         token.iter().for_each(|token| state.end_bootstrap_token(token));
         let Some(node) = state.nodes.get_mut(&self.node) else { return Err(Refusal::not_found("node", self.node)) };
         node.attempt += 1;
-        node.steps = Job::steps(&self.node, &[JobKind::Adopt, JobKind::Custodian, JobKind::WaitReady], context.now_ms);
+        node.steps = Job::steps(&self.node, &[JobKind::Adopt, JobKind::WaitReady], context.now_ms);
         // What holds a join back is the running control plane itself.
         (node.preflight_passed, node.failure, node.bootstrap_token, node.observation) = (true, None, None, None);
         let text = format!("attempt {} starts: its control plane is adopted as it runs", node.attempt);

@@ -9,7 +9,7 @@ use crate::{
     Change, ClusterId, NodeId, Reason, Refusal, State, limits,
     maintenance::Move,
     record::{
-        Cluster, Job, JobInput, JobKind, Node, Origin, Task,
+        Cluster, Job, JobInput, JobKind, Node, Origin,
         maintenance::{Purpose, Stage, StageEntry, Step, Turn},
     },
     state::Context,
@@ -54,13 +54,6 @@ impl AdvanceMaintenance {
                     state.show_permit_of(JobKind::Reboot, &nodes[at]);
                 }
             }
-        }
-        if plan.round {
-            let round = round(state, state.cluster(id)?, context.now_ms);
-            ask(state, id, Task::DrainNodes(round));
-        }
-        if plan.survey {
-            ask(state, id, Task::CheckUpgrade);
         }
         if !plan.moves.is_empty() {
             state.note_moved(id);
@@ -209,9 +202,10 @@ fn why(cluster: &Cluster, purpose: Purpose) -> String {
     upgrade.map_or_else(|| purpose.to_string(), |upgrade| format!("upgrade to {}", upgrade.version()))
 }
 
-/// The next round. Who has waited longest for one comes first.
-fn round(state: &State, cluster: &Cluster, now_ms: u64) -> Drain {
-    let turns = state.nodes_of(&cluster.id).filter_map(|node| Some((node, node.maintenance.turn.as_ref()?)));
+impl State {
+/// Returns the next round of a cluster. The Nodes that have waited longest come first.
+pub fn drain_round(&self, cluster: &Cluster, now_ms: u64) -> Drain {
+    let turns = self.nodes_of(&cluster.id).filter_map(|node| Some((node, node.maintenance.turn.as_ref()?)));
     let mut due: Vec<(&Node, &Turn)> = turns.filter(|(_, turn)| turn.is_round_due(now_ms)).collect();
     due.sort_by_key(|(_, turn)| turn.round_ms.max(turn.step_ms));
     let at = |step| due.iter().filter(move |(_, turn)| turn.step == step).take(limits::ROUND_NODES_MAX);
@@ -224,10 +218,4 @@ fn round(state: &State, cluster: &Cluster, now_ms: u64) -> Drain {
     Drain { drain: at(Step::Draining).map(drained).collect(), uncordon }
 }
 
-fn ask(state: &mut State, cluster: &ClusterId, task: Task) {
-    let kind = task.kind();
-    let custodian = state.custodian_for(cluster, kind, |node| node.attached.is_some()).map(|node| node.id.clone());
-    if let Some(custodian) = custodian {
-        state.add_job(&custodian, kind, |job| Job { input: JobInput::Task(Box::new(task)), ..job });
-    }
 }

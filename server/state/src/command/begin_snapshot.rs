@@ -8,7 +8,7 @@ use crate::{
     state::Context,
 };
 
-/// Asks a custodian for a snapshot of its cluster's etcd. One that was asked for earlier, and is no
+/// Asks a control plane for a snapshot of its cluster's etcd. One that was asked for earlier, and is no
 /// longer under way, counts as failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -16,17 +16,17 @@ pub struct BeginSnapshot {
     /// The cluster.
     pub cluster: ClusterId,
     /// The control plane that takes it.
-    pub custodian: NodeId,
+    pub node: NodeId,
     /// A new key pair, for this snapshot alone.
     pub key: SnapshotKey,
 }
 
 impl BeginSnapshot {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        let Self { cluster: id, custodian, key } = self;
-        let (cluster, node) = (state.cluster(&id)?, state.node(&custodian)?);
-        if !state.custodians(&id).any(|other| other.id == custodian) {
-            let problem = "only a joined control plane is custodian".into();
+        let Self { cluster: id, node: taker, key } = self;
+        let (cluster, node) = (state.cluster(&id)?, state.node(&taker)?);
+        if !state.joined_control_planes(&id).any(|other| other.id == taker) {
+            let problem = "only a joined control plane takes snapshots".into();
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         }
         check_known(node, JobKind::TakeSnapshot)?;
@@ -39,7 +39,7 @@ impl BeginSnapshot {
         }
         state.drop_tasks(&id, |job, _| job.kind == JobKind::TakeSnapshot);
         let input = JobInput::Task(Box::new(Task::TakeSnapshot(key.id.clone())));
-        state.add_job(&custodian, JobKind::TakeSnapshot, |job| Job { input, ..job });
+        state.add_job(&taker, JobKind::TakeSnapshot, |job| Job { input, ..job });
         if let Some(snapshots) = state.clusters.get_mut(&id).map(|cluster| &mut cluster.snapshots) {
             if snapshots.pending.replace(key).is_some() {
                 (snapshots.failures, snapshots.problem) = (snapshots.failures.saturating_add(1), NOT_COME.to_owned());

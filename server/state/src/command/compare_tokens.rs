@@ -2,7 +2,6 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::record_link::check_linked;
 use crate::{
     ClusterId, NodeId, Reason, Refusal, State, TokenId, limits,
     record::{BootstrapToken, BootstrapTokenState, TokenDifference},
@@ -22,9 +21,9 @@ pub struct CompareTokens {
 
 impl CompareTokens {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        check_linked(state, &self.cluster)?;
-        if self.tokens.len() > limits::TASK_TOKENS_MAX {
-            return Err(Refusal::full("tokens of one command", limits::TASK_TOKENS_MAX));
+        state.cluster(&self.cluster)?;
+        if self.tokens.len() > limits::COMMAND_TOKENS_MAX {
+            return Err(Refusal::full("tokens of one command", limits::COMMAND_TOKENS_MAX));
         }
         for (id, differs) in self.tokens {
             let Some(token) = state.bootstrap_tokens.get_mut(&id).filter(|token| token.cluster == self.cluster) else {

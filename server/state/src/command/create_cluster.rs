@@ -24,8 +24,6 @@ pub struct CreateCluster {
     pub id: ClusterId,
     /// What the operator wrote.
     pub spec: ClusterSpec,
-    /// A custodian makes the Secrets, although the cluster is linked.
-    pub custodian_secrets: bool,
     /// Tokens for nodes that the operator named.
     pub tokens: NodeTokens,
     /// Whether the cluster is created or imported.
@@ -67,7 +65,6 @@ impl CreateCluster {
                 deleted_ms: 0,
                 renewal_ms: 0,
                 kubelet_certificates: None,
-                name_is_taken: false,
                 requests: Vec::new(),
             };
             state.bootstrap_tokens.insert(token.clone(), record);
@@ -78,7 +75,6 @@ impl CreateCluster {
             id: id.clone(),
             spec: self.spec,
             revision: 1,
-            custodian_secrets: self.custodian_secrets,
             origin: self.origin,
             created_ms: now_ms,
             certificates: self.certificates,
@@ -91,7 +87,8 @@ impl CreateCluster {
             permits: BTreeMap::new(),
             initialised: self.origin == Origin::Imported,
             link: None,
-            detached_requests: None,
+            health: crate::record::ClusterHealth::default(),
+            rbac_installed: false,
             requests_told: None,
             etcd: None,
             credentials: self.credentials,
@@ -112,12 +109,12 @@ impl CreateCluster {
         Ok(id)
     }
 
-    /// Checks all that comes with the spec: id, access, tokens and sealed secrets.
+    /// Checks all that comes with the spec: id, credentials, tokens and sealed secrets.
     fn check_parts(&self, state: &State) -> Result<(), Refusal> {
         if state.clusters.contains_key(&self.id) {
             return Err(Refusal::Exists { kind: "cluster".into(), name: self.id.to_string() });
         }
-        self.check_access()?;
+        self.check_credentials()?;
         check_roles(&self.spec, &self.workers_only)?;
         state.check_node_tokens(&self.spec, &self.tokens)?;
         let token_secret = self.first_token.as_ref().map(|(_, secret)| secret);
@@ -131,16 +128,10 @@ impl CreateCluster {
         Ok(())
     }
 
-    /// An imported cluster is linked if and only if it has credentials.
-    fn check_access(&self) -> Result<(), Refusal> {
-        let is_linked = self.spec.is_linked();
+    fn check_credentials(&self) -> Result<(), Refusal> {
         match &self.credentials {
-            None if self.origin == Origin::Imported && is_linked => {
-                let problem = "a cluster that is brought in is linked by a kubeconfig: give one, or leave it detached";
-                Err(Refusal::invalid("spec.kubernetes.access", problem))
-            }
-            Some(_) if self.origin != Origin::Imported || !is_linked => {
-                Err(Refusal::invalid("kubeconfig", "only a cluster that is brought in, and linked, has one"))
+            Some(_) if self.origin != Origin::Imported => {
+                Err(Refusal::invalid("kubeconfig", "only an imported cluster has one"))
             }
             None => Ok(()),
             Some(credentials) => check_bounds(credentials),

@@ -1,6 +1,5 @@
 use serde::{Deserialize, Serialize};
 
-use super::lock_node::recall_approvals;
 use crate::{
     ClusterId, Digest, NodeId, Reason, Refusal, State, TokenId,
     csr::{CsrClaim, CsrDecision, Judgement},
@@ -89,7 +88,6 @@ impl DecideCsr {
         // second request, with a new key.
         if judgement.stolen {
             judgement.token.iter().for_each(|token| state.end_bootstrap_token(token));
-            recall_approvals(state, id);
         }
         if noted != Noted::Nothing || !judgement.hold.is_waiting() {
             state.touch(id);

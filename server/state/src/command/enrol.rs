@@ -275,7 +275,6 @@ impl Enrol {
             failures: 0,
             bootstrap_token: None,
             observation: None,
-            missed_tasks: 0,
             attached: None,
             departure: None,
             probed_ms: None,

@@ -3,7 +3,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     ClusterId, NodeId, PauseReason, Reason, Refusal, State, etcd, limits,
     planted::{Bug, is_planted},
-    record::{JobState, Node, Permit, PermitKind, Role, Task},
+    record::{JobState, Node, Permit, PermitKind, Role},
     state::Context,
 };
 
@@ -52,7 +52,6 @@ impl GrantPermit {
         if let Some(cluster) = state.clusters.get_mut(&self.cluster) {
             cluster.permits.insert(self.kind, permit);
         }
-        drop_etcd_lists(state, &self.cluster, &self.node);
         state.node_event(false, Reason::PermitGranted, format!("permit {}", self.kind), &self.node);
         state.touch(&self.node);
         state.refresh_cluster(&self.cluster);
@@ -93,11 +92,4 @@ impl GrantPermit {
 fn etcd_addresses(state: &State, cluster: &ClusterId, node: &Node) -> Vec<String> {
     let addresses = state.clusters.get(cluster).map(|cluster| etcd::addresses(cluster, node)).unwrap_or_default();
     addresses.into_iter().take(limits::ETCD_ADDRESSES_MAX).collect()
-}
-
-/// Drops earlier tasks that list etcd's members: evidence about an attempt must be gathered after
-/// that attempt ended.
-pub(super) fn drop_etcd_lists(state: &mut State, cluster: &ClusterId, about: &NodeId) {
-    let list = Task::ListEtcdMembers(about.clone());
-    state.drop_tasks(cluster, |job, task| job.is_open() && *task == list);
 }

@@ -41,7 +41,7 @@ impl IssueKubeletCertificate {
         let issued =
             token.kubelet_certificates.ok_or_else(|| wrong("its kubelet must submit a CSR in this attempt"))?;
         // kubeadm makes the same check, but only after the machine has the certificate.
-        if token.name_is_taken || node.api.iter().flat_map(|seen| &seen.node).any(|seen| seen.ready) {
+        if node.api.iter().flat_map(|seen| &seen.node).any(|seen| seen.ready) {
             return Err(Refusal::Exists { kind: "Ready Node".into(), name: name.to_string() });
         }
         if issued as usize >= limits::KUBELET_CERTIFICATES_MAX {

@@ -30,20 +30,13 @@ pub(super) fn lock(state: &mut State, id: &NodeId, reason: &str) {
     node.locked = Some(limits::clip(reason));
     node.withdraw_jobs(|_| true, "its node was locked", state.now_ms);
     let cluster = led_cluster(node);
-    recall_approvals(state, id);
     state.node_event(true, Reason::NodeLocked, reason.to_owned(), id);
     state.touch(id);
     cluster.iter().for_each(|cluster| state.refresh_cluster(cluster));
 }
 
-/// Cancels the approvals for that node that were decided but not yet submitted to the cluster.
-pub(super) fn recall_approvals(state: &mut State, id: &NodeId) {
-    let node = state.nodes.get(id).and_then(|node| Some((node.placement()?.cluster.clone(), node.requests.clone())));
-    node.iter().for_each(|(cluster, requests)| state.recall_approvals(cluster, requests));
-}
-
-/// The cluster whose other nodes are affected when this one is locked: they wait for permits and
-/// tasks of control planes. `None` for a worker, whose lock affects nobody else; a cluster has
+/// The cluster whose other nodes are affected when this one is locked: they wait for permits
+/// of control planes. `None` for a worker, whose lock affects nobody else; a cluster has
 /// thousands of them.
 pub(super) fn led_cluster(node: &Node) -> Option<ClusterId> {
     let place = node.placement().filter(|place| place.role == Role::ControlPlane)?;

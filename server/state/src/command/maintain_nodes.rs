@@ -89,7 +89,6 @@ impl MaintainNodes {
                 "it is its turn in the upgrade: `muster node skip` leaves a worker out"
             }
             _ if !node.has_joined() && own.turn.is_none() => "it has not joined",
-            _ if state.custodian(&cluster.id).is_none() => "its cluster has no control plane with Muster's agent",
             NodeAction::Reboot if !is_known => "its agent is too old: install a newer one",
             NodeAction::Reboot if node.facts.ephemeral_state && node.is_control_plane() => {
                 "it is a control plane without a disk, and would lose its member of etcd"

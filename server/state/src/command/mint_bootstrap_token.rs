@@ -63,7 +63,6 @@ impl MintBootstrapToken {
             deleted_ms: 0,
             renewal_ms: 0,
             kubelet_certificates: None,
-            name_is_taken: false,
             requests: Vec::new(),
         };
         state.bootstrap_tokens.insert(self.id, token);

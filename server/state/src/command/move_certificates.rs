@@ -1,6 +1,5 @@
 use serde::{Deserialize, Serialize};
 
-use super::record_link::check_linked;
 use crate::{ClusterId, Reason, Refusal, State, state::Context};
 
 /// Records that the leader has created or deleted the `kubeadm-certs` Secret of a linked cluster.
@@ -24,7 +23,7 @@ pub enum CertificatesStep {
 
 impl MoveCertificates {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        check_linked(state, &self.cluster)?;
+        state.cluster(&self.cluster)?;
         let Some(cluster) = state.clusters.get_mut(&self.cluster) else {
             return Err(Refusal::not_found("cluster", &self.cluster));
         };

@@ -1,16 +1,12 @@
 use serde::{Deserialize, Serialize};
 
-use super::{
-    record_link::check_linked,
-    report::task::{delete_tokens, move_tokens},
-};
 use crate::{
     ClusterId, Refusal, State, TokenId, limits,
     record::{BootstrapToken, BootstrapTokenState},
     state::{Change, Context},
 };
 
-/// Records the progress of bootstrap tokens in a linked cluster. It is committed before the leader
+/// Records the progress of bootstrap tokens in a cluster. It is committed before the leader
 /// creates a Secret, after it has created one, and after it has deleted one. Tokens that are in
 /// another state by now are skipped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,9 +37,9 @@ pub enum TokenStep {
 
 impl MoveTokens {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        check_linked(state, &self.cluster)?;
-        if self.tokens.len() > limits::TASK_TOKENS_MAX {
-            return Err(Refusal::full("tokens of one command", limits::TASK_TOKENS_MAX));
+        state.cluster(&self.cluster)?;
+        if self.tokens.len() > limits::COMMAND_TOKENS_MAX {
+            return Err(Refusal::full("tokens of one command", limits::COMMAND_TOKENS_MAX));
         }
         let of_cluster =
             |id: &TokenId| state.bootstrap_tokens.get(id).is_some_and(|token| token.cluster == self.cluster);
@@ -62,10 +58,16 @@ impl MoveTokens {
             }
             TokenStep::Renewed => each(state, &tokens, BootstrapToken::end_renewal),
             // A token that was revoked meanwhile stays revoked; its deletion follows.
-            TokenStep::Present => {
-                move_tokens(state, &tokens, BootstrapTokenState::Minted, BootstrapTokenState::Present)
-            }
-            TokenStep::Deleted => delete_tokens(state, &tokens, context.now_ms),
+            TokenStep::Present => each(state, &tokens, |token| {
+                if token.state == BootstrapTokenState::Minted {
+                    (token.state, token.differs) = (BootstrapTokenState::Present, None);
+                }
+            }),
+            TokenStep::Deleted => each(state, &tokens, |token| {
+                if token.state == BootstrapTokenState::Ending {
+                    (token.state, token.differs, token.deleted_ms) = (BootstrapTokenState::Deleted, None, context.now_ms);
+                }
+            }),
         }
         state.changes.push(Change::Other);
         state.refresh_cluster(&self.cluster);

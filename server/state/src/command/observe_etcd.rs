@@ -1,6 +1,5 @@
 use serde::{Deserialize, Serialize};
 
-use super::record_link::check_linked;
 use crate::{
     ClusterId, NodeId, Reason, Refusal, State,
     etcd::check_removal,
@@ -48,7 +47,7 @@ impl ObserveEtcd {
     }
 
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        check_linked(state, &self.cluster)?;
+        state.cluster(&self.cluster)?;
         if !self.is_news(state) {
             return Ok(());
         }
@@ -102,7 +101,10 @@ fn checked(members: Vec<WatchedMember>) -> Result<Vec<WatchedMember>, Refusal> {
 
 /// The members as the state keeps them: sorted, and with every text limited in length.
 fn bounded(mut members: Vec<WatchedMember>) -> Vec<WatchedMember> {
-    members.iter_mut().for_each(|watched| watched.member.bound());
+    for watched in &mut members {
+        watched.member.bound();
+        watched.version = limits::clip_to(&watched.version, limits::CLAIM_MAX);
+    }
     members.sort_by(|a, b| a.member.id.cmp(&b.member.id));
     members
 }
@@ -143,13 +145,13 @@ fn end_of(view: &EtcdView, removal: &EtcdRemoval) -> Option<(bool, Reason, Strin
 
 /// Frees the `etcd-join` permit if no learner is left: whatever became of the holder, the next node
 /// may join.
-pub(super) fn judge_members(state: &mut State, cluster: &ClusterId, about: &NodeId, members: &[EtcdMember]) {
+fn judge_members(state: &mut State, cluster: &ClusterId, about: &NodeId, members: &[EtcdMember]) {
     let learners: Vec<&EtcdMember> = members.iter().filter(|member| member.learner).collect();
     let is_awaited = |record| matches!(&learners[..], [only] if state.is_awaited(record, only));
     let is_awaited = state.clusters.get(cluster).is_some_and(is_awaited);
     let Some(record) = state.clusters.get_mut(cluster) else { return };
     let name = record.spec.name.clone();
-    let linked = record.spec.is_linked();
+    let can_remove = record.keys.contains_key("etcd/ca.key");
     let Some(permit) = record.permits.get_mut(&PermitKind::EtcdJoin) else { return };
     if permit.holder.as_ref() != Some(about) || !permit.evidence_wanted {
         return;
@@ -171,7 +173,7 @@ pub(super) fn judge_members(state: &mut State, cluster: &ClusterId, about: &Node
         let ids: Vec<&str> = learners.iter().map(|learner| learner.id.as_str()).collect();
         let ids = ids.join(", ");
         let remedy =
-            if linked { format!("`muster etcd remove {name} …`") } else { "etcdctl (docs/machines.md)".to_owned() };
+            if can_remove { format!("`muster etcd remove {name} …`") } else { "etcdctl (docs/machines.md)".to_owned() };
         let text = format!(
             "permit etcd-join is kept: etcd still has learner {ids}; remove it with {remedy} if its machine is gone"
         );

@@ -2,7 +2,6 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::record_link::check_linked;
 use crate::{
     ClusterId, NodeName, Refusal, State, limits,
     record::{ApiNode, Witnessed},
@@ -22,7 +21,7 @@ pub struct ObserveNodes {
 
 impl ObserveNodes {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        check_linked(state, &self.cluster)?;
+        state.cluster(&self.cluster)?;
         if self.nodes.len() > limits::OBSERVED_MAX {
             return Err(Refusal::full("Nodes of one command", limits::OBSERVED_MAX));
         }

@@ -106,7 +106,6 @@ pub(super) fn note_seen(node: &mut Node, stream: Option<Attachment>, Context { n
     let (known, why) = (node.job_kinds, "the agent that runs now does not know this kind of job");
     node.withdraw_jobs(|job| !known.contains(job.kind), why, now_ms);
     node.last_seen_ms = now_ms;
-    node.missed_tasks = 0;
     node.probed_ms = None;
     // A late report from an earlier stream must not override the agent's current attachment.
     let is_newest = |stream: &Attachment| node.attached.is_none_or(|at| !stream.is_older_than(&at));

@@ -1,6 +1,5 @@
 use serde::{Deserialize, Serialize};
 
-use super::record_link::check_linked;
 use crate::{ClusterId, NodeName, Reason, Refusal, State, limits, state::Context, upkeep::SET_AGAIN};
 
 /// The leader has checked through its link that what was set is still so.
@@ -17,7 +16,7 @@ pub struct RecordKept {
 
 impl RecordKept {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        check_linked(state, &self.cluster)?;
+        state.cluster(&self.cluster)?;
         let last_ms = state.note_labels_checked(&self.cluster, &self.nodes, context.now_ms);
         if !self.set_again.is_empty() {
             let own = last_ms.map_or_else(|| SET_AGAIN.to_owned(), |last_ms| state.set_again_since(last_ms));

@@ -1,6 +1,5 @@
 use serde::{Deserialize, Serialize};
 
-use super::record_link::check_linked;
 use crate::{ClusterId, Refusal, State, record::Relabel, state::Context};
 
 /// The leader has changed labels and taints of Nodes through its link.
@@ -15,7 +14,7 @@ pub struct RecordLabels {
 
 impl RecordLabels {
     pub(super) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
-        check_linked(state, &self.cluster)?;
+        state.cluster(&self.cluster)?;
         state.note_relabelled(&self.cluster, &self.relabel);
         Ok(())
     }

@@ -22,18 +22,30 @@ pub struct RecordLink {
 }
 
 impl RecordLink {
+    /// Returns whether it would change the record. Only then is it proposed.
+    pub fn is_news(&self, state: &State) -> bool {
+        state.clusters.get(&self.cluster).and_then(|cluster| cluster.link.as_ref()).is_none_or(|link| {
+            link.condition != self.condition
+                || self.new_route().is_some_and(|route| route != link.message)
+                || self.cluster_info_public.is_some_and(|public| link.cluster_info_public != Some(public))
+        })
+    }
+
+    /// Returns the message of a connected link, which names its route.
+    fn new_route(&self) -> Option<String> {
+        (self.condition == LinkCondition::Connected && !self.message.is_empty()).then(|| limits::clip(&self.message))
+    }
+
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        check_linked(state, &self.cluster)?;
         let Some(cluster) = state.clusters.get_mut(&self.cluster) else {
             return Err(Refusal::not_found("cluster", &self.cluster));
         };
         let known = cluster.link.as_ref();
         let public = self.cluster_info_public.or(known.and_then(|link| link.cluster_info_public));
         if let Some(link) = cluster.link.as_mut().filter(|link| link.condition == self.condition) {
-            if link.cluster_info_public != public {
-                link.cluster_info_public = public;
-                state.changes.push(Change::Cluster(self.cluster));
-            }
+            link.cluster_info_public = public;
+            self.new_route().into_iter().for_each(|route| link.message = route);
+            state.changes.push(Change::Cluster(self.cluster));
             return Ok(());
         }
         let message = limits::clip(&self.message);
@@ -51,14 +63,10 @@ impl RecordLink {
             | LinkCondition::NoKey => (true, Reason::LinkDown),
         };
         state.event(warning, reason, text, Some(self.cluster.clone()), None);
-        // The messages of waiting nodes include the link's condition.
+        // The messages of waiting nodes and the conditions of joined ones depend on the link.
         state.refresh_cluster(&self.cluster);
+        let nodes: Vec<_> = state.nodes_of(&self.cluster).map(|node| Change::Node(node.id.clone())).collect();
+        state.changes.extend(nodes);
         Ok(())
     }
-}
-
-/// Refuses a detached cluster: only a linked cluster's API can be observed.
-pub(super) fn check_linked(state: &State, cluster: &ClusterId) -> Result<(), Refusal> {
-    let is_linked = state.cluster(cluster)?.spec.is_linked();
-    is_linked.then_some(()).ok_or_else(|| Refusal::invalid("spec.kubernetes.access", "the cluster is detached"))
 }

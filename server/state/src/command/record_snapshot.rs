@@ -6,16 +6,16 @@ use crate::{
     state::Context,
 };
 
-/// A voter has a new snapshot on its disk, and has verified its custodian's signature. Older
+/// A voter has a new snapshot on its disk, and has verified the node's signature. Older
 /// snapshots are thinned out.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordSnapshot {
-    /// The custodian.
+    /// The control plane that took it.
     pub node: NodeId,
     /// The id of the snapshot's key.
     pub id: String,
-    /// Size, checksum and revision of the snapshot that the custodian has sent.
+    /// Size, checksum and revision of the snapshot that the node has sent.
     pub content: SnapshotContent,
     /// The number of the voter that has stored the file.
     pub server: u64,

@@ -1,6 +1,5 @@
 use serde::{Deserialize, Serialize};
 
-use super::record_link::check_linked;
 use crate::{ClusterId, Reason, Refusal, State, etcd::check_removal, limits, record::EtcdRemoval, state::Context};
 
 /// An operator asks to remove a member from etcd, which may be a voter. Refused if etcd could not
@@ -18,8 +17,10 @@ pub struct RemoveEtcdMember {
 
 impl RemoveEtcdMember {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        check_linked(state, &self.cluster)?;
         let cluster = state.cluster(&self.cluster)?;
+        if !cluster.keys.contains_key("etcd/ca.key") {
+            return Err(Refusal::Etcd("Muster does not hold the etcd CA key; use etcdctl on a control plane".into()));
+        }
         let Some(view) = cluster.etcd.as_ref() else {
             return Err(Refusal::Etcd("etcd's members have not been seen yet".into()));
         };

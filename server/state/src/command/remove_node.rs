@@ -1,6 +1,5 @@
 use serde::{Deserialize, Serialize};
 
-use super::{grant_permit::drop_etcd_lists, lock_node::recall_approvals};
 use crate::{
     NodeId, Reason, Refusal, State,
     node_phase::is_no_member,
@@ -44,10 +43,8 @@ impl RemoveNode {
 pub(super) fn remove(state: &mut State, id: &NodeId, reason: &str) {
     let label = state.nodes.get(id).map(crate::record::Node::label).unwrap_or_default();
     state.node_event(true, Reason::NodeRemoved, format!("{label}: {reason}"), id);
-    recall_approvals(state, id);
     let Some(node) = state.take_node(id) else { return };
     state.remember_removed(&node, reason);
-    state.note_removed(&node);
     state.keep_turn_of(&node);
     node.bootstrap_token.iter().for_each(|token| state.end_bootstrap_token(token));
     let cluster = node.placement().map(|place| place.cluster.clone());

@@ -36,12 +36,10 @@ impl ReplaceCertificateKey {
             return Err(Refusal::invalid("certificate_key", problem));
         }
         if let Some(cluster) = state.clusters.get_mut(&self.cluster) {
-            cluster.certificates_ending |= !cluster.secrets_by_custodian() && cluster.certificates_uploaded_ms != 0;
+            cluster.certificates_ending |= cluster.certificates_uploaded_ms != 0;
             cluster.certificate_key = self.certificate_key;
             cluster.certificates_uploaded_ms = 0;
         }
-        // A running upload uses the old key, so its report must not count for the new one.
-        state.drop_tasks(&self.cluster, |job, task| job.is_open() && *task == Task::UploadCertificates);
         let text = "the join window has ended; the next one has a new certificate key".into();
         state.event(false, Reason::CertificateKeyReplaced, text, Some(self.cluster.clone()), None);
         state.changes.push(Change::Cluster(self.cluster));

@@ -1,18 +1,18 @@
-use muster_cluster::{claim, upkeep::LostMember};
+use muster_cluster::claim;
 use serde::{Deserialize, Serialize};
 
 mod failed;
 mod succeeded;
-pub(super) mod task;
+mod task;
 
 use crate::{
     JobId, NodeId, Reason, Refusal, State, limits,
-    record::{EtcdMember, Job, JobInput, JobKind, JobState, Node, Observation, RequestsSeen},
+    record::{EtcdMember, Job, JobInput, JobKind, JobState, Node, Observation},
     state::Context,
 };
 
 /// How far a job is, from the node that runs it. Repeats change nothing, and neither do reports on
-/// steps of earlier attempts or on tasks that went to another custodian.
+/// steps of earlier attempts or on dropped tasks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Report {
@@ -48,8 +48,6 @@ pub enum JobOutcome {
         /// What it found or did, in a line for people; may be empty.
         summary: String,
     },
-    /// It has looked for certificate requests, and these are pending.
-    Requests(RequestsSeen),
     /// It has failed. For a step, the cause decides whether it is tried again.
     Failed {
         /// The cause, one of a fixed set of words.
@@ -59,11 +57,6 @@ pub enum JobOutcome {
         /// The machine is as it was before the attempt.
         clean: bool,
     },
-    /// It has compared etcd's members with the Nodes, and these lack one that is Ready.
-    LostMembers(Vec<LostMember>),
-    /// It has made a survey, a round of evictions or a check of node names, and this is the JSON of
-    /// its result.
-    Found(String),
 }
 
 /// The step that is reported on.
@@ -101,11 +94,9 @@ impl Report {
             (JobInput::Step, JobOutcome::Failed { cause, message, clean }) => {
                 failed::apply(state, &at, failed::Failure { cause: &cause, message: &message, clean });
             }
-            (_, JobOutcome::Running { .. })
-            | (JobInput::Step, JobOutcome::Requests(_) | JobOutcome::LostMembers(_) | JobOutcome::Found(_)) => {}
+            (_, JobOutcome::Running { .. }) => {}
             (JobInput::Maintenance(_), _) => state.note_worked(&job),
-            (JobInput::Task(task), outcome) if task.is_maintenance() => state.note_found(&job, task, &outcome),
-            (JobInput::Task(task), outcome) => task::apply(state, &job, task, outcome, context),
+            (JobInput::Task(task), outcome) => task::apply(state, &job, task, &outcome),
             (JobInput::Order(_), _) => {
                 tell_end(state, &job);
                 if job.kind == JobKind::RenewCertificates {
@@ -139,7 +130,7 @@ impl Report {
                 JobState::Running
             }
             JobOutcome::Succeeded { members, summary, .. } => {
-                if job.kind == JobKind::ListEtcdMembers || job.kind.permit().is_some() {
+                if job.kind.permit().is_some() {
                     job.evidence.members = members.iter().flatten().take(limits::ETCD_MEMBERS_MAX).cloned().collect();
                     job.evidence.members.iter_mut().for_each(EtcdMember::bound);
                 }
@@ -148,7 +139,6 @@ impl Report {
                 }
                 JobState::Done
             }
-            JobOutcome::Requests(_) | JobOutcome::LostMembers(_) | JobOutcome::Found(_) => JobState::Done,
             JobOutcome::Failed { cause, message, .. } => {
                 job.evidence.message = limits::clip(&claim::quote(&claim::word(cause), message));
                 job.failures = job.failures.saturating_add(1);
@@ -167,20 +157,6 @@ impl JobOutcome {
     /// Refuses a success without the evidence that this kind of job must bring.
     fn check(&self, kind: JobKind) -> Result<(), Refusal> {
         match self {
-            Self::Requests(seen) if kind == JobKind::ObserveRequests => seen.check(),
-            Self::Requests(_) => Err(Refusal::invalid("requests", "were not asked for")),
-            Self::LostMembers(_) if kind == JobKind::CheckMembers => Ok(()),
-            Self::LostMembers(_) => Err(Refusal::invalid("lost_members", "were not asked for")),
-            Self::Found(_) if matches!(kind, JobKind::CheckUpgrade | JobKind::DrainNodes | JobKind::ApplyTokens) => {
-                Ok(())
-            }
-            Self::Found(_) => Err(Refusal::invalid("result_json", "was not asked for")),
-            Self::Succeeded { .. } if kind == JobKind::ObserveRequests => {
-                Err(Refusal::invalid("requests", "this task is done only with a list of requests"))
-            }
-            Self::Succeeded { members: None, .. } if kind == JobKind::ListEtcdMembers => {
-                Err(Refusal::invalid("etcd_members", "this task is done only with a list of members"))
-            }
             Self::Succeeded { observation, .. }
                 if kind == JobKind::WaitReady && !observation.as_ref().is_some_and(|seen| seen.ready) =>
             {

@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, Reason, Refusal, State, limits,
-    record::{Access, Credentials, Origin},
+    record::{Credentials, Origin},
     state::Context,
 };
 
@@ -32,10 +32,6 @@ impl SetCredentials {
         check_bounds(&self.credentials)?;
         if let Some(cluster) = state.clusters.get_mut(&self.cluster) {
             cluster.credentials = Some(self.credentials);
-            if !cluster.spec.is_linked() {
-                cluster.spec.kubernetes.access = Some(Access::Linked);
-                cluster.revision += 1;
-            }
         }
         let text = "the credentials for its API were replaced".into();
         state.event(false, Reason::CredentialsReplaced, text, Some(self.cluster.clone()), None);

@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, Reason, Refusal, State, limits,
-    record::{JobKind, JobState, Manifests, ManifestsOutcome, SealedSecret},
+    record::{Manifests, ManifestsOutcome, SealedSecret},
     state::Context,
 };
 
@@ -39,8 +39,6 @@ impl SetManifests {
         if let Some(cluster) = state.clusters.get_mut(&id) {
             cluster.manifests = Some(manifests);
         }
-        // Corrected manifests do not wait for the pause after the last failure.
-        state.drop_tasks(&id, |job, _| job.kind == JobKind::ApplyManifests && job.state == JobState::Failed);
         state.event(false, Reason::ClusterConfigured, text, Some(id.clone()), None);
         state.touch_cluster(&id);
         Ok(())

@@ -21,8 +21,6 @@ pub struct UpdateCluster {
     pub revision: u64,
     /// The new spec.
     pub spec: ClusterSpec,
-    /// A custodian makes the Secrets, although the cluster is linked.
-    pub custodian_secrets: bool,
     /// Tokens for nodes that the spec names.
     pub tokens: NodeTokens,
     /// The cluster itself has confirmed the spec's endpoint. Without that, the endpoint can't
@@ -34,14 +32,13 @@ impl UpdateCluster {
     /// An update of only the spec.
     #[must_use]
     pub fn new(id: ClusterId, revision: u64, spec: ClusterSpec) -> Self {
-        Self { id, revision, spec, custodian_secrets: false, tokens: NodeTokens::default(), endpoint_confirmed: false }
+        Self { id, revision, spec, tokens: NodeTokens::default(), endpoint_confirmed: false }
     }
 
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<u64, Refusal> {
         self.check(state)?;
-        let Self { id, spec, custodian_secrets, tokens, .. } = self;
+        let Self { id, spec, tokens, .. } = self;
         let Some(cluster) = state.clusters.get_mut(&id) else { return Err(Refusal::not_found("cluster", &id)) };
-        cluster.custodian_secrets = custodian_secrets;
         if cluster.spec != spec {
             let gone = names_that_left(&cluster.spec, &spec);
             cluster.spec = spec;
@@ -134,21 +131,11 @@ fn check_frozen(old: &ClusterSpec, new: &ClusterSpec, initialised: bool) -> Resu
         ("spec.kubernetes.serviceSubnet", &was_services, &services, initialised),
         ("spec.kubernetes.dnsDomain", &was_domain, &domain, initialised),
     ];
-    if initialised && old.is_linked() != new.is_linked() {
-        let problem =
-            "can't be changed once the cluster has a control plane: that is when the leader's rights are installed";
-        return Err(Refusal::invalid("spec.kubernetes.access", problem));
-    }
     if initialised && old.csr_approval().is_musters() != new.csr_approval().is_musters() {
         let problem = "can't be changed once the cluster has a control plane: that is when the cluster's own approval is taken away";
         return Err(Refusal::invalid("spec.kubernetes.csrApproval", problem));
     }
     let (was_closed, is_closed) = (old.has_closed_cluster_info(), new.has_closed_cluster_info());
-    if initialised && !new.is_linked() && was_closed != is_closed {
-        let problem = "of a detached cluster it can't be changed once there is a control plane; \
-                       `kubectl -n kube-public delete rolebinding kubeadm:bootstrap-signer-clusterinfo` closes it";
-        return Err(Refusal::invalid("spec.kubernetes.clusterInfo", problem));
-    }
     if initialised && was_closed && !is_closed {
         let problem =
             "is closed and is not opened again by Muster; `kubeadm init phase bootstrap-token` on a control plane does";

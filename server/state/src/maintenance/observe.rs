@@ -82,6 +82,9 @@ impl State {
             machines.iter().zip(nodes).filter(|(machine, node)| node.has_joined() || machine.counts_as_down());
         members.for_each(|(machine, _)| sizes[machine.pool] += 1);
         let verdict = cluster.etcd_verdict();
+        let reports_version = |node: &Node| {
+            cluster.health.api_server_versions.get(&node.label()).and_then(|text| Numbers::of(text)) >= version
+        };
         View {
             stage: record.stage(),
             paused: record.paused || cluster.safety_pause().is_some(),
@@ -98,7 +101,8 @@ impl State {
             has_snapshot: upgrade.is_some_and(|upgrade| upgrade.no_snapshot)
                 || cluster.spec.has_external_etcd()
                 || self.newest_snapshot(cluster).is_some_and(|snapshot| snapshot.taken_ms >= record.stage_ms()),
-            settings_kept: upkeep.upgraded_ms == 0 || upkeep.settings.checked_ms > upkeep.upgraded_ms,
+            settings_kept: (upkeep.upgraded_ms == 0 || upkeep.settings.checked_ms > upkeep.upgraded_ms)
+                && self.joined_control_planes(&cluster.id).all(reports_version),
             knows_who_is_down: now_ms.saturating_sub(record.round_ms) < ROUND_FRESH_MS,
             budgets: cluster.spec.pools.iter().zip(sizes).map(|(pool, size)| pool.budget(size)).collect(),
             machines,
@@ -133,6 +137,8 @@ impl State {
             able,
             down: (has_joined && !node.counts_as_ready()) || node.is_returning() || is_unavailable,
             hindered: control_plane && self.hindrance(node, JobKind::UpgradeControlPlane, false).is_some(),
+            degraded: control_plane && cluster.condition_against(name.unwrap_or_default(), false).is_some(),
+            unsafe_to_drain: cluster.condition_against(name.unwrap_or_default(), true).is_some(),
             skipped: upgrade.is_some_and(|upgrade| own.skipped_in == upgrade.number),
             needs: upgrade.map(|upgrade| node.needs(upgrade, version)).unwrap_or_default(),
             upgraded: upgrade.is_some_and(|upgrade| node.has_done(upgrade, JobKind::UpgradeKubelet)),

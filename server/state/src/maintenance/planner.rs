@@ -205,7 +205,7 @@ impl<'a> Planner<'a> {
         let Some((at, next)) = self.machines().find(|(_, it)| needs(it)) else { return true };
         let is_under_way = self.machines().any(|(_, it)| it.job == Some(kind));
         if !is_under_way && self.may_begin(true) && !next.needs.fetch && !next.is_at_work() {
-            self.open(at, kind);
+            if next.degraded && !next.failed { self.wait(Wait::Unhealthy(at)) } else { self.open(at, kind) }
         }
         false
     }
@@ -238,6 +238,8 @@ impl<'a> Planner<'a> {
             return;
         } else if has_job && !machine.able {
             return self.wait(Wait::Unable(at));
+        } else if machine.unsafe_to_drain && !now {
+            return self.wait(Wait::Unhealthy(at));
         } else if machine.control_plane {
             if !now && (self.has_plane_turn || (has_job && machine.hindered)) {
                 return self.wait(Wait::Hindered(at));

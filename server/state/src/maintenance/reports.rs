@@ -1,4 +1,5 @@
-//! What follows when a job of an upgrade or a reboot has ended, or a custodian has reported.
+//! What follows when a job of an upgrade or a reboot has ended, or the leader has recorded
+//! a drain or a survey.
 
 use muster_cluster::{
     claim,
@@ -8,10 +9,9 @@ use muster_cluster::{
 
 use crate::{
     Change, ClusterId, NodeId, NodeName, Reason, State,
-    command::JobOutcome,
     limits,
     record::{
-        Job, JobInput, JobKind, JobState, Node, Task,
+        Job, JobInput, JobKind, JobState, Node,
         maintenance::{Purpose, Step},
     },
 };
@@ -101,38 +101,16 @@ impl State {
         self.changes.push(Change::Cluster(id.clone()));
     }
 
-    /// A custodian's survey or round has ended.
-    pub(crate) fn note_found(&mut self, job: &Job, task: &Task, outcome: &JobOutcome) {
-        let Some(id) = self.nodes.get(&job.node).and_then(Node::placement).map(|it| it.cluster.clone()) else { return };
-        let is_read = match (task, outcome) {
-            (Task::DrainNodes(asked), JobOutcome::Found(json)) => {
-                serde_json::from_str(json).map(|found| self.note_round(&id, asked, &found)).is_ok()
-            }
-            (_, JobOutcome::Found(json)) => {
-                serde_json::from_str(json).map(|found| self.note_survey(&id, job.created_ms, found)).is_ok()
-            }
-            _ => false,
-        };
-        let (Some(node), Some(cluster)) = (self.nodes.get_mut(&job.node), self.clusters.get_mut(&id)) else { return };
-        node.missed_tasks = if is_read { 0 } else { node.missed_tasks.saturating_add(1) };
-        // These are frequent, and would crowd out others. An operator may wait for the last survey.
-        node.jobs.retain(|other| other.kind != job.kind || (other.id == job.id && job.kind == JobKind::CheckUpgrade));
-        let record = &mut cluster.maintenance;
-        record.failures = if is_read { 0 } else { record.failures.saturating_add(1) };
+    /// Records whether a survey or a round has failed, and the backoff before the next one.
+    pub(crate) fn note_attempt(&mut self, id: &ClusterId, problem: Option<String>) {
+        let Some(record) = self.clusters.get_mut(id).map(|cluster| &mut cluster.maintenance) else { return };
+        record.failures = if problem.is_none() { 0 } else { record.failures.saturating_add(1) };
         record.retry_at_ms = self.now_ms + (PAUSE_MS.0 * u64::from(record.failures)).min(PAUSE_MS.1);
-        record.problem = match job.state {
-            _ if is_read => String::new(),
-            JobState::Failed => {
-                limits::clip(&format!("{} failed on {}: {}", job.kind, node.label(), job.evidence.message))
-            }
-            JobState::Waiting | JobState::Running | JobState::Done | JobState::Cancelled => {
-                format!("the result of {} on {} can't be read", job.kind, node.label())
-            }
-        };
-        self.changes.push(Change::Cluster(id));
+        record.problem = limits::clip(&problem.unwrap_or_default());
+        self.changes.push(Change::Cluster(id.clone()));
     }
 
-    fn note_survey(&mut self, id: &ClusterId, asked_ms: u64, mut survey: Survey) {
+    pub(crate) fn note_survey(&mut self, id: &ClusterId, asked_ms: u64, mut survey: Survey) {
         let Some(cluster) = self.clusters.get_mut(id) else { return };
         // The names of control planes must not fall off.
         survey.not_ready.sort_by_key(|name| !survey.control_planes.contains(name));
@@ -147,15 +125,19 @@ impl State {
     }
 
     /// Takes only what was asked, and only for turns that are still at that step.
-    fn note_round(&mut self, id: &ClusterId, asked: &Drain, found: &Drained) {
+    pub(crate) fn note_round(&mut self, id: &ClusterId, asked: &Drain, found: &Drained, started_ms: u64) {
         let known = |state: &Self, name: &str| state.index.by_name(id, &NodeName::parse(name).ok()?).cloned();
+        let covered = |state: &Self, name: &str| {
+            let is_earlier = |id: &NodeId| Some(state.nodes.get(id)?.maintenance.turn.as_ref()?.step_ms <= started_ms);
+            known(state, name).filter(|id| is_earlier(id) == Some(true))
+        };
         for name in asked.drain.iter().map(|asked| &asked.name) {
             let left = found.nodes.iter().find(|left| left.node == *name);
-            known(self, name).into_iter().for_each(|node| self.note_pods(&node, left));
+            covered(self, name).into_iter().for_each(|node| self.note_pods(&node, left));
         }
         for name in &asked.uncordon {
             let lifted = found.uncordoned.contains(name).then(|| found.still_cordoned.contains(name));
-            known(self, name).into_iter().for_each(|node| self.note_uncordon(&node, lifted));
+            covered(self, name).into_iter().for_each(|node| self.note_uncordon(&node, lifted));
         }
         // A node in maintenance already counts against the budget, and a cordon must not keep its reboot from completing.
         let has_turn = |id: NodeId| self.nodes.get(&id).is_some_and(|node| node.maintenance.turn.is_some());
@@ -177,7 +159,7 @@ impl State {
         turn.drained_ms = if left.pods == 0 { now_ms } else { 0 };
         if left.pods > 0 {
             let own = format!("{} of its Pods still to leave", left.pods);
-            turn.waits_for = limits::clip(&format!("{own}. The custodian says: {}", left.waits_for));
+            turn.waits_for = limits::clip(&format!("{own}: {}", left.waits_for));
             if turn.is_slow(now_ms) && !std::mem::replace(&mut turn.wait_told, true) {
                 let text = turn.waits_for.clone();
                 self.node_event(true, Reason::MaintenanceWaits, text, id);

@@ -23,7 +23,7 @@ pub struct View {
     pub etcd_has_changed: bool,
     /// The snapshot before this version is there, or none is wanted.
     pub has_snapshot: bool,
-    /// What was set has been checked since the last API server changed.
+    /// All API servers report the version, and settings were reconciled since the last one changed.
     pub settings_kept: bool,
     /// A round has told a moment ago which Nodes are not available.
     pub knows_who_is_down: bool,
@@ -64,6 +64,10 @@ pub struct Machine {
     pub down: bool,
     /// Of a control plane: another one is down, joins, or holds the permit.
     pub hindered: bool,
+    /// An unhealthy condition of the cluster holds back its control plane jobs.
+    pub degraded: bool,
+    /// An unhealthy condition of the cluster holds back its drain.
+    pub unsafe_to_drain: bool,
     /// An operator has left it out of the upgrade, and of the budget.
     pub skipped: bool,
     /// The jobs that it still needs for the version of the upgrade.
@@ -139,6 +143,8 @@ pub enum Wait {
     Unable(usize),
     /// The control plane may not be stopped beside another one.
     Hindered(usize),
+    /// An unhealthy condition of the cluster holds back the machine's maintenance.
+    Unhealthy(usize),
     /// The machine still has Pods.
     Pods(usize),
     /// The machine is not well yet after its reboot.
@@ -151,13 +157,13 @@ pub enum Wait {
     Budget(usize),
     /// The first machine of the pool has not got the version yet.
     First(usize),
-    /// A custodian has to ask the members of etcd, and all must answer.
+    /// The members of etcd are asked, and all must answer.
     Etcd,
     /// A snapshot is being taken.
     Snapshot,
     /// What was set is being checked.
     Settings,
-    /// A custodian has to say which Nodes are not available.
+    /// A round must show which Nodes are not available.
     Round,
 }
 
@@ -168,9 +174,9 @@ pub struct Plan {
     pub moves: Vec<Move>,
     /// The most important first, each once.
     pub waits: Vec<Wait>,
-    /// A custodian is to make a round of evictions.
+    /// The leader must make a round of evictions.
     pub round: bool,
-    /// A custodian is to make a survey.
+    /// The leader must make a survey.
     pub survey: bool,
 }
 

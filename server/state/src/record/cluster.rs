@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use muster_cluster::{ClusterSpec, PermitKind};
 use serde::{Deserialize, Serialize};
 
-use super::{DetachedRequests, EtcdView, LinkStatus, Manifests, RequestsTold, SealedSecret, Snapshots};
+use super::{ClusterHealth, EtcdView, LinkStatus, Manifests, SealedSecret, Snapshots};
 use crate::{ClusterId, NodeId, NodeName, TokenId};
 
 /// Where a cluster's PKI comes from.
@@ -68,10 +68,6 @@ pub struct Cluster {
     pub spec: ClusterSpec,
     /// Grows with every change of the spec.
     pub revision: u64,
-    /// For a linked cluster without admission policies (before Kubernetes 1.30): a custodian
-    /// creates and deletes its Secrets, because nothing could restrict the link to Muster's own
-    /// Secrets.
-    pub custodian_secrets: bool,
     /// Whether the cluster was created or imported.
     pub origin: Origin,
     /// When the record was made.
@@ -97,10 +93,12 @@ pub struct Cluster {
     pub initialised: bool,
     /// How the link to its API was last.
     pub link: Option<LinkStatus>,
-    /// The members of its etcd, where the leader can ask for them.
+    /// What the leader last observed of its components.
+    pub health: ClusterHealth,
+    /// The leader has installed its own RBAC and that of joining nodes.
+    pub rbac_installed: bool,
+    /// The members of its etcd, once they have been observed.
     pub etcd: Option<EtcdView>,
-    /// Its certificate requests, where a custodian looks after them.
-    pub detached_requests: Option<DetachedRequests>,
     /// The rate limit of events about its certificate requests.
     pub requests_told: Option<RequestsTold>,
     /// The API credentials of a cluster that was imported with a kubeconfig.
@@ -130,6 +128,16 @@ pub struct Cluster {
     /// succeeded yet.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub renewals: BTreeMap<NodeId, Renewal>,
+}
+
+/// A counter for the rate-limited events about certificate requests.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RequestsTold {
+    /// When the current interval began, in milliseconds since 1970.
+    pub since_ms: u64,
+    /// The number of those events in it.
+    pub count: u32,
 }
 
 /// A renewal that a control plane still needs, whatever the ends of its certificates are: one that
@@ -162,17 +170,6 @@ pub struct PastNames {
 }
 
 impl Cluster {
-    /// Whether the leader can reach its API before any of Muster's machines has joined.
-    pub fn is_linked_from_outside(&self) -> bool {
-        self.spec.is_linked() && self.credentials.is_some()
-    }
-
-    /// Its bootstrap tokens and `kubeadm-certs` are made and deleted by a custodian, not through a
-    /// link.
-    pub fn secrets_by_custodian(&self) -> bool {
-        !self.spec.is_linked() || self.custodian_secrets
-    }
-
     /// `kubeadm-certs` is there under the present certificate key, and stays for long enough to
     /// join with it.
     #[must_use]

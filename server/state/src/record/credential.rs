@@ -182,9 +182,6 @@ pub struct BootstrapToken {
     /// CSR made with the token is denied. `None`: the kubelet submits a CSR.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub kubelet_certificates: Option<u32>,
-    /// For a node's token: the agent that created its Secret saw a Ready Node of that node's name.
-    #[serde(default, skip_serializing_if = "crate::is_default")]
-    pub name_is_taken: bool,
 }
 
 impl BootstrapTokenState {

@@ -21,8 +21,10 @@ impl EtcdMember {
 pub struct WatchedMember {
     /// The member as etcd lists it.
     pub member: EtcdMember,
-    /// It answers under its own id, knows a leader and raises no alarm.
+    /// It answers under its own id and knows a leader.
     pub healthy: bool,
+    /// The version that it reports; empty if it does not answer.
+    pub version: String,
 }
 
 impl WatchedMember {
@@ -76,7 +78,7 @@ pub struct EtcdRemoval {
     pub since_ms: u64,
 }
 
-/// What is known of a cluster's etcd, by the leader's own connection to it.
+/// What is known of a cluster's etcd.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EtcdView {

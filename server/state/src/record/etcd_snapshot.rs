@@ -13,9 +13,9 @@ use crate::{Digest, NodeName};
 pub struct Snapshots {
     /// Oldest first.
     pub kept: Vec<Snapshot>,
-    /// The key of the one that a custodian was asked for, until it has come or failed.
+    /// The key of the one that a control plane was asked for, until it has come or failed.
     pub pending: Option<SnapshotKey>,
-    /// When a custodian was last asked for one; 0: never.
+    /// When a control plane was last asked for one; 0: never.
     pub asked_ms: u64,
     /// How many in a row have not come.
     pub failures: u32,
@@ -52,7 +52,7 @@ pub struct Snapshot {
     pub servers: BTreeSet<u64>,
 }
 
-/// What a custodian has sent, and signed.
+/// What a control plane has sent, and signed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SnapshotContent {
@@ -65,7 +65,7 @@ pub struct SnapshotContent {
     /// A rehearsed machine made it up.
     pub rehearsed: bool,
     /// The cluster's stored PKI files, such as `ca.crt`, whose keys differ from those that the
-    /// custodian had. An export has the stored ones.
+    /// control plane had. An export has the stored ones.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stale_pki: Vec<String>,
 }

@@ -1,4 +1,4 @@
-//! One piece of work for one node: a step of its join, a custodian's task, or an operator's order.
+//! One piece of work for one node: a step of its join, a task, or an operator's order.
 //! docs/decisions/0018-one-kind-of-work.md has the rules.
 
 use serde::{Deserialize, Serialize};
@@ -12,7 +12,7 @@ pub enum JobInput {
     /// A step of the node's own join.
     #[default]
     Step,
-    /// A task that the node does for its cluster, as a custodian.
+    /// Host work that the leader has planned.
     Task(Box<Task>),
     /// An operator's order, with its argument; empty if its kind takes none.
     Order(String),
@@ -42,7 +42,7 @@ pub enum JobState {
 pub struct Evidence {
     /// What the machine reported, marked as its words, or why the job was cancelled.
     pub message: String,
-    /// The members of etcd, if the job was to list them or to join them.
+    /// The members of etcd, if the job was to join them.
     pub members: Vec<EtcdMember>,
 }
 
@@ -131,17 +131,14 @@ impl Job {
         matches!(self.input, JobInput::Maintenance(_))
     }
 
-    /// Its task, if it is a custodian's.
+    /// Returns its task, if it is one.
     pub fn task(&self) -> Option<&Task> {
         if let JobInput::Task(task) = &self.input { Some(task) } else { None }
     }
 
     /// When a task that has failed may be opened anew.
     pub fn retry_at_ms(&self) -> u64 {
-        // An operator waits for these, and may ask again at once.
-        let is_asked = matches!(self.kind, JobKind::ConfirmEndpoint | JobKind::BindOperators | JobKind::CheckUpgrade);
-        let pause_ms = if is_asked { 0 } else { crate::failure::backoff_ms(self.failures) };
-        self.finished_ms.saturating_add(pause_ms)
+        self.finished_ms.saturating_add(crate::failure::backoff_ms(self.failures))
     }
 
     fn cancel(&mut self, why: &str, now_ms: u64) {

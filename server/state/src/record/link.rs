@@ -21,7 +21,7 @@ pub enum LinkCondition {
     Throttled,
     /// It answers with errors of its own, or with what can't be read.
     Failing,
-    /// Muster does not have the cluster's CA key, so the leader can't issue its own certificate.
+    /// Muster has neither the cluster's CA key nor a kubeconfig.
     NoKey,
 }
 
@@ -31,7 +31,7 @@ pub enum LinkCondition {
 pub struct LinkStatus {
     /// In a word.
     pub condition: LinkCondition,
-    /// In a sentence.
+    /// The route of a connected link, or the error.
     pub message: String,
     /// Since when the link has been in this condition.
     pub since_ms: u64,

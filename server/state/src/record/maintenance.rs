@@ -33,7 +33,7 @@ pub struct ClusterMaintenance {
     pub problem: String,
     /// Such failures in a row.
     pub failures: u32,
-    /// No custodian is asked again before this time.
+    /// No survey or round starts before this time.
     pub retry_at_ms: u64,
     /// When an operator last decided something, or a job or a turn began or ended.
     pub moved_ms: u64,
@@ -116,7 +116,7 @@ impl ClusterUpgrade {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Display)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Stage {
-    /// A custodian asks the members of etcd for their versions.
+    /// The members of etcd are asked for their versions.
     Check,
     /// All machines get programs and images.
     Fetch,
@@ -214,7 +214,7 @@ pub struct Turn {
     pub step_ms: u64,
     /// When the last round of this step ended that had the machine in it.
     pub round_ms: u64,
-    /// The custodian's words on the Pod that does not leave.
+    /// Which Pod does not leave, and why.
     pub waits_for: String,
     /// An event has told of that.
     pub wait_told: bool,

@@ -291,8 +291,6 @@ pub struct Node {
     pub bootstrap_token: Option<TokenId>,
     /// What its agent saw of its Node.
     pub observation: Option<Observation>,
-    /// Tasks it left undone in a row, as a custodian.
-    pub missed_tasks: u32,
     /// The stream of its agent, as far as servers have told.
     pub attached: Option<Attachment>,
     /// How its last stream ended, while it has none.
@@ -305,7 +303,7 @@ pub struct Node {
     /// of them.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub other_than: BTreeSet<NodeId>,
-    /// What the cluster's own API says of its Node, where there is a link.
+    /// What the cluster's own API says of its Node.
     pub api: Option<Witnessed>,
     /// Certificate requests that were judged in its name, oldest first.
     pub requests: Vec<JudgedRequest>,

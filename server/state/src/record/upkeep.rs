@@ -1,6 +1,5 @@
 //! When Muster last checked that what it has set is still so.
 
-use muster_cluster::upkeep::LostMember;
 use serde::{Deserialize, Serialize};
 
 /// The times of one kind of check, in milliseconds since 1970; 0: never.
@@ -28,10 +27,6 @@ pub struct ClusterUpkeep {
     pub settings: Checked,
     /// When one of its API servers last said another version; 0: never.
     pub upgraded_ms: u64,
-    /// Of etcd's members. The removal of a control plane calls for one.
-    pub members: Checked,
-    /// What the last of those found.
-    pub lost_members: Vec<LostMember>,
     /// The version in the spec has followed the control planes, so a cluster file may lag behind.
     pub has_followed: bool,
 }

@@ -89,7 +89,7 @@ fn twenty_workers_and_their_control_plane_lose_power_and_are_ready_again_with_no
     stranger.run(&voter, None)?;
     rack.iter_mut().enumerate().try_for_each(|(at, worker)| worker.run(endpoints[at % 2], None))?;
     for worker in &rack {
-        worker.machine.wait_log(WHILE, &["phase=WaitingForCustodian", "attempt=1"])?;
+        worker.machine.wait_log(WHILE, &["phase=WaitingForToken", "attempt=1"])?;
     }
     let status = server.done(&["status"])?;
     ensure!(status.matches("20 machines are coming back by themselves").count() == 1, "{status}");

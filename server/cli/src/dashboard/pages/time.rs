@@ -133,7 +133,7 @@ fn colour(phase: Phase) -> &'static str {
         Phase::Preflight => "#66707b",
         Phase::PendingApproval => "#d99a2b",
         Phase::WaitingForInit => "#c8b66a",
-        Phase::WaitingForCustodian => "#8f7a35",
+        Phase::WaitingForToken => "#8f7a35",
         Phase::WaitingForEtcdPermit => "#e3c93f",
         Phase::Initialising => "#7b61c9",
         Phase::Preparing => "#4c8fd9",

@@ -108,7 +108,7 @@ fn look(part: Part, paint: Paint) -> (char, Color) {
         Phase::Preflight => ('f', Color::Gray),
         Phase::PendingApproval => ('?', Color::Yellow),
         Phase::WaitingForInit => ('i', Color::DarkGray),
-        Phase::WaitingForCustodian => ('c', Color::DarkGray),
+        Phase::WaitingForToken => ('c', Color::DarkGray),
         Phase::WaitingForEtcdPermit => ('w', Color::LightYellow),
         Phase::Initialising => ('I', Color::Magenta),
         Phase::Preparing => ('P', Color::Cyan),
@@ -123,7 +123,7 @@ fn look(part: Part, paint: Paint) -> (char, Color) {
     // Phases that share a colour differ in their shade.
     let shade = match phase {
         Phase::Discovered | Phase::Denied => '░',
-        Phase::Approved | Phase::WaitingForCustodian | Phase::Locked => '▒',
+        Phase::Approved | Phase::WaitingForToken | Phase::Locked => '▒',
         _ => '█',
     };
     (if paint.colour { shade } else { letter }, colour)

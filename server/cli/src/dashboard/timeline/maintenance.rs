@@ -18,7 +18,7 @@ const STAGES: [Part; 7] = [
     Part::Work("snapshot", Phase::Approved),
     Part::Work("etcd", Phase::JoiningEtcd),
     Part::Work("control-planes", Phase::Initialising),
-    Part::Work("settings", Phase::WaitingForCustodian),
+    Part::Work("settings", Phase::WaitingForToken),
     Part::Work("kubelets", Phase::WaitingForNodeReady),
 ];
 

@@ -29,7 +29,7 @@ fn advice(state: &State, cluster: &Cluster) -> (String, String) {
     let describe = format!("muster describe cluster {name}");
     let kubeconfig = if cluster.issues_certificates() { format!("muster kubeconfig {name}") } else { String::new() };
     let first = if kubeconfig.is_empty() { String::new() } else { format!("`{kubeconfig}`, then ") };
-    let is_elsewhere = state.custodians(&cluster.id).any(|other| other.phase == Phase::Ready);
+    let is_elsewhere = state.joined_control_planes(&cluster.id).any(|other| other.phase == Phase::Ready);
     match cluster.manifests().map(|manifests| &manifests.outcome) {
         Some(ManifestsOutcome::Waiting) => ("the cluster's manifests are not applied yet".to_owned(), describe),
         Some(ManifestsOutcome::Failed(_)) => {

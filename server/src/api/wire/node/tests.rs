@@ -148,7 +148,7 @@ fn a_node_that_waits_for_a_custodian_says_so_while_none_is_connected() {
     let step = Job { state: JobState::Done, ..Job::steps(&custodian, &[JobKind::Init], 0).remove(0) };
     state.nodes.get_mut(&custodian).unwrap().steps = vec![step];
     let node = state.nodes.get_mut(&ID.into()).unwrap();
-    (node.phase, node.message) = (Phase::WaitingForCustodian, "a custodian makes its token".into());
+    (node.phase, node.message) = (Phase::WaitingForToken, "a custodian makes its token".into());
     let away = "a custodian makes its token; no agent of a control plane is connected: cp-1";
     assert_eq!(view(&state, ID).message, away);
     let attached = Some(record::Attachment { server: 1, start: 1, stream: 1 });

@@ -47,7 +47,6 @@ fn go_on(state: &mut State, new: &NodeId, former: Node, whence: &str) {
         identity: Identity { previous: previous(&enrolled.identity, &former.identity), ..enrolled.identity },
         enrolment_token: enrolled.enrolment_token.or(former.enrolment_token),
         last_seen_ms: enrolled.last_seen_ms,
-        missed_tasks: 0,
         attached: None,
         departure: None,
         probed_ms: None,

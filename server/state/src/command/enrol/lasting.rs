@@ -5,7 +5,7 @@ use super::Enrol;
 use crate::{
     NodeId, Reason, Refusal, State,
     audit::Action,
-    command::{lock_node::recall_approvals, record_hello::confirm::PREVIOUS_KEPT},
+    command::record_hello::confirm::PREVIOUS_KEPT,
     facts::Facts,
     limits,
     record::{Identity, Instances, LastingKey, Node},
@@ -96,7 +96,6 @@ fn go_on(state: &mut State, id: &NodeId, new: Identity, facts: Facts, from: &str
         (node.label(), node.bootstrap_token.take())
     })?;
     token.iter().for_each(|token| state.end_bootstrap_token(token));
-    recall_approvals(state, id);
     let by = format!("a machine at {from} with key {key}");
     state.add_audit_record(Action::new(by, "Enrol", format!("the lasting key of node {label} ({id})")));
     let text = format!("its machine has proved its lasting key, and joins again with key {key}");

@@ -5,7 +5,6 @@ use muster_cluster::Cause;
 use super::{At, succeeded::settle_etcd_permit};
 use crate::{
     ClusterId, NodeId, Reason, State,
-    command::lock_node::recall_approvals,
     failure::{Rule, backoff_ms, rule_for},
     limits,
     record::{Hold, JobKind, JudgedRequest, LastFailure, Node, PermitKind, Placement, Role},
@@ -43,7 +42,6 @@ pub(super) fn apply(state: &mut State, at: &At<'_>, failure: Failure<'_>) {
         forget_attempt(node);
     }
     token.iter().for_each(|token| state.end_bootstrap_token(token));
-    recall_approvals(state, at.node);
     if !is_expected && !is_said_of_pool(state, at.node) {
         state.node_event(true, Reason::StepFailed, text, at.node);
     }

@@ -1,8 +1,7 @@
 use super::At;
 use crate::{
     ClusterId, NodeId, Reason, State,
-    record::{BootstrapTokenState, EtcdMember, JobKind, PermitKind, Placement, Role, Task},
-    version,
+    record::{BootstrapTokenState, EtcdMember, JobKind, PermitKind, Placement, Role},
 };
 
 /// A step is done: lets go on who waited for it.
@@ -23,10 +22,6 @@ pub(super) fn apply(state: &mut State, at: &At<'_>, members: &[EtcdMember]) {
 }
 
 fn others_go_on(state: &mut State, at: &At<'_>, place: &Placement, members: &[EtcdMember]) {
-    if at.kind == JobKind::Custodian && state.version >= version::KUBECTL {
-        // The objects of this step include the operators' bindings.
-        state.note_applied(&place.cluster, &Task::BindOperators, None);
-    }
     if at.kind.ends_join() && place.role == Role::ControlPlane {
         state.note_new_member(&place.cluster);
     }
@@ -38,8 +33,8 @@ fn others_go_on(state: &mut State, at: &At<'_>, place: &Placement, members: &[Et
     } else if at.kind.permit() == Some(PermitKind::EtcdJoin) {
         let votes = members.iter().any(|member| member.name == place.name.as_str() && !member.learner);
         settle_etcd_permit(state, &place.cluster, at.node, votes, false);
-    } else if !matches!(at.kind, JobKind::Custodian | JobKind::JoinFinish) {
-        // After those two the node may be a custodian; other steps concern nobody else.
+    } else if !matches!(at.kind, JobKind::Adopt | JobKind::JoinFinish) {
+        // After those two the leader has another control plane to observe.
         return;
     }
     state.refresh_cluster(&place.cluster);
@@ -48,10 +43,6 @@ fn others_go_on(state: &mut State, at: &At<'_>, place: &Placement, members: &[Et
 fn initialised(state: &mut State, cluster: &ClusterId, now_ms: u64) {
     let Some(record) = state.clusters.get_mut(cluster) else { return };
     record.initialised = true;
-    // In a linked cluster the leader uploads `kubeadm-certs` itself, and only while it is needed.
-    if record.secrets_by_custodian() {
-        record.certificates_uploaded_ms = now_ms;
-    }
     let closed = record.spec.has_closed_cluster_info();
     let first = record.first_token.clone().and_then(|id| state.bootstrap_tokens.get_mut(&id));
     if let Some(token) = first.filter(|token| token.expires_ms == 0) {
@@ -80,7 +71,6 @@ pub(super) fn settle_etcd_permit(state: &mut State, cluster: &ClusterId, id: &No
         let why = if is_elsewhere { "etcd is outside of the cluster" } else { "its etcd member votes" };
         state.node_event(false, Reason::PermitReleased, why.into(), id);
     } else {
-        crate::command::grant_permit::drop_etcd_lists(state, cluster, id);
         state.node_event(true, Reason::EvidenceWanted, "permit etcd-join stays until etcd shows no learner".into(), id);
         state.want_etcd_evidence(cluster, id, abandoned);
     }

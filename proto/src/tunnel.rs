@@ -1,0 +1,126 @@
+//! Both ends of a `Tunnel` call, which carries one TCP connection between a server and a service of
+//! a control plane.
+
+use std::pin::Pin;
+
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio::sync::mpsc;
+use tokio_stream::{Stream, StreamExt as _, wrappers::ReceiverStream};
+
+use crate::join::v1::{TunnelFrame, TunnelOpened, TunnelTarget, tunnel_frame::Frame};
+
+/// The most payload bytes in one frame: one TLS record.
+const FRAME_BYTES: usize = 16 * 1024;
+/// The most frames that wait to be sent.
+const QUEUED_FRAMES: usize = 4;
+
+/// One end of a call. Dropping it ends the call.
+pub struct Tunnel {
+    outgoing: mpsc::Sender<TunnelFrame>,
+    incoming: Pin<Box<dyn Stream<Item = TunnelFrame> + Send>>,
+}
+
+/// Why a tunnel did not open.
+#[derive(Debug, PartialEq, Eq)]
+pub enum OpenError {
+    /// The call ended, which says nothing about the target.
+    Closed,
+    /// The agent could not connect to the target, for this reason. The text is not trusted.
+    Target(String),
+}
+
+/// Creates the sender for [`Tunnel::new`], and the stream of its frames for tonic.
+#[must_use]
+pub fn channel() -> (mpsc::Sender<TunnelFrame>, ReceiverStream<TunnelFrame>) {
+    let (sender, receiver) = mpsc::channel(QUEUED_FRAMES);
+    (sender, receiver.into())
+}
+
+impl Tunnel {
+    /// Wraps the two directions of a call. An error in `incoming` ends the tunnel.
+    pub fn new(
+        outgoing: mpsc::Sender<TunnelFrame>,
+        incoming: impl Stream<Item = tonic::Result<TunnelFrame>> + Send + 'static,
+    ) -> Self {
+        Self { outgoing, incoming: Box::pin(incoming.map_while(Result::ok)) }
+    }
+
+    /// Returns whether the call is known to have ended.
+    #[must_use]
+    pub fn is_closed(&self) -> bool {
+        self.outgoing.is_closed()
+    }
+
+    /// Asks the agent to connect to `target`.
+    ///
+    /// # Errors
+    /// [`OpenError`].
+    pub async fn open(&mut self, target: TunnelTarget) -> Result<(), OpenError> {
+        send(&self.outgoing, Frame::Open(target.into())).await.ok_or(OpenError::Closed)?;
+        match self.next().await {
+            Some(Frame::Opened(TunnelOpened { error })) if error.is_empty() => Ok(()),
+            Some(Frame::Opened(TunnelOpened { error })) => Err(OpenError::Target(error)),
+            Some(Frame::Open(_) | Frame::Data(_)) | None => Err(OpenError::Closed),
+        }
+    }
+
+    /// Waits until the server names a target. Returns `None` if the call ends first.
+    pub async fn requested(&mut self) -> Option<TunnelTarget> {
+        let Frame::Open(target) = self.next().await? else { return None };
+        Some(target.try_into().unwrap_or(TunnelTarget::Unspecified))
+    }
+
+    /// Answers the server's request with a connection or an error, and returns when the call ends.
+    pub async fn answer(mut self, connection: Result<impl AsyncRead + AsyncWrite, String>) {
+        let error = connection.as_ref().err().cloned().unwrap_or_default();
+        send(&self.outgoing, Frame::Opened(TunnelOpened { error })).await;
+        if let Ok(connection) = connection {
+            self.copy(connection).await;
+        }
+        // Dropping the response now would reset the stream, and discard the last frames.
+        drop(self.outgoing);
+        while self.incoming.next().await.is_some() {}
+    }
+
+    /// Copies bytes between the call and `connection` until either ends.
+    pub async fn copy(&mut self, connection: impl AsyncRead + AsyncWrite) {
+        let (mut reader, mut writer) = tokio::io::split(connection);
+        let Self { outgoing, incoming } = self;
+        let sending = async {
+            let mut buffer = vec![0; FRAME_BYTES];
+            while let Ok(length @ 1..) = reader.read(&mut buffer).await
+                && send(outgoing, Frame::Data(buffer[..length].to_vec())).await.is_some()
+            {}
+        };
+        let receiving = async {
+            while let Some(TunnelFrame { frame: Some(Frame::Data(data)) }) = incoming.next().await
+                && writer.write_all(&data).await.is_ok()
+            {}
+        };
+        tokio::select! {
+            () = sending => {}
+            () = receiving => {}
+        }
+    }
+
+    /// Forwards frames between two calls until either ends.
+    pub async fn splice(mut self, mut other: Self) {
+        let forward = async |from: &mut Pin<Box<dyn Stream<Item = TunnelFrame> + Send>>, to: &mpsc::Sender<_>| {
+            while let Some(frame) = from.next().await
+                && to.send(frame).await.is_ok()
+            {}
+        };
+        tokio::select! {
+            () = forward(&mut self.incoming, &other.outgoing) => {}
+            () = forward(&mut other.incoming, &self.outgoing) => {}
+        }
+    }
+
+    async fn next(&mut self) -> Option<Frame> {
+        self.incoming.next().await?.frame
+    }
+}
+
+async fn send(outgoing: &mpsc::Sender<TunnelFrame>, frame: Frame) -> Option<()> {
+    outgoing.send(TunnelFrame { frame: Some(frame) }).await.ok()
+}

@@ -1,0 +1,66 @@
+use std::mem::discriminant;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    ClusterId, Reason, Refusal, State, limits,
+    record::ManifestsOutcome,
+    state::{Change, Context},
+};
+
+/// Records that a server has applied objects to a cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecordApplied {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// What was applied.
+    pub applied: Applied,
+}
+
+/// The sets of objects that servers apply.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub enum Applied {
+    /// The RBAC of the leader and of joining nodes.
+    Rbac,
+    /// The bindings of the groups in operators' certificates.
+    OperatorBindings,
+    /// One revision of the cluster's manifests.
+    Manifests {
+        /// The revision. Any but the due one is ignored.
+        revision: u64,
+        /// Why applying them failed; `None` on success.
+        problem: Option<String>,
+    },
+}
+
+impl RecordApplied {
+    pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        let id = self.cluster;
+        let cluster = state.clusters.get_mut(&id).ok_or_else(|| Refusal::not_found("cluster", &id))?;
+        state.changes.push(Change::Cluster(id.clone()));
+        match self.applied {
+            Applied::Rbac => {
+                let again = if std::mem::replace(&mut cluster.rbac_installed, true) { " again" } else { "" };
+                let text = format!("the leader has applied Muster's RBAC{again}, as a cluster administrator");
+                state.event(false, Reason::RbacInstalled, text, Some(id), None);
+            }
+            Applied::OperatorBindings => cluster.operators_bound = true,
+            Applied::Manifests { revision, problem } if cluster.manifests_due() == Some(revision) => {
+                let outcome = problem.map_or(ManifestsOutcome::Applied, |why| ManifestsOutcome::Failed(limits::clip(&why)));
+                if let Some(manifests) = cluster.manifests.as_mut().filter(|manifests| manifests.outcome != outcome) {
+                    // The reason may differ between attempts. They have been failing since the first.
+                    if discriminant(&manifests.outcome) != discriminant(&outcome) {
+                        manifests.since_ms = context.now_ms;
+                    }
+                    manifests.outcome = outcome;
+                    // The advice for a node without a network plugin depends on the outcome.
+                    state.touch_cluster(&id);
+                }
+            }
+            Applied::Manifests { .. } => {}
+        }
+        Ok(())
+    }
+}

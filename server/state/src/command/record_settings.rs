@@ -1,0 +1,30 @@
+use serde::{Deserialize, Serialize};
+
+use crate::{Change, ClusterId, Reason, Refusal, State, limits, state::Context};
+
+/// Records that the leader has reconciled the settings that `kubeadm upgrade` undoes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecordSettings {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// When the check started, in milliseconds since 1970.
+    pub started_ms: u64,
+    /// What had drifted and was corrected; empty if nothing had.
+    pub corrected: String,
+}
+
+impl RecordSettings {
+    pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        let id = self.cluster;
+        let cluster = state.clusters.get_mut(&id).ok_or_else(|| Refusal::not_found("cluster", &id))?;
+        let checked_ms = &mut cluster.upkeep.settings.checked_ms;
+        let last_ms = std::mem::replace(checked_ms, self.started_ms.min(context.now_ms)).max(cluster.created_ms);
+        if !self.corrected.is_empty() {
+            let text = format!("{}: {}", state.set_again_since(last_ms), limits::clip(&self.corrected));
+            state.event(true, Reason::SetAgain, text, Some(id.clone()), None);
+        }
+        state.changes.push(Change::Cluster(id));
+        Ok(())
+    }
+}

@@ -1,0 +1,121 @@
+//! Derives the conditions of clusters and nodes from the records, and decides which of them hold
+//! maintenance back.
+
+use muster_cluster::{
+    claim,
+    condition::{
+        ClusterCondition,
+        ConditionStatus::{False, NotApplicable, True, Unknown},
+        NodeCondition,
+    },
+};
+
+use crate::{
+    State,
+    record::{Cluster, Condition, LinkCondition, Node},
+};
+
+impl Cluster {
+    /// Returns a condition that the leader observes: a probed one, or `ApiAccess`.
+    pub fn condition(&self, kind: ClusterCondition) -> Condition {
+        let of_link = self.link.as_ref().filter(|_| kind == ClusterCondition::ApiAccess).map(|link| {
+            let status = if link.condition == LinkCondition::Connected { True } else { False };
+            let condition = Condition::new(status, &format!("{:?}", link.condition), &link.message);
+            Condition { since_ms: link.since_ms, ..condition }
+        });
+        of_link.or_else(|| self.health.conditions.get(&kind).cloned()).unwrap_or_else(not_observed)
+    }
+
+    /// Returns whether the leader can use the cluster's API.
+    pub fn is_connected(&self) -> bool {
+        self.link.as_ref().is_some_and(|link| link.condition == LinkCondition::Connected)
+    }
+
+    /// Returns the condition that keeps maintenance from starting on the named node, if any.
+    ///
+    /// Maintenance of a node that causes an unhealthy condition may be its repair, and is not held
+    /// back. Neither is work without `evicts` by DNS, since an upgrade also replaces CoreDNS.
+    pub fn condition_against(&self, name: &str, evicts: bool) -> Option<ClusterCondition> {
+        let counts = |kind: ClusterCondition| kind.is_of_control_plane() || (evicts && kind == ClusterCondition::DnsReady);
+        let bad = || self.health.conditions.iter().filter(|(kind, it)| counts(**kind) && !it.status.is_healthy());
+        let may_repair = bad().any(|(_, condition)| condition.nodes.contains(name));
+        bad().min_by_key(|(_, condition)| condition.status != False).map(|(kind, _)| *kind).filter(|_| !may_repair)
+    }
+}
+
+fn not_observed() -> Condition {
+    Condition::new(Unknown, "NotObserved", "it has not been observed yet")
+}
+
+impl State {
+    /// Returns the conditions of a node; none until it has joined.
+    pub fn node_conditions(&self, node: &Node) -> Vec<(NodeCondition, Condition)> {
+        let cluster = node.placement().filter(|_| node.has_joined()).and_then(|it| self.clusters.get(&it.cluster));
+        let Some(cluster) = cluster else { return Vec::new() };
+        let mut all = vec![(NodeCondition::AgentConnected, agent(node)), (NodeCondition::NodeReady, ready(cluster, node))];
+        if node.is_control_plane() {
+            let name = node.label();
+            let is_observed = cluster.health.api_server_versions.contains_key(&name);
+            let api_server = share(cluster, ClusterCondition::ApiServersReady, &name, is_observed);
+            let member = share(cluster, ClusterCondition::EtcdMembersReady, &name, self.member_of(node).is_some());
+            all.extend([
+                (NodeCondition::StaticPodsReady, static_pods(node)),
+                (NodeCondition::ApiServerReady, api_server),
+                (NodeCondition::EtcdMemberReady, member),
+            ]);
+        }
+        all
+    }
+}
+
+fn agent(node: &Node) -> Condition {
+    match (node.attached, node.away()) {
+        (Some(_), _) => Condition::new(True, "Connected", ""),
+        (None, Some(away)) => {
+            Condition { since_ms: away.at_ms, ..Condition::new(False, "Disconnected", "the agent is not connected") }
+        }
+        (None, None) => Condition::new(NotApplicable, "NotExpected", "no agent is expected to be connected"),
+    }
+}
+
+fn ready(cluster: &Cluster, node: &Node) -> Condition {
+    if node.rehearsed && node.api.is_none() {
+        return Condition::new(NotApplicable, "Simulated", "a simulated machine has no kubelet");
+    }
+    if !cluster.is_connected() {
+        return Condition::new(Unknown, "APIUnavailable", "the cluster's API is not available");
+    }
+    let Some(seen) = &node.api else { return not_observed() };
+    let condition = match &seen.node {
+        Some(object) if object.ready => Condition::new(True, "Ready", ""),
+        Some(object) => Condition::new(False, "NotReady", &object.message),
+        None => Condition::new(False, "NodeMissing", "its Node was deleted"),
+    };
+    Condition { since_ms: seen.at_ms, ..condition }
+}
+
+fn static_pods(node: &Node) -> Condition {
+    let Some(report) = node.preflight.as_ref().filter(|_| node.attached.is_some()) else {
+        return Condition::new(Unknown, "AgentDisconnected", "the agent is not connected");
+    };
+    let stopped = report.stopped_pods.iter().map(|pod| format!("{} is stopped", claim::word(pod)));
+    let unready = report.unready_pods.iter().filter(|pod| !report.stopped_pods.contains(pod));
+    let all: Vec<String> = stopped.chain(unready.map(|pod| format!("{} is not ready", claim::word(pod)))).collect();
+    match (all.is_empty(), report.stopped_pods.is_empty()) {
+        (true, _) => Condition::new(True, "Running", ""),
+        (false, true) => Condition::new(False, "NotReady", all.join(", ")),
+        (false, false) => Condition::new(False, "Stopped", all.join(", ")),
+    }
+}
+
+/// Returns one control plane's part in a condition of its cluster.
+fn share(cluster: &Cluster, kind: ClusterCondition, name: &str, is_observed: bool) -> Condition {
+    let whole = cluster.condition(kind);
+    match whole.status {
+        _ if whole.nodes.contains(name) => whole.on_nodes([name]),
+        NotApplicable => whole,
+        Unknown if whole.nodes.is_empty() => whole,
+        True | False | Unknown if is_observed => Condition::new(True, "Ready", ""),
+        True | False | Unknown => not_observed(),
+    }
+}
