@@ -11,7 +11,6 @@ use crate::{
     facts::Preflight,
     limits,
     record::{Cluster, Job, JobKind, JobState, Node, Origin, Relabel, Task},
-    version::UPKEEP,
 };
 
 const MINUTE_MS: u64 = 60_000;
@@ -37,7 +36,7 @@ impl State {
         if cluster.safety_pause().is_some() {
             return None;
         }
-        if self.version < UPKEEP || !(times.is_outdated() || is_old) {
+        if !(times.is_outdated() || is_old) {
             return None;
         }
         Some(ClusterSettings {
@@ -58,7 +57,7 @@ impl State {
             let last_ms = node.upkeep.labels_ms.max(node.created_ms);
             let changed_ms = cluster.upkeep.settings.changed_ms.max(node.upkeep.settings.changed_ms);
             let is_due = changed_ms > last_ms || now_ms.saturating_sub(last_ms) >= DAY_MS;
-            is_due && self.version >= UPKEEP && node.has_joined()
+            is_due && node.has_joined()
         };
         let due = || self.nodes_of(&cluster.id).filter(is_due);
         let relabel = due().find_map(|node| node.labelling.restoring())?;
@@ -104,8 +103,8 @@ impl State {
 
     /// Calls for checks if a machine that has joined says in its new report that it has changed.
     pub(crate) fn note_report(&mut self, id: &NodeId, new: &Preflight) {
-        let (is_in_force, now_ms) = (self.version >= UPKEEP, self.now_ms);
-        let Some(node) = self.nodes.get_mut(id).filter(|node| is_in_force && node.has_joined()) else { return };
+        let now_ms = self.now_ms;
+        let Some(node) = self.nodes.get_mut(id).filter(|node| node.has_joined()) else { return };
         let Some(old) = &node.preflight else { return };
         // An API server's version is first told after the join, which has set everything.
         let is_upgraded = old.api_server_version != new.api_server_version && !old.api_server_version.is_empty();

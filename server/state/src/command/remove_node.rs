@@ -57,7 +57,6 @@ pub(super) fn remove(state: &mut State, id: &NodeId, reason: &str) {
             }
         }
         state.want_etcd_evidence(&cluster, id, true);
-        drop_etcd_lists(state, &cluster, id);
         state.refresh_cluster(&cluster);
     }
     state.changes.push(Change::Node(id.clone()));
