@@ -235,8 +235,7 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 impl ClusterSpec {
     /// Fills in defaults, so that equivalent specs compare equal.
     pub fn complete(&mut self) {
-        let Kubernetes { access, csr_approval, cluster_info, .. } = &mut self.kubernetes;
-        access.get_or_insert_default();
+        let Kubernetes { csr_approval, cluster_info, .. } = &mut self.kubernetes;
         csr_approval.get_or_insert_default();
         cluster_info.get_or_insert_default();
         self.key_algorithm.get_or_insert_default();

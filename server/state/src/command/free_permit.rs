@@ -1,6 +1,5 @@
 use serde::{Deserialize, Serialize};
 
-use super::grant_permit::drop_etcd_lists;
 use crate::{
     ClusterId, NodeId, Reason, Refusal, State, limits,
     record::{JobKind, JobState, PermitKind},
@@ -51,7 +50,6 @@ impl FreePermit {
             permit.holder = None;
             permit.evidence_wanted = false;
         }
-        drop_etcd_lists(state, &self.cluster, &self.holder);
         if self.kind == PermitKind::Init {
             withdraw_init(state, &self.holder);
         }

@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, Reason, Refusal, State,
-    record::{Node, Role, SealedSecret, Task},
+    record::{Node, Role, SealedSecret},
     state::{Change, Context},
 };
 
