@@ -4,9 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use muster_cluster::claim::word;
-use muster_cluster::upgrade::EtcdStatus;
 use muster_proto::etcd::cluster_client::ClusterClient;
 use muster_proto::etcd::maintenance_client::MaintenanceClient;
 use muster_proto::etcd::{MemberListRequest, MemberListResponse, MemberRemoveRequest, SnapshotRequest, StatusRequest};
@@ -20,7 +18,6 @@ use tonic::transport::Channel;
 use crate::client;
 use crate::host::Host;
 use crate::report::{EtcdMember, EtcdMembers};
-use crate::url::ServerUrl;
 
 const ADDRESS: &str = "127.0.0.1:2379";
 const CA: &str = "/etc/kubernetes/pki/etcd/ca.crt";
@@ -93,30 +90,6 @@ where
         Ok(response.into_inner())
     };
     timeout(LIMIT, Box::pin(exchange)).await.unwrap_or_else(|_| Err(format!("no answer within {} s", LIMIT.as_secs())))
-}
-
-/// The first `max` members, each as it answers itself: the list does not have their versions.
-///
-/// # Errors
-/// [`EtcdError`], of the own member alone.
-pub(crate) async fn statuses(host: &dyn Host, max: usize) -> Result<Vec<EtcdStatus>, EtcdError> {
-    let config = Arc::new(tls(host)?);
-    let listed = ask_for_members(config.clone(), false).await?.members;
-    let asking: Vec<_> = listed.into_iter().take(max).map(|member| status(config.clone(), member)).collect();
-    Ok(join_all(asking).await)
-}
-
-async fn status(config: Arc<ClientConfig>, member: muster_proto::etcd::Member) -> EtcdStatus {
-    let ask = async {
-        let url: ServerUrl = member.client_ur_ls.first()?.parse().ok()?;
-        let name = ServerName::try_from(url.host().to_owned()).ok()?;
-        let channel = client::connect(&url.authority(), name, config).await.ok()?;
-        let answer = MaintenanceClient::new(channel).status(StatusRequest {}).await.ok()?.into_inner();
-        // Another member may have its address by now.
-        (answer.header?.member_id == member.id).then(|| word(&answer.version))
-    };
-    let version = timeout(LIMIT, Box::pin(ask)).await.ok().flatten().unwrap_or_default();
-    EtcdStatus { name: member.name, version, learner: member.is_learner }
 }
 
 async fn ask_for_members(config: Arc<ClientConfig>, linearizable: bool) -> Result<MemberListResponse, EtcdError> {

@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use crate::client::kubelet_signer::KubeletSigner;
 use crate::client::upload::Upload;
 use crate::host::SharedHost;
-use crate::instruction::{JobKind, Key, Payload, RequestsTask};
+use crate::instruction::{JobKind, Key, Payload};
 use crate::kubeadm::Kubeadm;
 use crate::phase::{Evidence, Mode};
 use crate::preflight::{ControlPlane, KUBELET_DOWN, Preflight, Requirements, Standing};
@@ -37,8 +37,6 @@ pub struct Job {
     pub kubernetes_version: String,
     /// The decrypted payload.
     pub payload: Payload,
-    /// For calls about certificate requests.
-    pub requests: RequestsTask,
     /// What the kind needs that is no secret, such as an operator's argument; may be empty.
     pub argument: String,
     /// The path of this attempt's kubeadm configuration, if an earlier step wrote it.

@@ -1,7 +1,6 @@
 //! The agent's own types for what a server asks of this machine. Only [`crate::wire`] builds them
 //! from protobuf messages.
 
-use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
@@ -43,36 +42,8 @@ pub struct Step {
     pub payload: Option<SealedToNode>,
     /// The call is ended after this; `None`: the default of the kind.
     pub limit: Option<Duration>,
-    /// For calls about certificate requests.
-    pub requests: RequestsTask,
     /// What the kind needs that is no secret, such as an operator's argument; may be empty.
     pub argument: String,
-}
-
-/// What is to be done about certificate requests.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct RequestsTask {
-    /// The uids of pending requests that need not be reported again.
-    pub passed_over: BTreeSet<String>,
-    /// The Nodes for which to report whether they exist and are Ready.
-    pub node_names: Vec<ObjectName>,
-    /// The decisions to submit to the cluster.
-    pub verdicts: Vec<Verdict>,
-}
-
-/// The decision about one certificate request.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Verdict {
-    /// uid of its object.
-    pub uid: String,
-    /// Its name.
-    pub name: ObjectName,
-    /// `metadata.resourceVersion` of what was seen.
-    pub version: String,
-    /// Approve it; otherwise deny it.
-    pub approve: bool,
-    /// In a sentence, for people who look at the request.
-    pub why: String,
 }
 
 /// What this machine must do now.
@@ -129,17 +100,6 @@ pub struct FileToLay {
     pub transient: bool,
 }
 
-/// A Kubernetes object to delete.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ObjectName {
-    /// As kubectl takes it, e.g. `secret`.
-    pub kind: String,
-    /// Empty for objects of the cluster.
-    pub namespace: String,
-    /// Its name.
-    pub name: String,
-}
-
 /// What a call needs, decrypted. It is kept only during the call and never stored as a whole.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Payload {
@@ -147,16 +107,10 @@ pub struct Payload {
     pub files: Vec<FileToLay>,
     /// Path of kubeadm's configuration among them.
     pub config_path: Option<String>,
-    /// Objects for standard input of kubectl.
-    pub manifest: Zeroizing<Vec<u8>>,
-    /// Objects to delete.
-    pub delete: Vec<ObjectName>,
     /// Values to blank out of all output.
     pub scrub: Vec<Zeroizing<String>>,
     /// Whether to request the kubelet's client certificate before kubeadm runs.
     pub needs_kubelet_certificate: bool,
-    /// The Nodes for which to report whether they are Ready.
-    pub node_names: Vec<String>,
 }
 
 impl fmt::Debug for Payload {

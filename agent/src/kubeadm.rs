@@ -36,7 +36,7 @@ mod scrub;
 mod upgrade;
 mod upkeep;
 
-pub use argv::{init_remainder, join_arguments, upload_certs};
+pub use argv::{init_remainder, join_arguments};
 pub use cause::{Cause, Diagnosis, diagnose};
 pub use configuration::{mask, skip_phases};
 pub use executor::Kubeadm;

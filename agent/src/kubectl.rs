@@ -1,16 +1,6 @@
 //! The machine's own kubectl: a custodian's calls with `admin.conf`, and queries for its own Node
 //! with `kubelet.conf`.
 
-mod drain;
-mod endpoint;
-#[cfg(test)]
-mod lab;
-mod labels;
-mod manifests;
-mod proxy;
-mod requests;
-mod survey;
-mod tokens;
 mod upkeep;
 
 use std::time::Duration;
@@ -22,7 +12,6 @@ use zeroize::Zeroizing;
 
 use crate::executor::{Feed, Job};
 use crate::host::{Call, Exit, Host, OnLine, Output};
-use crate::instruction::{ObjectName, Payload};
 use crate::kubeadm::{Cause, Scrubber, diagnose};
 use crate::phase::Tristate;
 use crate::report::{Ended, Failure, NodeObservation, Progress, Seen};
@@ -31,10 +20,6 @@ pub use upkeep::{StaticPod, set_again};
 
 const ADMIN: &str = "/etc/kubernetes/admin.conf";
 const KUBELET: &str = "/etc/kubernetes/kubelet.conf";
-
-/// Server-side: a client-side apply would copy each Secret, token included, into an annotation.
-/// Conflicts are forced: the objects are Muster's own.
-const APPLY: [&str; 5] = ["apply", "--server-side", "--force-conflicts", "-f", "-"];
 
 /// The time limit of a query. It takes milliseconds unless the API server is down.
 const LOOK_LIMIT: Duration = Duration::from_secs(15);
@@ -57,41 +42,6 @@ pub struct Kubectl<'a> {
 }
 
 impl Kubectl<'_> {
-    /// Applies the payload's objects, from standard input, then deletes what is to be gone.
-    pub async fn apply(&self, payload: &Payload) -> Ended {
-        if !payload.manifest.is_empty() {
-            let stdin = Zeroizing::new(payload.manifest.to_vec());
-            let ended = self.call(&APPLY, Some(stdin)).await;
-            if !matches!(ended, Ended::Succeeded(_)) {
-                return ended;
-            }
-        }
-        self.delete(&payload.delete).await
-    }
-
-    /// Deletes objects; absent ones are fine.
-    pub async fn delete(&self, objects: &[ObjectName]) -> Ended {
-        for object in objects {
-            let mut arguments = vec!["delete", &object.kind, &object.name, "--ignore-not-found", "--wait=false"];
-            if !object.namespace.is_empty() {
-                arguments.extend(["-n", &object.namespace]);
-            }
-            let ended = self.call(&arguments, None).await;
-            if !matches!(ended, Ended::Succeeded(_)) {
-                return ended;
-            }
-        }
-        Ended::Succeeded(Seen::default())
-    }
-
-    async fn call(&self, arguments: &[&str], stdin: Option<Zeroizing<Vec<u8>>>) -> Ended {
-        match self.run(arguments, stdin, &mut |line| self.feed.line(self.scrubber.line(line))).await {
-            Ok(output) if output.succeeded() => Ended::Succeeded(Seen::default()),
-            Ok(output) => Ended::Failed(self.failure(&output)),
-            Err(ended) => ended,
-        }
-    }
-
     /// The lines that kubectl prints if it succeeds.
     async fn stdout(&self, arguments: &[&str]) -> Result<Vec<String>, Ended> {
         let output = self.run(arguments, None, &mut |_| {}).await?;

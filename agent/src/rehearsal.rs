@@ -22,7 +22,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_cluster::upkeep::LostMember;
 use sha2::{Digest, Sha256};
 use tokio::time::sleep;
 
@@ -204,8 +203,7 @@ impl Rehearsal {
             return Ended::Failed(failure);
         }
         match self.maintain(&job, feed).await {
-            Ok(None) => self.finish(&job),
-            Ok(Some(result_json)) => Ended::Succeeded(Seen { result_json, ..Seen::default() }),
+            Ok(()) => self.finish(&job),
             Err(failure) => Ended::Failed(failure),
         }
     }
@@ -229,24 +227,13 @@ impl Rehearsal {
         // A repeatable step is logged once. Any other is logged each time, so that tests see a
         // repeat.
         let repeatable = job.mode == Mode::Remainder || !job.kind.is_join_call();
-        // A step that only observes is not logged.
-        let is_look = matches!(job.kind, JobKind::ObserveRequests | JobKind::ConfirmEndpoint)
-            || matches!(job.kind, JobKind::KeepCluster | JobKind::KeepLabels | JobKind::CheckMembers);
-        let is_written = is_look || (repeatable && is_logged(&job.state_dir, &line));
+        let is_written = repeatable && is_logged(&job.state_dir, &line);
         if !is_written && let Err(failure) = log(&job.state_dir, &line) {
             return Ended::Failed(failure);
         }
         Ended::Succeeded(match job.kind {
-            JobKind::JoinEtcd | JobKind::JoinWhole | JobKind::ListEtcdMembers => {
+            JobKind::JoinEtcd | JobKind::JoinWhole => {
                 Seen { members: Some(Box::new(members(&self.options.seed))), ..Seen::default() }
-            }
-            JobKind::ObserveRequests => Seen { requests: Some(Box::default()), ..Seen::default() },
-            JobKind::KeepCluster if self.has_fault("Approves") => {
-                Seen { summary: "deleted a rehearsed binding".to_owned(), ..Seen::default() }
-            }
-            JobKind::CheckMembers => {
-                let lost = |name: String| LostMember { id: members(&name).self_id, name, has_node: false };
-                Seen { lost_members: self.value_of("NoNode=").map(lost).into_iter().collect(), ..Seen::default() }
             }
             JobKind::WaitReady => Seen {
                 node: Some(Box::new(NodeObservation { found: true, ready: true, ..node(&self.options.seed) })),
@@ -276,8 +263,6 @@ fn phases(kind: JobKind) -> &'static [&'static str] {
         JobKind::JoinWorker => &["preflight", "kubelet-start"],
         JobKind::WaitReady => &["wait"],
         JobKind::Reset => &["reset"],
-        // A rehearsed cluster has no certificate requests.
-        JobKind::ObserveRequests | JobKind::ConcludeRequests | JobKind::ConfirmEndpoint => &[],
         // Any other kind takes a moment, and succeeds.
         _ => &["work"],
     }

@@ -78,40 +78,6 @@ pub struct NodeObservation {
     pub uid: String,
 }
 
-/// A certificate request of the cluster that nobody has approved or denied.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CertificateRequest {
-    /// uid of its object.
-    pub uid: String,
-    /// Its name.
-    pub name: String,
-    /// `metadata.resourceVersion`.
-    pub version: String,
-    /// `spec.signerName`.
-    pub signer: String,
-    /// `spec.username`.
-    pub user: String,
-    /// `spec.groups`.
-    pub groups: Vec<String>,
-    /// `spec.usages`.
-    pub usages: Vec<String>,
-    /// `spec.request`, base64 of PEM; empty if it is longer than any honest one.
-    pub request: String,
-}
-
-/// The certificate requests that are pending.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RequestsSeen {
-    /// The requests to report.
-    pub requests: Vec<CertificateRequest>,
-    /// The uids of requests that were to be skipped and are still pending.
-    pub passed_over: Vec<String>,
-    /// The Nodes that were asked for, and whether each is there and Ready.
-    pub nodes: Vec<(String, bool)>,
-    /// There are more than fit a report.
-    pub more: bool,
-}
-
 /// What a successful call saw.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Seen {
@@ -121,15 +87,6 @@ pub struct Seen {
     /// For `WaitReady`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<Box<NodeObservation>>,
-    /// For `ObserveRequests`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub requests: Option<Box<RequestsSeen>>,
-    /// For `CheckMembers`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub lost_members: Vec<muster_cluster::upkeep::LostMember>,
-    /// For `CheckUpgrade` and `DrainNodes`: JSON of the type that `muster_cluster` has for it.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub result_json: String,
     /// What it found or did, in a line for people; operators see it in `muster job list`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub summary: String,

@@ -8,9 +8,9 @@ use prost::Message;
 use std::time::Duration;
 use zeroize::Zeroizing;
 
-use crate::instruction::{FileToLay, Instruction, Key, ObjectName, Payload, RequestsTask, Step, Verdict};
+use crate::instruction::{FileToLay, Instruction, Key, Payload, Step};
 use crate::lasting_key::Proof;
-use crate::report::{EtcdMembers, Failure, NodeObservation, Outcome, Progress, Report, RequestsSeen};
+use crate::report::{EtcdMembers, Failure, NodeObservation, Outcome, Progress, Report};
 
 /// Why a message of a server cannot be used. All of these mean that the server is newer than the
 /// agent, or broken.
@@ -66,23 +66,7 @@ fn step(message: join::Step) -> Result<Step, WireError> {
         done: message.done,
         payload: message.payload.map(|sealed| SealedToNode { enc: sealed.enc, ciphertext: sealed.ciphertext }),
         limit: (message.limit_ms > 0).then(|| Duration::from_millis(message.limit_ms)),
-        requests: message.requests.map(requests_task).transpose()?.unwrap_or_default(),
         argument: message.argument,
-    })
-}
-
-/// Names are validated, because they become API paths and arguments of kubectl.
-fn requests_task(message: join::RequestsTask) -> Result<RequestsTask, WireError> {
-    let verdict = |verdict: join::RequestVerdict| {
-        let name = object(&format!("certificatesigningrequest//{}", verdict.name))?;
-        let join::RequestVerdict { uid, version, approve, why, .. } = verdict;
-        Ok(Verdict { uid, name, version, approve, why })
-    };
-    let names = message.node_names.iter().map(|name| object(&format!("node//{name}")));
-    Ok(RequestsTask {
-        passed_over: message.passed_over.into_iter().collect(),
-        node_names: names.collect::<Result<_, _>>()?,
-        verdicts: message.verdicts.into_iter().map(verdict).collect::<Result<_, WireError>>()?,
     })
 }
 
@@ -113,11 +97,8 @@ fn opened(message: join::StepPayload) -> Result<Payload, WireError> {
     Ok(Payload {
         files: message.files.into_iter().map(file).collect::<Result<_, _>>()?,
         config_path: if message.config_path.is_empty() { None } else { Some(path(message.config_path)?) },
-        manifest: Zeroizing::new(message.manifest),
-        delete: message.delete.iter().map(|name| object(name)).collect::<Result<_, _>>()?,
         scrub: message.scrub.into_iter().map(Zeroizing::new).collect(),
         needs_kubelet_certificate: message.needs_kubelet_certificate,
-        node_names: message.node_names,
     })
 }
 
@@ -146,20 +127,6 @@ fn path(path: String) -> Result<String, WireError> {
     if good { Ok(path) } else { Err(WireError::Payload(format!("{path:?} is no absolute path of a file"))) }
 }
 
-/// `kind/namespace/name`. The words become arguments of kubectl, so none may look like an option.
-fn object(name: &str) -> Result<ObjectName, WireError> {
-    let bad = || WireError::Payload(format!("{name:?} is no kind/namespace/name"));
-    let [kind, namespace, name] = name.split('/').collect::<Vec<_>>().try_into().map_err(|_| bad())?;
-    let word = |text: &str| {
-        let plain = |c: u8| c.is_ascii_alphanumeric() || matches!(c, b'.' | b'-' | b':' | b'_');
-        text.bytes().all(plain) && !text.starts_with('-')
-    };
-    if kind.is_empty() || name.is_empty() || !word(kind) || !word(namespace) || !word(name) {
-        return Err(bad());
-    }
-    Ok(ObjectName { kind: kind.to_owned(), namespace: namespace.to_owned(), name: name.to_owned() })
-}
-
 /// A report.
 pub fn report(report: Report) -> join::Report {
     let mut message = join::Report {
@@ -184,11 +151,6 @@ pub fn report(report: Report) -> join::Report {
             message.etcd_members = seen.members.map(|listed| members(*listed));
             message.node = seen.node.map(|observed| node(*observed));
             message.summary = seen.summary;
-            message.result_json = seen.result_json;
-            let lost = seen.lost_members.into_iter();
-            message.lost_members =
-                lost.map(|it| join::LostMember { id: it.id, name: it.name, has_node: it.has_node }).collect();
-            message.requests = seen.requests.map(|seen| requests(*seen));
         }
         Outcome::Failed(why) => {
             message.set_outcome(join::Outcome::Failed);
@@ -211,25 +173,6 @@ fn members(members: EtcdMembers) -> join::EtcdMembers {
         learner: member.learner,
     };
     join::EtcdMembers { members: members.members.into_iter().map(member).collect(), self_id: members.self_id }
-}
-
-fn requests(seen: RequestsSeen) -> join::RequestsSeen {
-    let request = |request: crate::report::CertificateRequest| join::CertificateRequest {
-        uid: request.uid,
-        name: request.name,
-        version: request.version,
-        signer: request.signer,
-        user: request.user,
-        groups: request.groups,
-        usages: request.usages,
-        request: request.request,
-    };
-    join::RequestsSeen {
-        requests: seen.requests.into_iter().map(request).collect(),
-        passed_over: seen.passed_over,
-        nodes: seen.nodes.into_iter().map(|(name, ready)| join::NodeReady { name, ready }).collect(),
-        more: seen.more,
-    }
 }
 
 fn node(node: NodeObservation) -> join::NodeObservation {

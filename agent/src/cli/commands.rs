@@ -17,7 +17,7 @@ use crate::executor::{Executor, Feed, Job};
 use crate::facts::{self, Sources};
 use crate::host::Machine;
 use crate::identity::Keyring;
-use crate::instruction::{Instruction, JobKind, Key, Payload, RequestsTask};
+use crate::instruction::{Instruction, JobKind, Key, Payload};
 use crate::journal::JournalFile;
 use crate::kubeadm::mask;
 use crate::phase::Mode;
@@ -244,7 +244,6 @@ pub(super) async fn reset(place: &Folders, yes: bool, force: bool) -> ExitCode {
         node_name: String::new(),
         kubernetes_version: String::new(),
         payload: Payload::default(),
-        requests: RequestsTask::default(),
         argument: if force { invoking_user() } else { String::new() },
         config_path: None,
         limit: None,

@@ -46,13 +46,6 @@ pub(super) fn join_remainder(config: &str, theirs: &[String], minor: Option<u32>
     arguments.map(|argument| if lacks_phase { argument.replace(",etcd-join", "") } else { argument }).collect()
 }
 
-/// Arguments that upload the certificates of control planes under the key in the configuration.
-pub fn upload_certs(config: &str) -> Vec<String> {
-    ["init", "phase", "upload-certs", "--upload-certs", "--config", config, "--skip-certificate-key-print"]
-        .map(str::to_owned)
-        .to_vec()
-}
-
 /// The phases of `kubeadm init` after the control plane answers, one call each; every one may be
 /// repeated. `theirs` are the phases that the configuration skips.
 pub fn init_remainder(config: &str, theirs: &[String]) -> Vec<Vec<String>> {

@@ -6,8 +6,7 @@ use std::time::Duration;
 use crate::executor::{Feed, Job};
 use crate::host::SharedHost;
 use crate::instruction::{FileToLay, JobKind};
-use crate::kubeadm::call::{self, CallEnd};
-use crate::kubeadm::{Cause, Diagnosis, Scrubber, kept, kubelet_certificate, logs, upload_certs};
+use crate::kubeadm::{Cause, Diagnosis, Scrubber, kept, kubelet_certificate, logs};
 use crate::kubectl::{self, Kubectl};
 use crate::preflight::Requirements;
 use crate::report::{Ended, EtcdMembers, Failure, Seen};
@@ -64,26 +63,11 @@ impl Kubeadm {
             | JobKind::JoinWorker => Box::pin(self.join(&job, feed)).await,
             JobKind::WaitReady => self.wait_ready(&job, feed).await,
             JobKind::Reset => Box::pin(self.reset_on_demand(&job, feed)).await,
-            JobKind::Custodian | JobKind::RestoreRenewals | JobKind::BindOperators => kubectl.apply(&job.payload).await,
-            JobKind::ApplyTokens => kubectl.apply_tokens(&job.payload).await.unwrap_or_else(|ended| ended),
-            JobKind::ApplyManifests => kubectl.apply_manifests(&job.payload.manifest).await,
-            JobKind::DeleteTokens => kubectl.delete(&job.payload.delete).await,
-            JobKind::UploadCertificates => self.upload_certs(&job, feed).await,
-            JobKind::ListEtcdMembers => self.list_members().await,
-            JobKind::ObserveRequests => kubectl.observe_requests(&job.requests).await,
-            JobKind::ConcludeRequests => kubectl.conclude_requests(&job.requests.verdicts).await,
-            JobKind::ConfirmEndpoint => kubectl.confirm_endpoint(&job.argument).await,
-            JobKind::LabelNodes => kubectl.label_nodes(&job.argument).await,
-            JobKind::KeepLabels => kubectl.keep_labels(&job.argument).await,
-            JobKind::KeepCluster => kubectl.keep_cluster(&job.argument).await,
             JobKind::KeepControlPlane | JobKind::KeepWorker => Box::pin(self.keep(&job, &kubectl)).await,
-            JobKind::CheckMembers => kubectl.check_members().await.unwrap_or_else(|ended| ended),
             JobKind::Inspect => self.inspect(feed).await,
             JobKind::RenewCertificates => self.renew_certificates(&job, feed).await,
             JobKind::TakeSnapshot => crate::snapshot::take(Some(self.host.as_ref()), &job, feed).await,
             JobKind::Adopt => self.adopt(&job, feed).await,
-            JobKind::CheckUpgrade => Box::pin(kubectl.check_upgrade()).await,
-            JobKind::DrainNodes => Box::pin(kubectl.drain_nodes(&job.argument)).await,
             JobKind::Reboot => super::reboot::reboot(self.host.as_ref(), &self.wants_reboot, &job, feed).await,
             JobKind::FetchPrograms | JobKind::UpgradeEtcd | JobKind::UpgradeControlPlane | JobKind::UpgradeKubelet => {
                 Box::pin(self.upgrade(&job, &kubectl)).await
@@ -154,32 +138,6 @@ impl Kubeadm {
             })?;
         }
         Ok(())
-    }
-
-    async fn upload_certs(&self, job: &Job, feed: &Feed) -> Ended {
-        let scrubber = Scrubber::new(&job.payload.scrub);
-        if let Err(diagnosis) = self.lay(&job.payload.files) {
-            return Ended::Failed(Failure::untouched(diagnosis.cause, diagnosis.message));
-        }
-        let Some(config) = &job.payload.config_path else {
-            return Ended::Failed(Failure::untouched(
-                Cause::PayloadUnreadable,
-                "the server sent no kubeadm configuration",
-            ));
-        };
-        let limit = job.limit.unwrap_or(SHORT_LIMIT);
-        match call::kubeadm(self.host.as_ref(), upload_certs(config), limit, &job.stop, &scrubber, feed).await {
-            CallEnd::Done => Ended::Succeeded(Seen::default()),
-            CallEnd::Stopped => Ended::Stopped,
-            CallEnd::Failed(diagnosis) => Ended::Failed(Failure::untouched(diagnosis.cause, diagnosis.message)),
-        }
-    }
-
-    async fn list_members(&self) -> Ended {
-        match self.host.etcd_members(true).await {
-            Ok(members) => Ended::Succeeded(seen(members)),
-            Err(error) => Ended::Failed(Failure::untouched(Cause::EtcdUnhealthy, error.to_string())),
-        }
     }
 }
 

@@ -5,8 +5,8 @@
 //! leave with `Blocks=NODE`, a Node that is not Ready with `Unavailable=NODE`, and members of etcd
 //! that need the step with `OldEtcd=NAME,NAME` (until its own has taken it) or `Etcd=3.4.16`.
 
-use muster_cluster::drain::{Drain, Drained, PodsLeft, REBOOT_REQUIRED};
-use muster_cluster::upgrade::{EtcdStatus, Survey, Target};
+use muster_cluster::drain::REBOOT_REQUIRED;
+use muster_cluster::upgrade::Target;
 use muster_common::files;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -50,16 +50,14 @@ impl Rehearsal {
         }
     }
 
-    /// Does the job if it is one of these. Gives the result of a custodian's.
-    pub(super) async fn maintain(&self, job: &Job, feed: &Feed) -> Result<Option<String>, Failure> {
+    /// Simulates the job if it is an upgrade or a reboot.
+    pub(super) async fn maintain(&self, job: &Job, feed: &Feed) -> Result<(), Failure> {
         if self.value_of("Fails=").is_some_and(|kind| kind == job.kind.to_string()) {
             return Err(Failure::untouched(Cause::DiskFull, "rehearsed failure: no space left on device"));
         }
         let target = || serde_json::from_str::<Target>(&job.argument).unwrap_or_default();
         let mut versions = self.versions();
         match (job.kind, self.value_of("Boots=")) {
-            (JobKind::CheckUpgrade, _) => return Ok(Some(json!(self.survey(job, &versions)).to_string())),
-            (JobKind::DrainNodes, _) => return Ok(Some(json!(self.round(job)).to_string())),
             // From now on it no longer repeats the cluster's version.
             (JobKind::FetchPrograms, _) if versions.kubelet.is_empty() => {
                 versions.kubelet = self.value_of("Runs=").unwrap_or_else(|| job.kubernetes_version.clone());
@@ -69,44 +67,13 @@ impl Rehearsal {
             (JobKind::UpgradeControlPlane, _) => versions.api_server = target().version,
             (JobKind::UpgradeKubelet, _) => versions.kubelet = target().version,
             (JobKind::Reboot, Some(version)) => versions.kubelet = version,
-            _ => return Ok(None),
+            _ => return Ok(()),
         }
-        let Some(file) = &self.options.versions else { return Ok(None) };
+        let Some(file) = &self.options.versions else { return Ok(()) };
         files::replace(file, 0o600, json!(versions).to_string().as_bytes()).map_err(|error| {
             Failure::unclean(Cause::FilesNotWritten, format!("cannot write {}: {error}", file.display()))
         })?;
         feed.inspected(self.preflight(true, Some(&job.kubernetes_version))).await;
-        Ok(None)
-    }
-
-    fn survey(&self, job: &Job, versions: &Versions) -> Survey {
-        let member =
-            |name: &str, version: &str| EtcdStatus { name: name.into(), version: version.into(), ..Default::default() };
-        let etcd = match self.value_of("OldEtcd=").filter(|_| !versions.has_new_etcd) {
-            Some(names) => names.split(',').map(|name| member(name, "3.5.21")).collect(),
-            None => vec![member(&job.node_name, &self.value_of("Etcd=").unwrap_or_else(|| "3.6.5".to_owned()))],
-        };
-        Survey {
-            etcd,
-            budgets: self.value_of("Blocks=").map(|_| "rehearsed/db".to_owned()).into_iter().collect(),
-            not_ready: self.value_of("Unavailable=").into_iter().collect(),
-            control_planes: vec![job.node_name.clone()],
-            ..Survey::default()
-        }
-    }
-
-    fn round(&self, job: &Job) -> Drained {
-        let (asked, blocked) =
-            (serde_json::from_str::<Drain>(&job.argument).unwrap_or_default(), self.value_of("Blocks="));
-        let left = |node: String| match blocked.as_ref() == Some(&node) {
-            true => PodsLeft { node, pods: 1, waits_for: "budget rehearsed/db allows no eviction of Pod db-0".into() },
-            false => PodsLeft { node, ..PodsLeft::default() },
-        };
-        Drained {
-            nodes: asked.drain.into_iter().map(|node| left(node.name)).collect(),
-            uncordoned: asked.uncordon,
-            not_ready: self.value_of("Unavailable=").into_iter().collect(),
-            ..Drained::default()
-        }
+        Ok(())
     }
 }

@@ -3,7 +3,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::*;
 use crate::executor::News;
-use crate::instruction::{Payload, RequestsTask};
+use crate::instruction::{Payload};
 use crate::phase::{Verdict, judge};
 
 fn mk_job(dir: &Path, attempt: u32, step: &str, kind: JobKind, mode: Mode) -> Job {
@@ -14,7 +14,6 @@ fn mk_job(dir: &Path, attempt: u32, step: &str, kind: JobKind, mode: Mode) -> Jo
         node_name: "n1".to_owned(),
         kubernetes_version: String::new(),
         payload: Payload::default(),
-        requests: RequestsTask::default(),
         argument: String::new(),
         config_path: None,
         limit: None,

@@ -106,8 +106,8 @@ impl Session {
     fn call(&mut self, key: Key, kind: JobKind, mode: Mode) {
         let payload = self.opened.take_if(|(opened, _)| *opened == key).map(|(_, payload)| payload).unwrap_or_default();
         let step = self.phase.instruction().and_then(|instruction| instruction.step(&key));
-        let asked = step.map(|step| (step.limit, step.requests.clone(), step.argument.clone()));
-        let (limit, requests, argument) = asked.unwrap_or_default();
+        let asked = step.map(|step| (step.limit, step.argument.clone()));
+        let (limit, argument) = asked.unwrap_or_default();
         let stop = CancellationToken::new();
         self.stops.insert(key.clone(), stop.clone());
         tracing::info!(step = %key, ?kind, ?mode, "step begins");
@@ -118,7 +118,6 @@ impl Session {
             node_name: self.node_name(),
             kubernetes_version: self.phase.instruction().map(|it| it.kubernetes_version.clone()).unwrap_or_default(),
             payload,
-            requests,
             argument,
             config_path: self.phase.journal().config_path.clone(),
             limit,

@@ -12,7 +12,7 @@ use super::*;
 use crate::etcd::EtcdError;
 use crate::executor::News;
 use crate::host::{Call, Entry, EntryKind, Exit, Host, OnLine, Output};
-use crate::instruction::{Key, ObjectName, Payload, RequestsTask};
+use crate::instruction::{Key, ObjectName, Payload};
 use crate::phase::Mode;
 use crate::report::{EtcdMember, Progress};
 
@@ -182,7 +182,6 @@ fn mk_job(kind: JobKind, mode: Mode, payload: Payload) -> Job {
         node_name: "n1".to_owned(),
         kubernetes_version: String::new(),
         payload,
-        requests: RequestsTask::default(),
         argument: String::new(),
         config_path: None,
         limit: None,
