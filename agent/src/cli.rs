@@ -149,6 +149,12 @@ struct ToldArgs {
     /// For selectors: k=v,…
     #[arg(long)]
     labels: Option<String>,
+    /// Refuse to tunnel servers to this machine's etcd. Muster still monitors etcd, but can remove
+    /// members only if a server reaches etcd directly. Also MUSTER_AGENT_NO_ETCD_TUNNEL=true,
+    /// muster.no-etcd-tunnel=true on the kernel command line, or no_etcd_tunnel = true in
+    /// /etc/muster/agent.toml.
+    #[arg(long)]
+    no_etcd_tunnel: bool,
     /// File with the enrolment token; `-` is standard input.
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,

@@ -9,11 +9,14 @@ use std::time::Duration;
 
 use muster_proto::Connector;
 use muster_trust::VerifyError;
-use rustls::ClientConfig;
-use rustls_pki_types::{CertificateDer, ServerName};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{ClientConfig, RootCertStore};
+use rustls_pki_types::pem::PemObject as _;
+use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
+use tonic::codegen::http::uri::{Scheme, Uri};
 use tonic::transport::{Channel, Endpoint};
 
 use crate::url::ServerUrl;
@@ -98,7 +101,39 @@ pub async fn connect(
     name: ServerName<'static>,
     config: Arc<ClientConfig>,
 ) -> Result<Channel, ConnectError> {
-    channel(address, dial(address, name, config).await?, |endpoint| endpoint).await
+    // Go's HTTP/2 server ignores the client certificate unless `:scheme` is https.
+    let with_https_scheme = |endpoint: Endpoint| {
+        let mut origin = endpoint.uri().clone().into_parts();
+        origin.scheme = Some(Scheme::HTTPS);
+        endpoint.origin(Uri::from_parts(origin).expect("only the scheme of a valid URI has changed"))
+    };
+    channel(address, dial(address, name, config).await?, with_https_scheme).await
+}
+
+/// Builds the TLS configuration for etcd or an API server from PEM files.
+///
+/// # Errors
+/// If one of them is invalid. The text never quotes the key.
+pub(crate) fn mutual_tls(ca: &[u8], certificate: &[u8], key: &[u8]) -> Result<ClientConfig, String> {
+    let mut roots = RootCertStore::empty();
+    if roots.add_parsable_certificates(CertificateDer::pem_slice_iter(ca).flatten()).0 == 0 {
+        return Err("there is no valid CA certificate".to_owned());
+    }
+    let chain: Vec<_> = CertificateDer::pem_slice_iter(certificate).flatten().collect();
+    if chain.is_empty() {
+        return Err("there is no client certificate".to_owned());
+    }
+    let provider = muster_trust::provider();
+    let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| "there is no private key")?;
+    let key = provider.key_provider.load_private_key(key).map_err(|error| error.to_string())?;
+    let mut config = ClientConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .map_err(|error| error.to_string())?
+        .with_root_certificates(roots)
+        // `with_client_auth_cert` refuses the X.509 v1 certificates that some external CAs issue.
+        .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(CertifiedKey::new(chain, key))));
+    config.alpn_protocols = vec![muster_trust::ALPN_H2.to_vec()];
+    Ok(config)
 }
 
 async fn channel(

@@ -1,31 +1,35 @@
-//! The agent's etcd client: member lists, member removal, versions and snapshots.
+//! The agent's etcd client: member lists, member removal, status and snapshots.
 
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_cluster::claim::word;
+use futures_util::future::join_all;
+use muster_cluster::etcd::{EtcdReport, MemberReport};
 use muster_proto::etcd::cluster_client::ClusterClient;
 use muster_proto::etcd::maintenance_client::MaintenanceClient;
-use muster_proto::etcd::{MemberListRequest, MemberListResponse, MemberRemoveRequest, SnapshotRequest, StatusRequest};
-use rustls::{ClientConfig, RootCertStore};
-use rustls_pki_types::pem::PemObject;
-use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use muster_proto::etcd::{
+    Member, MemberListRequest, MemberListResponse, MemberRemoveRequest, SnapshotRequest, StatusRequest,
+};
+use rustls::ClientConfig;
+use rustls_pki_types::ServerName;
 use tokio::io::AsyncWriteExt as _;
 use tokio::time::timeout;
 use tonic::transport::Channel;
 
 use crate::client;
 use crate::host::Host;
+use crate::kubeadm::etcd_address;
 use crate::report::{EtcdMember, EtcdMembers};
 
-const ADDRESS: &str = "127.0.0.1:2379";
 const CA: &str = "/etc/kubernetes/pki/etcd/ca.crt";
 const CERTIFICATE: &str = "/etc/kubernetes/pki/etcd/healthcheck-client.crt";
 const KEY: &str = "/etc/kubernetes/pki/etcd/healthcheck-client.key";
 
 /// A local etcd answers in milliseconds, unless it is holding an election.
 const LIMIT: Duration = Duration::from_secs(5);
+/// The timeout of a member's status. With [`LIMIT`] for the list, a report takes under 8 seconds.
+const STATUS_TIMEOUT: Duration = Duration::from_millis(2500);
 
 /// Why etcd could not be queried.
 #[derive(Debug, thiserror::Error)]
@@ -54,7 +58,7 @@ pub enum EtcdError {
 /// # Errors
 /// [`EtcdError`].
 pub async fn list_members(host: &dyn Host, linearizable: bool) -> Result<EtcdMembers, EtcdError> {
-    ask_for_members(Arc::new(tls(host)?), linearizable).await.map(members)
+    ask_for_members(host, linearizable).await.map(members)
 }
 
 /// Lists the members through the etcd at `endpoint` (`HOST:PORT`), with a linearizable read.
@@ -73,6 +77,12 @@ pub(crate) async fn remove_member(host: &dyn Host, endpoint: &str, id: &str) -> 
     request(endpoint, Arc::new(tls(host)?), remove).await.map(drop).map_err(EtcdError::Request)
 }
 
+async fn connect(endpoint: &str, config: Arc<ClientConfig>) -> Result<Channel, String> {
+    let host = endpoint.rsplit_once(':').map_or(endpoint, |(host, _)| host).trim_matches(['[', ']']);
+    let name = ServerName::try_from(host.to_owned()).map_err(|error| error.to_string())?;
+    client::connect(endpoint, name, config).await.map_err(|error| error.to_string())
+}
+
 /// Connects to `endpoint` and makes one request, within [`LIMIT`].
 async fn request<T, F>(
     endpoint: &str,
@@ -82,21 +92,19 @@ async fn request<T, F>(
 where
     F: Future<Output = Result<tonic::Response<T>, tonic::Status>>,
 {
-    let host = endpoint.rsplit_once(':').map_or(endpoint, |(host, _)| host).trim_matches(['[', ']']);
-    let name = ServerName::try_from(host.to_owned()).map_err(|error| error.to_string())?;
     let exchange = async {
-        let channel = client::connect(endpoint, name, config).await.map_err(|error| error.to_string())?;
+        let channel = connect(endpoint, config).await?;
         let response = call(ClusterClient::new(channel)).await.map_err(|status| status.message().to_owned())?;
         Ok(response.into_inner())
     };
     timeout(LIMIT, Box::pin(exchange)).await.unwrap_or_else(|_| Err(format!("no answer within {} s", LIMIT.as_secs())))
 }
 
-async fn ask_for_members(config: Arc<ClientConfig>, linearizable: bool) -> Result<MemberListResponse, EtcdError> {
+async fn ask_for_members(host: &dyn Host, linearizable: bool) -> Result<MemberListResponse, EtcdError> {
     let list = |mut client: ClusterClient<Channel>| async move {
         client.member_list(MemberListRequest { linearizable }).await
     };
-    request(ADDRESS, config, list).await.map_err(EtcdError::Unreachable)
+    request(&etcd_address(host), Arc::new(tls(host)?), list).await.map_err(EtcdError::Unreachable)
 }
 
 /// The names of the other voters that can't answer for a quorum, each asked itself.
@@ -104,8 +112,10 @@ async fn ask_for_members(config: Arc<ClientConfig>, linearizable: bool) -> Resul
 /// # Errors
 /// [`EtcdError`].
 pub(crate) async fn silent_members(host: &dyn Host) -> Result<Vec<String>, EtcdError> {
-    let own = ask_for_members(Arc::new(tls(host)?), true).await;
-    let own = own.map_err(|_| EtcdError::Unreachable("it does not run, or has no quorum".to_owned()))?;
+    let own = ask_for_members(host, true).await.map_err(|error| match error {
+        EtcdError::Unreachable(_) => EtcdError::Unreachable("it does not run, or has no quorum".to_owned()),
+        other => other,
+    })?;
     let own_id = own.header.map(|header| header.member_id);
     let mut silent = Vec::new();
     for member in own.members.into_iter().filter(|member| !member.is_learner && Some(member.id) != own_id) {
@@ -117,20 +127,34 @@ pub(crate) async fn silent_members(host: &dyn Host) -> Result<Vec<String>, EtcdE
     Ok(silent)
 }
 
-/// Returns the active alarms of the local etcd's cluster, such as `NOSPACE`.
-///
-/// # Errors
-/// [`EtcdError`].
-pub(crate) async fn alarms(host: &dyn Host) -> Result<Vec<String>, EtcdError> {
-    let (config, name) = (Arc::new(tls(host)?), ServerName::from(std::net::IpAddr::from([127, 0, 0, 1])));
-    let ask = async {
-        let channel = client::connect(ADDRESS, name, config).await.ok()?;
+/// Implements [`Host::etcd_report`].
+pub(crate) async fn report(host: &dyn Host) -> Result<EtcdReport, EtcdError> {
+    let config = Arc::new(tls(host)?);
+    // Both at once, because without a quorum the linearizable read only ends at its timeout.
+    let (linearizable, local) = tokio::join!(ask_for_members(host, true), ask_for_members(host, false));
+    let (has_quorum, local_address) = (linearizable.is_ok(), etcd_address(host));
+    let list = linearizable.or(local)?;
+    let local_id = list.header.map(|header| header.member_id);
+    let members = list.members.into_iter().map(|member| {
+        let advertised = member.client_ur_ls.first().and_then(|url| url.strip_prefix("https://")).map(str::to_owned);
+        let address = if Some(member.id) == local_id { Some(local_address.clone()) } else { advertised };
+        member_report(member, address, config.clone())
+    });
+    Ok(EtcdReport { has_quorum, members: join_all(members).await })
+}
+
+/// Returns an active alarm that any member reports, such as `NOSPACE`.
+pub(crate) fn alarm(report: &EtcdReport) -> Option<&String> {
+    report.members.iter().find_map(|member| member.status.as_ref()?.alarms.first())
+}
+
+async fn member_report(member: Member, address: Option<String>, config: Arc<ClientConfig>) -> MemberReport {
+    let query = async {
+        let channel = connect(&address?, config).await.ok()?;
         MaintenanceClient::new(channel).status(StatusRequest {}).await.ok()
     };
-    let status = timeout(LIMIT, Box::pin(ask)).await.ok().flatten();
-    let errors = status.ok_or_else(|| EtcdError::Unreachable("it gives no status".to_owned()))?.into_inner().errors;
-    // An alarm reads `memberID:1 alarm:NOSPACE `.
-    Ok(errors.iter().filter_map(|error| Some(word(error.split_once("alarm:")?.1.trim()))).collect())
+    let status = timeout(STATUS_TIMEOUT, Box::pin(query)).await.ok().flatten();
+    member.into_report(status.as_ref().map(tonic::Response::get_ref))
 }
 
 /// Writes a snapshot of the etcd of `host` into `file`, unless it has more than `bytes_max`.
@@ -139,8 +163,7 @@ pub(crate) async fn alarms(host: &dyn Host) -> Result<Vec<String>, EtcdError> {
 /// A sentence.
 pub(crate) async fn snapshot(host: &dyn Host, file: &mut tokio::fs::File, bytes_max: u64) -> Result<(), String> {
     let config = Arc::new(tls(host).map_err(|error| error.to_string())?);
-    let name = ServerName::from(std::net::IpAddr::from([127, 0, 0, 1]));
-    let channel = client::connect(ADDRESS, name, config).await.map_err(|error| error.to_string())?;
+    let channel = connect(&etcd_address(host), config).await?;
     let refused = |status: tonic::Status| format!("etcd gives no snapshot: {}", status.message());
     let unwritten = |error: io::Error| format!("cannot write the snapshot into the agent's directory: {error}");
     let mut client = MaintenanceClient::new(channel);
@@ -158,26 +181,11 @@ pub(crate) async fn snapshot(host: &dyn Host, file: &mut tokio::fs::File, bytes_
 
 fn tls(host: &dyn Host) -> Result<ClientConfig, EtcdError> {
     let read = |path: &'static str| host.read(path).map_err(|source| EtcdError::Files { path, source });
-    let unusable = |error: &dyn std::fmt::Display| EtcdError::Certificates(error.to_string());
-    let mut roots = RootCertStore::empty();
-    for ca in CertificateDer::pem_slice_iter(&read(CA)?) {
-        roots.add(ca.map_err(|e| unusable(&e))?).map_err(|e| unusable(&e))?;
-    }
-    let chain: Vec<CertificateDer<'static>> =
-        CertificateDer::pem_slice_iter(&read(CERTIFICATE)?).collect::<Result<_, _>>().map_err(|e| unusable(&e))?;
-    let key = PrivateKeyDer::from_pem_slice(&read(KEY)?).map_err(|e| unusable(&e))?;
-    let mut config = ClientConfig::builder_with_provider(muster_trust::provider())
-        .with_safe_default_protocol_versions()
-        .map_err(|e| unusable(&e))?
-        .with_root_certificates(roots)
-        .with_client_auth_cert(chain, key)
-        .map_err(|e| unusable(&e))?;
-    config.alpn_protocols = vec![muster_trust::ALPN_H2.to_vec()];
-    Ok(config)
+    client::mutual_tls(&read(CA)?, &read(CERTIFICATE)?, &read(KEY)?).map_err(EtcdError::Certificates)
 }
 
 fn members(answer: MemberListResponse) -> EtcdMembers {
-    let member = |member: muster_proto::etcd::Member| EtcdMember {
+    let member = |member: Member| EtcdMember {
         id: format!("{:x}", member.id),
         name: member.name,
         peer_urls: member.peer_ur_ls,

@@ -132,7 +132,7 @@ impl Feed {
 /// Does the steps.
 #[derive(Clone)]
 pub enum Executor {
-    /// With the machine's own kubeadm and kubectl.
+    /// With the machine's own kubeadm.
     Kubeadm(Kubeadm),
     /// With all the same steps and reports, and no kubeadm.
     Rehearsal(Rehearsal),

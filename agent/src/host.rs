@@ -15,11 +15,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use muster_cluster::etcd::EtcdReport;
 use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
+use crate::api::{Request, Response};
 use crate::etcd::EtcdError;
-use crate::report::EtcdMembers;
+use crate::kubeadm::Cause;
+use crate::report::{EtcdMembers, Failure};
 
 pub(crate) use disk::volume;
 pub use machine::Machine;
@@ -256,10 +259,10 @@ pub trait Host: Send + Sync + 'static {
     /// Whether somebody listens on the Unix socket `path`.
     async fn answers(&self, path: &str) -> bool;
 
-    /// Sends `request` to the Unix socket `path`, and reads until the other end closes, at most
-    /// `bytes_max`.
-    async fn exchange(&self, _path: &str, _request: &[u8], _bytes_max: u64) -> io::Result<Vec<u8>> {
-        Err(io::ErrorKind::NotFound.into())
+    /// Sends a request to the API server that the kubeconfig at this path names, with its client
+    /// certificate. Any HTTP status is a response. Takes at most 15 seconds.
+    async fn api_request(&self, kubeconfig: &str, _request: &Request) -> Result<Response, Failure> {
+        Err(Failure::untouched(Cause::ApiServerUnreachable, format!("no route to the server of {kubeconfig}")))
     }
 
     /// Replaces a file by `content`; it is whole or absent after a power cut. Parents are made with
@@ -317,9 +320,10 @@ pub trait Host: Send + Sync + 'static {
         Ok(Vec::new())
     }
 
-    /// Returns the active alarms of the local etcd's cluster, such as `NOSPACE`.
-    async fn etcd_alarms(&self) -> Result<Vec<String>, EtcdError> {
-        Ok(Vec::new())
+    /// Lists the members through the local etcd, and queries each for its status. Takes less than 8
+    /// seconds, and fails only if the local member cannot be queried.
+    async fn etcd_report(&self) -> Result<EtcdReport, EtcdError> {
+        Err(EtcdError::Unreachable("this machine has no etcd".to_owned()))
     }
 
     /// A number that changes when the file is written or replaced. Cheap enough for every few

@@ -33,6 +33,7 @@ mod reboot;
 mod renew;
 mod reset;
 mod scrub;
+mod tunnel_targets;
 mod upgrade;
 mod upkeep;
 
@@ -42,3 +43,7 @@ pub use configuration::{mask, skip_phases};
 pub use executor::Kubeadm;
 pub use output::phase_of;
 pub use scrub::Scrubber;
+pub(crate) use tunnel_targets::etcd_address;
+
+/// The Node annotation in which kubeadm before 1.34 keeps the container runtime's socket.
+const CRI_SOCKET_ANNOTATION: &str = "kubeadm.alpha.kubernetes.io/cri-socket";

@@ -5,9 +5,10 @@
 //! [`executor`] does the steps, with [`kubeadm`] or as a [`rehearsal`]. [`run`] is the whole agent;
 //! several may run in one process.
 //!
-//! Deliberately absent: clients of Kubernetes, Raft and storage. The agent is a small static binary
-//! that talks only to the machine's own programs and to its servers.
+//! The agent is a small static binary, so it links no Kubernetes library, Raft or storage. [`api`]
+//! makes the few requests that it needs.
 
+pub mod api;
 pub mod cli;
 pub mod client;
 pub mod clock;
@@ -20,7 +21,6 @@ pub mod identity;
 pub mod instruction;
 pub mod journal;
 pub mod kubeadm;
-pub mod kubectl;
 pub mod lasting_key;
 pub mod phase;
 pub mod preflight;

@@ -8,10 +8,9 @@
 //!
 //! The words `KubeadmMissing`, `KubeletDown`, `ApiServerDown` and `RenewalFails` in the file
 //! [`Options::faults`] give the machine that fault, for as long as they stand there.
-//! `Runs=v1.37.0` there is an upgrade by hand. As a custodian the machine finds a binding that is
-//! back with `Approves`, and a member of etcd without a Node with `NoNode=NAME`.
-//! With `EtcdNoQuorum` its etcd fails the readiness check.
-//! The faults of upgrades, drains and reboots are in `maintenance`.
+//! `Runs=v1.37.0` simulates a manual upgrade, and `EtcdNoQuorum` fails etcd's readiness check.
+//! The faults of upgrades and reboots are in `maintenance`. A joined machine reports all words to
+//! the server, whose simulated cluster shows faults such as `Blocks=NODE` and `DnsDown`.
 
 mod certificates;
 mod maintenance;
@@ -134,6 +133,7 @@ impl Rehearsal {
         if joined {
             self.control_plane().add_to(&mut report);
             self.add_upgrades_to(&mut report);
+            report.simulated_faults = self.reported_faults();
         }
         let check = Cause::KubeadmMissing.to_string();
         if self.has_fault(&check) {

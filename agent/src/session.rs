@@ -13,6 +13,7 @@ mod renew;
 mod safety;
 mod stop;
 mod tick;
+mod tunnel;
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -89,6 +90,7 @@ struct Session {
     /// The last instruction has asked for a lasting key in the firmware.
     wants_firmware_key: bool,
     stopping: Option<stop::Stopping>,
+    tunnels: tunnel::Tunnels,
 }
 
 /// Moments that the session waits for or counts from.
@@ -128,6 +130,7 @@ impl Session {
             readiness: readiness::Readiness::default(),
             wants_firmware_key: false,
             stopping: None,
+            tunnels: tunnel::Tunnels::default(),
             clocks: Clocks {
                 unreachable_since: Some(Instant::now()),
                 last_error: String::new(),
@@ -181,6 +184,7 @@ impl Session {
                 return Ok(End::Of(Outcome::Stopped));
             }
             if self.link.is_none() && dialling.is_none() {
+                self.tunnels.withdraw();
                 dialling = Some(dialler.dial(&self));
             }
             if self.agent.settings.once && self.phase.is_complete() {
@@ -256,6 +260,7 @@ impl Session {
             Incoming::Instruction(message) => {
                 self.learn_removed(&message.removed_servers)?;
                 self.learn_of_firmware_key(message.wants_firmware_key);
+                self.reconcile_tunnels(message.wants_tunnel)?;
                 match wire::instruction(message) {
                     Ok(instruction) => {
                         self.learn_requirements(&instruction);

@@ -79,6 +79,8 @@ pub struct FileSettings {
     pub labels: Option<String>,
     /// The TPM: a device, a socket, or `none`.
     pub tpm: Option<String>,
+    /// Whether to refuse tunnels to etcd.
+    pub no_etcd_tunnel: Option<bool>,
     /// File with the enrolment token.
     pub token_file: Option<PathBuf>,
 }
@@ -122,6 +124,8 @@ pub struct Settings {
     pub exclusive: bool,
     /// Where the key may be that outlives the power.
     pub lasting_key: Places,
+    /// Refuse tunnels to etcd. The agent still reports etcd's status.
+    pub no_etcd_tunnel: bool,
 }
 
 impl Settings {
@@ -140,10 +144,11 @@ impl Settings {
             grace: Duration::from_secs(30),
             exclusive: true,
             lasting_key: Places::default(),
+            no_etcd_tunnel: false,
         }
     }
 
-    /// Stores servers, pin, role, name, labels and TPM in the state directory, so that after a
+    /// Stores the settings in the state directory, so that after a
     /// reboot the service continues with what somebody typed. The token is not stored: it is
     /// secret, and used up by then.
     ///
@@ -160,6 +165,7 @@ impl Settings {
             node: some(node_name),
             labels: some(&labels.join(",")),
             tpm: self.lasting_key.tpm.as_ref().map(|path| path.display().to_string()),
+            no_etcd_tunnel: self.no_etcd_tunnel.then_some(true),
             token_file: None,
         };
         let path = self.state_dir.join(REMEMBERED);

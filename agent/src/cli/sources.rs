@@ -68,6 +68,9 @@ pub enum SettingsError {
     /// The labels.
     #[error("\"{0}\" is no label: write k=v,k=v")]
     Labels(String),
+    /// The value of no-etcd-tunnel.
+    #[error("invalid value \"{0}\" for no-etcd-tunnel: use true or false")]
+    NoEtcdTunnel(String),
     /// A token as an argument.
     #[error(
         "a token is not taken as an argument, because everybody on the machine can read arguments: `echo TOKEN | muster-agent run … \
@@ -97,7 +100,13 @@ impl SettingsError {
     pub const fn exit_code(&self) -> u8 {
         match self {
             Self::NoServer | Self::NoPin | Self::TokenArgument => 2,
-            Self::Url(_) | Self::Pin(_) | Self::Role(_) | Self::Labels(_) | Self::Token { .. } | Self::File { .. } => 3,
+            Self::Url(_)
+            | Self::Pin(_)
+            | Self::Role(_)
+            | Self::Labels(_)
+            | Self::NoEtcdTunnel(_)
+            | Self::Token { .. }
+            | Self::File { .. } => 3,
         }
     }
 }
@@ -125,7 +134,8 @@ impl Surroundings {
     /// [`SettingsError`].
     pub fn check(&self) -> Result<(), SettingsError> {
         let told = ToldArgs::default();
-        self.token(&told).and(servers(&told, self)).and(pin(&told, self)).and(wanted(&told, self)).map(drop)
+        self.token(&told).and(servers(&told, self)).and(pin(&told, self)).and(wanted(&told, self))?;
+        no_etcd_tunnel(&told, self).map(drop)
     }
 
     /// The first source that has it. Names differ: `ca_hash` in the environment and the file, `ca`
@@ -200,7 +210,7 @@ fn read_token(path: &Path) -> Result<Token, SettingsError> {
 pub(super) fn told_settings(told: &ToldArgs) -> Result<Option<(FileSettings, Option<Token>)>, SettingsError> {
     let around = Surroundings::default();
     let token = around.token(told)?;
-    let has_wishes = told.role.is_some() || told.node.is_some() || told.labels.is_some();
+    let has_wishes = told.role.is_some() || told.node.is_some() || told.labels.is_some() || told.no_etcd_tunnel;
     if told.server.is_empty() && told.ca_hash.is_none() && token.is_none() && !has_wishes {
         return Ok(None);
     }
@@ -211,6 +221,7 @@ pub(super) fn told_settings(told: &ToldArgs) -> Result<Option<(FileSettings, Opt
         node: told.node.clone(),
         labels: told.labels.clone(),
         tpm: None,
+        no_etcd_tunnel: told.no_etcd_tunnel.then_some(true),
         token_file: None,
     };
     wanted(told, &around)?;
@@ -225,7 +236,9 @@ pub(super) fn settings(args: &RunArgs, around: &Surroundings) -> Result<Settings
     match settings_from(args, around) {
         // For example after a reboot: no source names a server, but the agent remembers one.
         Err(SettingsError::NoServer) if args.place.state_dir.join(REMEMBERED).exists() => {
-            let file = read_file(&args.place.state_dir.join(REMEMBERED))?;
+            let mut file = read_file(&args.place.state_dir.join(REMEMBERED))?;
+            // A restriction in the settings file applies even if that file names no server.
+            file.no_etcd_tunnel = around.file.no_etcd_tunnel.or(file.no_etcd_tunnel);
             settings_from(args, &Surroundings { file, ..around.clone() })
         }
         settings => settings,
@@ -253,6 +266,7 @@ fn settings_from(args: &RunArgs, around: &Surroundings) -> Result<Settings, Sett
         facts,
         wanted: wanted(&args.told, around)?,
         lasting_key: lasting_key(args, around, crate::identity::is_ephemeral),
+        no_etcd_tunnel: no_etcd_tunnel(&args.told, around)?,
         ..Settings::new(servers, pin, args.place.state_dir.clone())
     })
 }
@@ -300,6 +314,16 @@ fn wanted(told: &ToldArgs, around: &Surroundings) -> Result<Wanted, SettingsErro
         node_name: pick(&told.node, "node", &around.file.node),
         labels: parse_labels(&pick(&told.labels, "labels", &around.file.labels))?,
     })
+}
+
+fn no_etcd_tunnel(told: &ToldArgs, around: &Surroundings) -> Result<bool, SettingsError> {
+    let (flag, file) =
+        (told.no_etcd_tunnel.then(|| "true".into()), around.file.no_etcd_tunnel.map(|it| it.to_string()));
+    match around.pick(flag, "no_etcd_tunnel", "no-etcd-tunnel", file.as_ref()).as_deref() {
+        Some("true" | "1") => Ok(true),
+        Some("false" | "0") | None => Ok(false),
+        Some(other) => Err(SettingsError::NoEtcdTunnel(other.to_owned())),
+    }
 }
 
 fn parse_labels(text: &str) -> Result<BTreeMap<String, String>, SettingsError> {

@@ -8,17 +8,19 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use muster_cluster::etcd::EtcdReport;
 use tokio::net::UnixStream;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::api::{self, Request, Response};
 use crate::etcd::{self, EtcdError};
 use crate::host::{
     Call, Entry, EntryKind, Exit, Host, ImageState, OnLine, Output, PodProcess, Proxy, Tail, Volume, disk, process,
     sockets, stamp_of, static_pods,
 };
-use crate::report::EtcdMembers;
+use crate::report::{EtcdMembers, Failure};
 use muster_common::files;
 
 /// Searched for programs after the agent's PATH, because systemd's PATH may lack some of them.
@@ -163,8 +165,8 @@ impl Host for Machine {
         UnixStream::connect(self.at(path)).await.is_ok()
     }
 
-    async fn exchange(&self, path: &str, request: &[u8], bytes_max: u64) -> io::Result<Vec<u8>> {
-        sockets::exchange(&self.at(path), request, bytes_max).await
+    async fn api_request(&self, kubeconfig: &str, request: &Request) -> Result<Response, Failure> {
+        api::send(self, kubeconfig, request).await
     }
 
     fn lay(&self, path: &str, mode: u32, content: &[u8]) -> io::Result<()> {
@@ -276,8 +278,8 @@ impl Host for Machine {
         etcd::silent_members(self).await
     }
 
-    async fn etcd_alarms(&self) -> Result<Vec<String>, EtcdError> {
-        etcd::alarms(self).await
+    async fn etcd_report(&self) -> Result<EtcdReport, EtcdError> {
+        etcd::report(self).await
     }
 
     fn stamp(&self, path: &str) -> u64 {

@@ -7,7 +7,6 @@ use std::path::Path;
 use std::time::Duration;
 
 use muster_proto::Connector;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixStream;
 use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::Endpoint;
@@ -53,14 +52,6 @@ pub(super) fn listener(port: u16) -> Option<String> {
     let groups = fs::read_to_string(process.join("cgroup")).unwrap_or_default();
     let service = groups.split(['/', '\n']).rfind(|group| group.ends_with(".service"));
     Some(format!("{}{}", name.trim_end(), service.map(|service| format!(" of {service}")).unwrap_or_default()))
-}
-
-/// See [`crate::host::Host::exchange`].
-pub(super) async fn exchange(socket: &Path, request: &[u8], bytes_max: u64) -> io::Result<Vec<u8>> {
-    let (mut stream, mut answer) = (UnixStream::connect(socket).await?, Vec::new());
-    stream.write_all(request).await?;
-    stream.take(bytes_max).read_to_end(&mut answer).await?;
-    Ok(answer)
 }
 
 /// Whether the gRPC server at this socket says that it does not have version 1 of the CRI.

@@ -5,6 +5,7 @@ use rustls_pki_types::pem::PemObject as _;
 
 use super::control_plane::ETCD;
 use super::{Cause, Kubeadm};
+use crate::etcd::alarm;
 use crate::executor::{Feed, Job};
 use crate::preflight::Standing;
 use crate::report::{Ended, Failure, Seen};
@@ -40,8 +41,11 @@ impl Kubeadm {
             return None;
         }
         let fix = "for NOSPACE, run `etcdctl defrag` and `etcdctl alarm disarm`; for CORRUPT, restore another snapshot";
-        match self.host.etcd_alarms().await {
-            Ok(alarms) => alarms.first().map(|alarm| format!("etcd has the alarm {alarm} and refuses writes: {fix}")),
+        match self.host.etcd_report().await {
+            Ok(report) if report.members.iter().all(|it| it.status.is_none()) => {
+                Some("etcd gives no status".to_owned())
+            }
+            Ok(report) => alarm(&report).map(|alarm| format!("etcd has the alarm {alarm} and refuses writes: {fix}")),
             Err(error) => Some(error.to_string()),
         }
     }

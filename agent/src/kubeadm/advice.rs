@@ -157,11 +157,10 @@ const fn of_cause(cause: Cause) -> &'static str {
         Cause::InvalidConfiguration => {
             "correct that field under spec.kubeadm in the cluster file, and `muster cluster apply` it"
         }
-        Cause::UnsupportedVersion
-        | Cause::KubeletTooNew
-        | Cause::KubeadmMissing
-        | Cause::KubeletMissing
-        | Cause::KubectlMissing => "install kubeadm, the kubelet and kubectl in the cluster's version",
+        Cause::UnsupportedVersion | Cause::KubeletTooNew | Cause::KubeadmMissing | Cause::KubeletMissing => {
+            "install kubeadm and the kubelet in the cluster's version"
+        }
+        Cause::KubectlMissing => "install kubectl, which applies strategic merge patches to static Pods",
         Cause::CsrNotApproved => {
             "look at `kubectl get csr` and at the controller manager, and check that the kubelet reaches the endpoint"
         }

@@ -1,13 +1,13 @@
 //! A look at a control plane that has joined: its certificates, and which of its programs run. Only
-//! the readiness check starts a program; the rest is cheap enough for every few seconds.
+//! the readiness check makes requests; the rest is cheap enough for every few seconds.
 
 use muster_cluster::certificates::{CertificateEnd, CertificateKind, DAY_MS, DEFAULT_LIFE_MS};
 
 use super::certificates::{self, API_SERVER, CA};
 use super::{Kubeadm, kubelet_certificate};
-use crate::etcd::EtcdError;
+use crate::api;
+use crate::etcd::{EtcdError, alarm};
 use crate::host::{Host, PodProcess};
-use crate::kubectl;
 use crate::preflight::ControlPlane;
 
 /// One of kubeadm's static Pods.
@@ -67,7 +67,7 @@ impl Kubeadm {
     }
 
     /// Checks whether this machine's API server and etcd serve requests, and returns the names of
-    /// those that do not. Empty on a worker. Takes up to 20 seconds.
+    /// those that do not. Empty on a worker. Takes up to 25 seconds.
     pub async fn unready_pods(&self) -> Vec<String> {
         let host = self.host.as_ref();
         let has_etcd = host.exists(&ETCD.manifest());
@@ -76,16 +76,13 @@ impl Kubeadm {
         if awaits_etcd || !host.exists(&API.manifest()) {
             return Vec::new();
         }
-        let mut unready = Vec::new();
-        if host.has_program("kubectl") {
-            // The API server's readiness includes that of its etcd.
-            if kubectl::own_api_ready(host).await {
-                // With an alarm such as NOSPACE, both are ready but etcd refuses every write.
-                let has_alarm = has_etcd && host.etcd_alarms().await.is_ok_and(|alarms| !alarms.is_empty());
-                return Vec::from_iter(has_alarm.then(|| ETCD.name.to_owned()));
-            }
-            unready.push(API.name.to_owned());
+        // The API server's readiness includes that of its etcd.
+        if api::own_api_ready(host).await {
+            // With an alarm such as NOSPACE, both are ready but etcd refuses every write.
+            let has_alarm = has_etcd && host.etcd_report().await.is_ok_and(|report| alarm(&report).is_some());
+            return Vec::from_iter(has_alarm.then(|| ETCD.name.to_owned()));
         }
+        let mut unready = vec![API.name.to_owned()];
         // A linearizable read needs a quorum.
         if has_etcd && matches!(host.etcd_members(true).await, Err(EtcdError::Unreachable(_))) {
             unready.insert(0, ETCD.name.to_owned());

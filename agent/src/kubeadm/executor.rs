@@ -3,21 +3,21 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use crate::api;
 use crate::executor::{Feed, Job};
 use crate::host::SharedHost;
 use crate::instruction::{FileToLay, JobKind};
 use crate::kubeadm::{Cause, Diagnosis, Scrubber, kept, kubelet_certificate, logs};
-use crate::kubectl::{self, Kubectl};
 use crate::preflight::Requirements;
 use crate::report::{Ended, EtcdMembers, Failure, Seen};
 
-/// Uploading and the custodian's calls take a second.
+/// The timeout of a kubeadm call that normally takes a second.
 pub(super) const SHORT_LIMIT: Duration = Duration::from_secs(2 * 60);
 
 /// How far before a later step its logs are read, in milliseconds.
 pub(super) const EARLIER_MS: u64 = 5 * 60_000;
 
-/// Stock kubeadm and kubectl on a machine.
+/// Stock kubeadm on a machine.
 #[derive(Clone)]
 pub struct Kubeadm {
     pub(super) host: SharedHost,
@@ -47,13 +47,6 @@ impl Kubeadm {
 
     /// Does a job and, where a join failed half-way, cleans up after it.
     pub async fn execute(&self, job: Job, feed: &Feed) -> Ended {
-        let kubectl = Kubectl {
-            host: self.host.as_ref(),
-            scrubber: Scrubber::new(&job.payload.scrub),
-            limit: job.limit.unwrap_or(SHORT_LIMIT),
-            stop: job.stop.clone(),
-            feed,
-        };
         match job.kind {
             JobKind::Init
             | JobKind::JoinPrepare
@@ -63,14 +56,14 @@ impl Kubeadm {
             | JobKind::JoinWorker => Box::pin(self.join(&job, feed)).await,
             JobKind::WaitReady => self.wait_ready(&job, feed).await,
             JobKind::Reset => Box::pin(self.reset_on_demand(&job, feed)).await,
-            JobKind::KeepControlPlane | JobKind::KeepWorker => Box::pin(self.keep(&job, &kubectl)).await,
+            JobKind::KeepControlPlane | JobKind::KeepWorker => Box::pin(self.keep(&job, feed)).await,
             JobKind::Inspect => self.inspect(feed).await,
             JobKind::RenewCertificates => self.renew_certificates(&job, feed).await,
             JobKind::TakeSnapshot => crate::snapshot::take(Some(self.host.as_ref()), &job, feed).await,
             JobKind::Adopt => self.adopt(&job, feed).await,
             JobKind::Reboot => super::reboot::reboot(self.host.as_ref(), &self.wants_reboot, &job, feed).await,
             JobKind::FetchPrograms | JobKind::UpgradeEtcd | JobKind::UpgradeControlPlane | JobKind::UpgradeKubelet => {
-                Box::pin(self.upgrade(&job, &kubectl)).await
+                Box::pin(self.upgrade(&job, feed)).await
             }
         }
     }
@@ -114,7 +107,7 @@ impl Kubeadm {
         let since_ms = host.unix_ms().saturating_sub(EARLIER_MS);
         let pulls = self.image_pulls().await;
         let ended = tokio::select! {
-            ended = kubectl::wait_ready(host, job, feed) => ended,
+            ended = api::wait_ready(host, job, feed) => ended,
             never = pulls.keep_flushing() => match never {},
         };
         if let Err(error) = pulls.flush().await {

@@ -14,6 +14,7 @@ use std::sync::{Arc, Mutex};
 use std::{fs, io};
 
 use muster_cluster::Role;
+use muster_cluster::etcd::{EtcdReport, MemberReport, MemberStatus};
 use tokio::net::UnixListener;
 
 use super::Kubeadm;
@@ -220,10 +221,11 @@ impl Host for Bench {
     fn has_program(&self, program: &str) -> bool {
         self.machine.has_program(program)
     }
-    async fn etcd_alarms(&self) -> Result<Vec<String>, EtcdError> {
+    async fn etcd_report(&self) -> Result<EtcdReport, EtcdError> {
         let alarms =
             fs::read_to_string(self.at("/alarms")).map_err(|error| EtcdError::Unreachable(error.to_string()))?;
-        Ok(alarms.lines().map(str::to_owned).collect())
+        let status = Some(MemberStatus { alarms: alarms.lines().map(str::to_owned).collect(), ..Default::default() });
+        Ok(EtcdReport { has_quorum: true, members: vec![MemberReport { status, ..Default::default() }] })
     }
     fn is_running(&self, program: &str) -> bool {
         self.running.lock().unwrap().contains(&program)

@@ -6,6 +6,7 @@ use muster_cluster::job::RESUME_CONFIG;
 use muster_cluster::release::minor;
 use tokio::time::{Instant, sleep};
 
+use super::CRI_SOCKET_ANNOTATION;
 use super::argv::join_remainder;
 use super::call::{self, CallEnd};
 use super::executor::{EARLIER_MS, SHORT_LIMIT, seen};
@@ -14,6 +15,7 @@ use super::{
     Cause, Diagnosis, Kubeadm, Scrubber, advice, init_remainder, join_arguments, kept, kubelet_certificate, logs,
     membership, skip_phases,
 };
+use crate::api;
 use crate::executor::{Feed, Job};
 use crate::instruction::JobKind;
 use crate::phase::Mode;
@@ -144,13 +146,12 @@ impl Kubeadm {
         let flags = host.read("/var/lib/kubelet/kubeadm-flags.env").unwrap_or_default();
         let flags = String::from_utf8_lossy(&flags);
         let socket = super::manifests::flag_values(&flags, "container-runtime-endpoint").last();
-        if let Some(annotation) = socket.map(|socket| format!("kubeadm.alpha.kubernetes.io/cri-socket={socket}"))
-            && !crate::kubectl::annotate_node(host, &job.node_name, &annotation).await
-        {
-            return Err(failure(
-                Cause::ApiServerUnreachable,
-                "cannot annotate the Node with its CRI socket".to_owned(),
-            ));
+        if let Some(socket) = socket {
+            let request = api::Request::annotate_node(&job.node_name, CRI_SOCKET_ANNOTATION, socket);
+            let node = api::call(host, api::KUBELET, &request).await.map_err(|failure| failure.message);
+            node.and_then(|node| node.ok_or_else(|| "it does not exist".to_owned())).map_err(|why| {
+                failure(Cause::ApiServerUnreachable, format!("cannot annotate the Node with its CRI socket: {why}"))
+            })?;
         }
         let path = kubelet_certificate::BOOTSTRAP;
         host.remove(path).map_err(|error| failure(Cause::FilesNotWritten, format!("cannot remove {path}: {error}")))

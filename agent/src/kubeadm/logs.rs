@@ -26,6 +26,10 @@ const REASON_BYTES_MAX: usize = 480;
 const CONTAINERS_MAX: usize = 8;
 /// A log is of an earlier life if nothing was written to it for this long before the call.
 const STALE_MS: u64 = 60_000;
+/// The longest that the kubelet waits before it restarts a container.
+const RESTART_BACKOFF_MAX_MS: u64 = 5 * 60_000;
+/// The most bytes that are quoted of a crashing container's error.
+const CRASH_BYTES_MAX: usize = 300;
 
 /// Words with which a program says why it ends, or systemd why it could not start it.
 const FATAL: &[&str] = &[
@@ -126,12 +130,18 @@ impl Log {
     }
 
     /// That line without its time, so that the same error reads the same; `None` without an error.
-    fn reason(&self) -> Option<(Weight, String)> {
+    fn error_line(&self) -> Option<(Weight, &str)> {
         let (weight, at) = self.best().filter(|(weight, _)| *weight > Weight::Other)?;
         let line = self.lines[at].as_str();
         let timed = line.strip_prefix("time=\"").and_then(|rest| rest.split_once("\" "));
         let text = klog(line).map(|(_, text)| text).or(timed.map(|(_, text)| text)).unwrap_or(line);
-        Some((weight, format!("{}: {}", self.name, shortened(text))))
+        Some((weight, text))
+    }
+
+    /// Returns the error line after the program's name.
+    fn reason(&self) -> Option<(Weight, String)> {
+        self.error_line()
+            .map(|(weight, text)| (weight, format!("{}: {}", self.name, shortened(text, REASON_BYTES_MAX))))
     }
 
     /// Sends its last lines, and before them the best one if that is not among them.
@@ -145,12 +155,12 @@ impl Log {
 }
 
 /// Cuts the middle out of a long line: Go's errors have their cause at the end.
-fn shortened(text: &str) -> String {
-    if text.len() <= REASON_BYTES_MAX {
+fn shortened(text: &str, bytes_max: usize) -> String {
+    if text.len() <= bytes_max {
         return text.to_owned();
     }
-    let from = (text.len() - REASON_BYTES_MAX * 2 / 3..text.len()).find(|at| text.is_char_boundary(*at));
-    format!("{} … {}", clip(text, REASON_BYTES_MAX / 3 - 5), &text[from.unwrap_or(text.len())..])
+    let from = (text.len() - bytes_max * 2 / 3..text.len()).find(|at| text.is_char_boundary(*at));
+    format!("{} … {}", clip(text, bytes_max / 3 - 5), &text[from.unwrap_or(text.len())..])
 }
 
 /// The log of a service since `since_ms`: from the journal, or from its file where there is none.
@@ -170,6 +180,46 @@ fn fresh(host: &dyn Host, path: &str, since_ms: u64) -> Option<Tail> {
     host.tail(path).ok().filter(|tail| tail.written_ms.saturating_add(STALE_MS) >= since_ms)
 }
 
+/// Removes the time, stream and tag with which the runtime starts each line of a container's log.
+fn without_cri_prefix(line: &str) -> String {
+    line.splitn(4, ' ').nth(3).unwrap_or(line).to_owned()
+}
+
+/// What the log shows of a static Pod's container that has been restarted and ran recently.
+pub(super) struct Restarts {
+    /// Whether one of the last two runs ended with a fatal error.
+    pub(super) is_fatal: bool,
+    /// The last of its most serious error lines, scrubbed.
+    pub(super) error: Option<String>,
+}
+
+/// Reads the logs of the static Pod `name`. Returns `None` if its container has never been restarted,
+/// or has not run within the kubelet's longest backoff.
+pub(super) fn restarts(host: &dyn Host, name: &str) -> Option<Restarts> {
+    let names = |dir: &str| host.entries(dir).unwrap_or_default().into_iter().map(|entry| entry.name);
+    let since_ms = host.unix_ms().saturating_sub(RESTART_BACKOFF_MAX_MS);
+    // The kubelet names each log after the restart count, and may keep only the newest.
+    let runs_of = |pod: String| {
+        let dir = format!("{POD_LOGS}/{pod}/{name}");
+        let run = |file: String| {
+            let count: u32 = file.strip_suffix(".log")?.parse().ok()?;
+            Some((count, fresh(host, &format!("{dir}/{file}"), since_ms)?))
+        };
+        let mut runs: Vec<(u32, Tail)> = names(&dir).filter_map(run).collect();
+        runs.sort_by_key(|(count, _)| *count);
+        runs
+    };
+    // Each version of the manifest has its own directory.
+    let pods = names(POD_LOGS).filter(|pod| pod.starts_with(&format!("kube-system_{name}-")));
+    let runs = pods.map(runs_of).max_by_key(|runs| runs.last().map(|(_, tail)| tail.written_ms))?;
+    runs.last().filter(|(count, _)| *count > 0)?;
+    let lines = runs.iter().skip(runs.len().saturating_sub(2)).flat_map(|(_, tail)| &tail.lines);
+    let log = Log::new(name, lines.map(|line| without_cri_prefix(line)), &Scrubber::default());
+    let error = log.error_line();
+    let is_fatal = error.is_some_and(|(weight, _)| weight == Weight::Fatal);
+    Some(Restarts { is_fatal, error: error.map(|(_, text)| shortened(text, CRASH_BYTES_MAX)) })
+}
+
 /// The logs of the containers of kube-system that have an error. Other namespaces belong to the
 /// cluster's users.
 fn of_containers(host: &dyn Host, since_ms: u64, scrubber: &Scrubber) -> Vec<Log> {
@@ -183,9 +233,7 @@ fn of_containers(host: &dyn Host, since_ms: u64, scrubber: &Scrubber) -> Vec<Log
             runs.sort_by_key(|run| run.written_ms);
             // The newest run may have only just begun, so the one before it counts too.
             let lines = runs.iter().skip(runs.len().saturating_sub(2)).flat_map(|run| &run.lines);
-            // Each line begins with a time, the stream, and whether it is whole.
-            let texts = lines.map(|line| line.splitn(4, ' ').nth(3).unwrap_or(line).to_owned());
-            logs.push(Log::new(&container, texts, scrubber));
+            logs.push(Log::new(&container, lines.map(|line| without_cri_prefix(line)), scrubber));
         }
     }
     logs.retain(|log| log.reason().is_some());

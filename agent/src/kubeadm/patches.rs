@@ -1,8 +1,8 @@
 //! kubeadm's patches, after an upgrade that was not given `--patches`.
 //!
-//! They are applied to a file as it is, by `kubectl patch --local`. A second `kubeadm upgrade`
-//! would also undo what a person has written into it since, and might upgrade the machine. Patches
-//! may hold secrets, so nothing that kubectl prints is passed on.
+//! They are applied to a file as it is. A second `kubeadm upgrade` would also undo a user's later
+//! edits, and might upgrade the machine. Only strategic merge patches of static Pods need kubectl,
+//! which knows the merge keys. Patches may hold secrets, so no error quotes them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -49,11 +49,15 @@ pub(super) async fn restored(
     for (name, kind) in names.iter().filter_map(|name| Some((name, kind_of(name, target)?))) {
         let text = read(host, &format!("{dir}/{name}"))?;
         for patch in text.split("\n---").filter(|patch| !parse(patch).is_null()) {
-            match apply(host, &patched, kind, patch).await? {
+            let next = match kind {
+                "strategic" => apply_strategic(host, &patched, patch).await?,
+                _ => apply(&patched, kind, patch),
+            };
+            match next {
                 Some(next) => patched = next,
                 // Such a patch fails where it is in effect already, if it removes something.
                 None if kind == "json" => {}
-                None => return Err(format!("kubectl can't apply {dir}/{name} to {}", path(target))),
+                None => return Err(format!("cannot apply {dir}/{name} to {}", path(target))),
             }
         }
     }
@@ -75,17 +79,34 @@ fn parse(yaml: &str) -> Value {
 fn kind_of<'a>(name: &'a str, target: &str) -> Option<&'a str> {
     let stem = name.strip_suffix(".yaml").or_else(|| name.strip_suffix(".json"))?;
     match stem.strip_prefix(target)?.split_once('+').map_or("strategic", |(_, kind)| kind) {
-        // kubectl knows no strategy for the kubelet's settings, and they have no list that needs
-        // one.
+        // The kubelet's configuration has no list with a merge key.
         "strategic" if target == KUBELET => Some("merge"),
         kind => ["strategic", "merge", "json"].contains(&kind).then_some(kind),
     }
 }
 
-/// The object with one patch; `None` if kubectl refuses that.
-async fn apply(host: &dyn Host, object: &str, kind: &str, patch: &str) -> Result<Option<Zeroizing<String>>, String> {
+/// Returns whether `dir` has a patch that needs kubectl, and kubectl is not installed.
+pub(super) fn lack_kubectl(host: &dyn Host, dir: &str) -> bool {
+    let is_strategic = |name: &String| TARGETS.iter().any(|target| kind_of(name, target) == Some("strategic"));
+    !host.has_program("kubectl") && host.files(dir).unwrap_or_default().iter().any(is_strategic)
+}
+
+/// Applies a JSON patch (RFC 6902) or a merge patch (RFC 7386); `None` if it does not apply.
+fn apply(object: &str, kind: &str, patch: &str) -> Option<Zeroizing<String>> {
+    let mut object = parse(object);
+    object.as_object()?;
+    if kind == "json" {
+        json_patch::patch(&mut object, &serde_json::from_value::<json_patch::Patch>(parse(patch)).ok()?).ok()?;
+    } else {
+        json_patch::merge(&mut object, &parse(patch));
+    }
+    serde_saphyr::to_string(object.as_object()?).ok().map(Zeroizing::new)
+}
+
+/// Applies a strategic merge patch with kubectl; `None` if kubectl refuses it.
+async fn apply_strategic(host: &dyn Host, object: &str, patch: &str) -> Result<Option<Zeroizing<String>>, String> {
     host.lay(PATCH, 0o600, patch.as_bytes()).map_err(|error| format!("cannot write {PATCH}: {error}"))?;
-    let arguments = ["patch", "--local", "-f", "-", "--type", kind, "--patch-file", PATCH, "-o", "yaml"];
+    let arguments = ["patch", "--local", "-f", "-", "--type", "strategic", "--patch-file", PATCH, "-o", "yaml"];
     let (arguments, stdin) = (arguments.map(str::to_owned).to_vec(), Some(Zeroizing::new(object.as_bytes().to_vec())));
     let call = Call { program: "kubectl", arguments, stdin, limit: LIMIT, stop: CancellationToken::new() };
     let output = host.run(call, &mut |_| {}).await;
@@ -140,6 +161,36 @@ mod tests {
         let with = mk_pod("2", "500m", &["a", "--own"]);
         assert!(!is_lost(&before, &with, &mk_pod("2", "0.5", &["a", "--own", "--own"])), "it had --patches");
         assert!(!is_lost(&before, &without, &mk_pod("2", "250m", &["a", "--new"])), "that was never in effect");
+    }
+
+    #[tokio::test]
+    async fn kubelet_patches_are_restored_without_kubectl() {
+        let root = tempfile::tempdir().unwrap();
+        let host = crate::host::Machine::new(root.path().to_owned(), "", String::new());
+        let config = "kind: KubeletConfiguration\nlogging: {verbosity: 0}\nmemorySwap: {}\nclusterDNS: [10.96.0.10]\n";
+        for (path, content) in [
+            ("/backup/config.yaml", format!("{config}maxPods: 50")),
+            (KUBELET_CONFIG, config.to_owned()),
+            ("/p/kubeletconfiguration0.yaml", "maxPods: 50\n---\nlogging: null\nx: ['on', 'n', '010', '1e3']".into()),
+            ("/p/kubeletconfiguration1+json.json", r#"[{"op":"add","path":"/clusterDNS/-","value":"::1"}]"#.into()),
+            ("/p/kubeletconfiguration2+json.yaml", "- {op: remove, path: /alreadyRemoved}".into()),
+        ] {
+            host.lay(path, 0o600, content.as_bytes()).unwrap();
+        }
+        let backups = ["/backup".to_owned()];
+        let patched = restored(&host, "/p", KUBELET, &backups).await.unwrap().unwrap();
+        let expected = json!({
+            "kind": "KubeletConfiguration", "memorySwap": {}, "clusterDNS": ["10.96.0.10", "::1"], "maxPods": 50,
+            "x": ["on", "n", "010", "1e3"],
+        });
+        assert_eq!(parse(&patched), expected);
+        // Kubernetes reads YAML 1.1, in which these are booleans and numbers unless quoted.
+        assert!(["- on", "- n", "- 010", "- 1e3"].iter().all(|plain| !patched.contains(plain)), "{}", *patched);
+        assert!(!lack_kubectl(&host, "/p"));
+
+        host.lay("/p/kubeletconfiguration3+merge.yaml", 0o600, b"- hunter2").unwrap();
+        let error = restored(&host, "/p", KUBELET, &backups).await.unwrap_err();
+        assert!(error.contains("kubeletconfiguration3") && !error.contains("hunter2"), "{error}");
     }
 
     #[test]

@@ -71,6 +71,12 @@ impl Kubeadm {
         let holds_etcd = holds_etcd(host) || elsewhere.is_some();
         report.findings = findings(&report, standing, |program| host.has_program(program), holds_etcd);
         report.findings.extend(of_runtime);
+        if needs.role == Some(muster_cluster::Role::ControlPlane)
+            && let Some(dir) = needs.paths.iter().find(|dir| super::patches::lack_kubectl(host, dir))
+        {
+            let message = format!("install kubectl: the agent needs it to restore the static Pod patches in {dir}");
+            report.findings.push(Finding { check: "KubectlMissing".to_owned(), message, fatal: false });
+        }
         for finding in &mut report.findings {
             add_details(host, finding, &needs, elsewhere.as_deref()).await;
         }
@@ -188,12 +194,6 @@ fn findings(report: &Preflight, standing: Standing, has: impl Fn(&str) -> bool, 
         };
         find(version.is_empty(), check, true, &format!("{program} {problem}"));
     }
-    find(
-        !has("kubectl"),
-        "KubectlMissing",
-        false,
-        "kubectl is not on this machine: it cannot be a custodian, nor watch its own Node",
-    );
     find(
         report.container_runtime.is_empty(),
         "ContainerRuntimeMissing",

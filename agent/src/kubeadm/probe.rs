@@ -1,8 +1,8 @@
 //! Gathers the evidence by which an interrupted call is judged.
 
+use crate::api;
 use crate::kubeadm::membership::LocalMember;
 use crate::kubeadm::{Kubeadm, kubelet_certificate};
-use crate::kubectl;
 use crate::phase::{Evidence, Membership, Tristate};
 use crate::report::EtcdMembers;
 
@@ -13,8 +13,8 @@ impl Kubeadm {
         let admin_conf = host.exists("/etc/kubernetes/admin.conf");
         let kubelet_conf = kubelet_certificate::is_in_use(host);
         let manifests = host.exists("/etc/kubernetes/manifests/kube-apiserver.yaml");
-        let api_ready = if admin_conf && manifests { kubectl::api_ready(host).await } else { Tristate::No };
-        let node = if kubelet_conf && !manifests { kubectl::node_exists(host, node_name).await } else { Tristate::No };
+        let api_ready = if admin_conf && manifests { api::api_ready(host).await } else { Tristate::No };
+        let node = if kubelet_conf && !manifests { api::node_exists(host, node_name).await } else { Tristate::No };
         let (membership, members) = self.membership(&self.local_member()).await;
         let traces = !self.traces().is_empty();
         let bootstrap_conf = host.exists(kubelet_certificate::BOOTSTRAP);

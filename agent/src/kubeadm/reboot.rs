@@ -10,9 +10,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::control_plane::ETCD;
 use super::{Cause, Scrubber, logs};
+use crate::api;
 use crate::executor::{Feed, Job};
 use crate::host::{Call, Exit, Host, stamp_of};
-use crate::kubectl;
 use crate::preflight::Finding;
 use crate::report::{Ended, Failure, Seen};
 
@@ -68,7 +68,7 @@ pub(super) async fn reboot(host: &dyn Host, asked: &Asked, job: &Job, feed: &Fee
 /// of the new kubelet counts.
 async fn come_back(host: &dyn Host, asked: &Asked, job: &Job, feed: &Feed, boot_id: &str) -> Ended {
     let (began, since_ms) = (Instant::now(), host.unix_ms());
-    while host.has_program("kubectl") && !kubectl::is_ready_in(host, &job.node_name, boot_id).await {
+    while !api::is_ready_in(host, &job.node_name, boot_id).await {
         if began.elapsed() >= WAIT_LIMIT {
             let problem = format!("it has rebooted, and its Node is not Ready after {} s", WAIT_LIMIT.as_secs());
             return failed(

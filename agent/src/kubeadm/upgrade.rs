@@ -21,15 +21,16 @@ use std::time::Duration;
 
 use muster_cluster::release::Numbers;
 use muster_cluster::upgrade::Target;
+use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use super::call::{self, CallEnd};
 use super::preflight::{join_phases, output};
-use super::{Cause, Kubeadm, diagnose, logs};
+use super::{Cause, Kubeadm, Scrubber, diagnose, logs};
+use crate::api::{self, Request};
 use crate::executor::{Feed, Job};
 use crate::host::{Call, Exit, Host};
 use crate::instruction::JobKind;
-use crate::kubectl::Kubectl;
 use crate::preflight::Standing;
 use crate::report::{Ended, Failure, Progress, Seen};
 
@@ -54,7 +55,7 @@ struct Upgrade<'a> {
     host: &'a dyn Host,
     job: &'a Job,
     feed: &'a Feed,
-    kubectl: &'a Kubectl<'a>,
+    scrubber: Scrubber,
     target: Target,
     /// Logs are read from here on, in milliseconds since the Unix epoch.
     began_ms: u64,
@@ -123,13 +124,13 @@ pub(super) async fn take_over(host: &dyn Host) {
 
 impl Kubeadm {
     /// Does one of the four jobs. The argument is a [`Target`], as JSON.
-    pub(super) async fn upgrade(&self, job: &Job, kubectl: &Kubectl<'_>) -> Ended {
+    pub(super) async fn upgrade(&self, job: &Job, feed: &Feed) -> Ended {
         let target = match parse(&job.argument) {
             Ok(target) => target,
             Err(why) => return failed(Cause::PayloadUnreadable, format!("the order of the upgrade is unfit: {why}")),
         };
-        let (host, feed) = (self.host.as_ref(), kubectl.feed);
-        let upgrade = Upgrade { kubeadm: self, host, job, feed, kubectl, target, began_ms: host.unix_ms() };
+        let (host, scrubber) = (self.host.as_ref(), Scrubber::new(&job.payload.scrub));
+        let upgrade = Upgrade { kubeadm: self, host, job, feed, scrubber, target, began_ms: host.unix_ms() };
         let ended = upgrade.execute().await;
         if job.kind != JobKind::FetchPrograms && ended != Err(Ended::Stopped) {
             // The fleet goes by the versions in this report when it opens the next job.
@@ -211,7 +212,7 @@ impl Upgrade<'_> {
     /// Adds to a failure what the machine's logs say.
     async fn explained(&self, ended: Ended) -> Ended {
         let Ended::Failed(failure) = ended else { return ended };
-        let scrubber = &self.kubectl.scrubber;
+        let scrubber = &self.scrubber;
         failed(failure.cause, logs::explain(self.host, (&failure.message, 0), self.began_ms, scrubber, self.feed).await)
     }
 
@@ -227,7 +228,7 @@ impl Upgrade<'_> {
             Exit::Stopped => Err(Ended::Stopped),
             Exit::TimedOut => Err(failed(Cause::TimedOut, format!("{program} took too long, and was ended"))),
             Exit::Code(_) => {
-                let mut lines: Vec<_> = output.lines.iter().map(|it| self.kubectl.scrubber.foreign_line(it)).collect();
+                let mut lines: Vec<_> = output.lines.iter().map(|it| self.scrubber.foreign_line(it)).collect();
                 lines.retain(|line| !line.trim().is_empty() && !line.starts_with("To see the stack trace"));
                 let found = diagnose(lines.iter().map(String::as_str)).map(|found| (found.cause, found.message));
                 let (cause, message) = found.unwrap_or_else(|| (Cause::Unknown, lines.pop().unwrap_or_default()));
@@ -236,17 +237,23 @@ impl Upgrade<'_> {
         }
     }
 
-    /// Asks the cluster, and again while its API is away.
-    async fn ask(&self, arguments: &[&str]) -> Result<Vec<String>, Ended> {
-        let name = if self.target.control_plane { "admin" } else { "kubelet" };
-        let kubeconfig = format!("--kubeconfig=/etc/kubernetes/{name}.conf");
+    /// Sends an API request, and retries while it fails. Returns `None` if the object does not exist.
+    async fn request(&self, request: &Request) -> Result<Option<Value>, Ended> {
+        let kubeconfig = if self.target.control_plane { api::ADMIN } else { api::KUBELET };
         let began = Instant::now();
         loop {
-            match self.run("kubectl", &[&[&kubeconfig, "--request-timeout=10s"], arguments].concat()).await {
-                Err(Ended::Failed(it)) => self.pause(began, AWAY_LIMIT, it.cause, &it.message).await?,
-                ended => return ended,
+            let response = self.job.stop.run_until_cancelled(api::call(self.host, kubeconfig, request)).await;
+            match response.ok_or(Ended::Stopped)? {
+                Ok(object) => return Ok(object),
+                Err(failure) => self.pause(began, AWAY_LIMIT, failure.cause, &failure.message).await?,
             }
         }
+    }
+
+    /// Sends an API request for an object that must exist.
+    async fn request_existing(&self, request: &Request) -> Result<Value, Ended> {
+        let missing = || failed(Cause::InvalidConfiguration, format!("the cluster has no {}", request.path));
+        self.request(request).await?.ok_or_else(missing)
     }
 
     /// The phases that the machine's kubeadm lists for `upgrade apply` or `upgrade node`.
@@ -265,7 +272,7 @@ impl Upgrade<'_> {
         loop {
             self.keep_socket().await?;
             notes::save_kubelet_files(self.host).map_err(unwritten(KUBELET_FILES))?;
-            let (stop, scrubber) = (&self.job.stop, &self.kubectl.scrubber);
+            let (stop, scrubber) = (&self.job.stop, &self.scrubber);
             let end = call::kubeadm(self.host, arguments.clone(), PROGRAM_LIMIT, stop, scrubber, self.feed).await;
             if end == CallEnd::Done {
                 return notes::keep_kubelet_files(self.host).map_err(unwritten(KUBELET_FILES));

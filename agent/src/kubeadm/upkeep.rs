@@ -11,9 +11,9 @@ use super::patches::{self, KUBELET, TARGETS};
 use super::preflight::{KUBELET_SOCKET, first_line};
 use super::renew::restart;
 use super::{Cause, Kubeadm, authorities, changes};
-use crate::executor::Job;
-use crate::kubectl::{Kubectl, StaticPod, set_again};
-use crate::report::{Ended, Failure};
+use crate::api::{self, Request};
+use crate::executor::{Feed, Job};
+use crate::report::{Ended, Failure, Seen};
 
 /// This file in the folder that an upgrade has left says that it was looked at.
 const CHECKED: &str = "muster-checked";
@@ -31,6 +31,16 @@ struct Lost {
     with: Zeroizing<String>,
 }
 
+/// The mirror Pod of one of kubeadm's static Pods.
+struct StaticPod {
+    node: String,
+    /// Such as `kube-apiserver`.
+    component: String,
+    /// Changes with its manifest.
+    hash: String,
+    ready: bool,
+}
+
 fn failed(cause: Cause, message: impl Into<String>) -> Ended {
     Ended::Failed(Failure::untouched(cause, message))
 }
@@ -41,13 +51,21 @@ async fn pause(job: &Job) -> Result<(), Ended> {
 
 impl Kubeadm {
     /// Does either job. The argument is a [`MachineSettings`], as JSON.
-    pub(super) async fn keep(&self, job: &Job, kubectl: &Kubectl<'_>) -> Ended {
+    pub(super) async fn keep(&self, job: &Job, feed: &Feed) -> Ended {
         let mut done = Vec::new();
-        let ended = self.keep_all(job, kubectl, &mut done).await;
-        set_again(ended, &done)
+        let ended = self.keep_all(job, feed, &mut done).await;
+        // The server records an event if the summary is not empty.
+        let summary = done.join(", ");
+        match ended {
+            Ok(()) => Ended::Succeeded(Seen { summary, ..Seen::default() }),
+            Err(Ended::Failed(failure)) if !done.is_empty() => {
+                failed(failure.cause, format!("after it had set again {summary}: {}", failure.message))
+            }
+            Err(ended) => ended,
+        }
     }
 
-    async fn keep_all(&self, job: &Job, kubectl: &Kubectl<'_>, done: &mut Vec<String>) -> Result<(), Ended> {
+    async fn keep_all(&self, job: &Job, feed: &Feed, done: &mut Vec<String>) -> Result<(), Ended> {
         let host = self.host.as_ref();
         let settings: MachineSettings = serde_json::from_str(&job.argument)
             .map_err(|_| failed(Cause::PayloadUnreadable, "the settings of this machine can't be read"))?;
@@ -61,31 +79,29 @@ impl Kubeadm {
                 .map_err(|error| failed(Cause::FilesNotWritten, format!("cannot write {name}: {error}")))?;
             done.push(format!("the second authority of {name} {since}"));
         }
-        let patched = self.keep_patches(&settings, job, kubectl, done).await;
+        let patched = self.keep_patches(&settings, job, done).await;
         if patched == Err(Ended::Stopped) {
             return patched;
         }
         // Last, because patches may have restarted them already. Also if those have failed: the
         // next try finds no authority lost.
         for (name, within) in without {
-            restart::if_started(self, name, within, job, kubectl.feed).await?;
+            restart::if_started(self, name, within, job, feed).await?;
         }
         patched
     }
 
-    async fn keep_patches(
-        &self,
-        settings: &MachineSettings,
-        job: &Job,
-        kubectl: &Kubectl<'_>,
-        done: &mut Vec<String>,
-    ) -> Result<(), Ended> {
+    async fn keep_patches(&self, settings: &MachineSettings, job: &Job, done: &mut Vec<String>) -> Result<(), Ended> {
         let host = self.host.as_ref();
         let mut backups = changes::backups(host);
         backups.retain(|dir| !settings.patches.is_empty() && !host.exists(&format!("{dir}/{CHECKED}")));
         let mut lost = Vec::new();
         for target in TARGETS.into_iter().filter(|target| settings.control_plane || *target == KUBELET) {
-            let unfit = |why| failed(Cause::InvalidConfiguration, why);
+            let cause = match target != KUBELET && patches::lack_kubectl(host, &settings.patches) {
+                true => Cause::KubectlMissing,
+                false => Cause::InvalidConfiguration,
+            };
+            let unfit = |why| failed(cause, why);
             if let Some(with) = patches::restored(host, &settings.patches, target, &backups).await.map_err(unfit)? {
                 lost.push(Lost { target, without: patches::read(host, &patches::path(target)).map_err(unfit)?, with });
             }
@@ -96,7 +112,7 @@ impl Kubeadm {
             self.patch_kubelet(lost, job).await?;
             done.push(format!("the patches of the kubelet {since}"));
         }
-        let have_come_back = pods.is_empty() || self.patch_pods(&pods, job, kubectl, done).await?;
+        let have_come_back = pods.is_empty() || self.patch_pods(&pods, job, done).await?;
         // Also if they have not: each further try would stop them again.
         backups.iter().try_for_each(|dir| self.write(&format!("{dir}/{CHECKED}"), ""))?;
         let advice = "static Pods did not become Ready with their patches, so these were taken off again. Correct them, \
@@ -133,16 +149,24 @@ impl Kubeadm {
         Ok(())
     }
 
+    /// Lists the static Pods of all control planes.
+    async fn static_pods(&self) -> Result<Vec<StaticPod>, Failure> {
+        let list = api::call(self.host.as_ref(), api::ADMIN, &Request::list_static_pods()).await?;
+        let list =
+            list.ok_or_else(|| Failure::untouched(Cause::ApiServerUnreachable, "cannot list the static Pods"))?;
+        let pods = api::items(&list["items"]).iter().map(|pod| StaticPod {
+            node: api::text(&pod["spec"]["nodeName"]),
+            component: api::text(&pod["metadata"]["labels"]["component"]),
+            hash: api::text(&pod["metadata"]["annotations"]["kubernetes.io/config.hash"]),
+            ready: api::ready_condition(pod)["status"] == "True",
+        });
+        Ok(pods.filter(|pod| !pod.hash.is_empty()).collect())
+    }
+
     /// Writes the static Pods, which restarts them. If they do not become Ready, it writes them as
     /// they were, and returns false.
-    async fn patch_pods(
-        &self,
-        lost: &[Lost],
-        job: &Job,
-        kubectl: &Kubectl<'_>,
-        done: &mut Vec<String>,
-    ) -> Result<bool, Ended> {
-        let before = kubectl.static_pods().await?;
+    async fn patch_pods(&self, lost: &[Lost], job: &Job, done: &mut Vec<String>) -> Result<bool, Ended> {
+        let before = self.static_pods().await.map_err(Ended::Failed)?;
         if let Some(pod) = before.iter().find(|pod| pod.node != job.node_name && !pod.ready) {
             let message = format!("{} on {} is not Ready, so nothing is restarted here yet", pod.component, pod.node);
             return Err(failed(Cause::ControlPlaneUnhealthy, message));
@@ -161,7 +185,7 @@ impl Kubeadm {
         while began.elapsed() < READY_LIMIT {
             pause(job).await?;
             // The API is away while its only server restarts.
-            let pods = kubectl.static_pods().await.unwrap_or_default();
+            let pods = self.static_pods().await.unwrap_or_default();
             if lost.iter().all(|lost| pods.iter().any(|pod| is_back(lost, pod))) {
                 done.extend(said);
                 return Ok(true);

@@ -138,7 +138,7 @@ mod tests {
             (JobKind::JoinWorker, worker(Tristate::No), GiveUp, GiveUp),
             (JobKind::WaitReady, none(), Again, Again),
             (JobKind::Reset, traces(), Again, Again),
-            (JobKind::ApplyTokens, none(), Again, Again),
+            (JobKind::KeepWorker, none(), Again, Again),
         ];
         for (kind, evidence, patient, impatient) in table {
             assert_eq!(judge(kind, &evidence, true), patient, "{kind:?} {evidence:?}");

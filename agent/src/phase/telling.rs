@@ -8,7 +8,7 @@ use crate::phase::{Action, Busy, Decider};
 use crate::report::{Outcome, Report};
 
 /// The most old results that are in flight without an acknowledgement. The send queue is bounded,
-/// and a custodian may have finished hundreds of tasks while it was disconnected.
+/// and the journal may hold hundreds of results.
 const TOLD_AT_ONCE: usize = 64;
 
 impl Decider {

@@ -1,7 +1,6 @@
 use std::time::Duration;
 
 use super::*;
-use crate::instruction::RequestsTask;
 use crate::kubeadm::Cause;
 use crate::report::{EtcdMember, EtcdMembers, NodeObservation};
 
@@ -17,7 +16,6 @@ fn mk_step(id: &str, kind: JobKind) -> Step {
         done: false,
         payload: None,
         limit: Some(Duration::from_secs(60)),
-        requests: RequestsTask::default(),
         argument: String::new(),
     }
 }
@@ -274,7 +272,7 @@ fn a_step_that_was_withdrawn_while_it_was_looked_into_is_not_run() {
 
 #[test]
 fn an_agent_that_is_to_end_begins_nothing_and_still_tells_what_ended() {
-    let steps = vec![mk_step("join", JobKind::JoinWorker), mk_step("job-1", JobKind::ApplyTokens)];
+    let steps = vec![mk_step("join", JobKind::JoinWorker), mk_step("job-1", JobKind::KeepWorker)];
     let mut driver = Driver::instructed(Journal::default(), mk_instruction(1, steps));
     driver.opened();
     driver.on(Input::Stopping);
@@ -284,11 +282,11 @@ fn an_agent_that_is_to_end_begins_nothing_and_still_tells_what_ended() {
 }
 
 #[test]
-fn a_watch_does_not_keep_a_custodian_from_its_tasks() {
+fn waiting_for_the_node_does_not_delay_tasks() {
     let steps = vec![
         mk_step("ready", JobKind::WaitReady),
-        mk_step("job-1", JobKind::ApplyTokens),
-        mk_step("job-2", JobKind::DeleteTokens),
+        mk_step("job-1", JobKind::KeepWorker),
+        mk_step("job-2", JobKind::KeepControlPlane),
     ];
     let mut driver = Driver::instructed(Journal::default(), mk_instruction(1, steps));
     assert_eq!(driver.ran(), [("ready".to_owned(), Mode::Fresh)]);
@@ -303,7 +301,7 @@ fn a_watch_does_not_keep_a_custodian_from_its_tasks() {
 
 #[test]
 fn the_join_comes_before_tasks() {
-    let steps = vec![mk_step("job-1", JobKind::ApplyTokens), mk_step("join", JobKind::JoinWorker)];
+    let steps = vec![mk_step("job-1", JobKind::KeepWorker), mk_step("join", JobKind::JoinWorker)];
     let driver = Driver::instructed(Journal::default(), mk_instruction(1, steps));
     assert_eq!(driver.actions.last(), Some(&Action::Open(key(1, "join"))));
 }
@@ -347,7 +345,7 @@ fn credentials_are_swept_once_the_join_is_recorded_and_not_between_its_parts() {
     let steps = vec![
         mk_step("prepare", JobKind::JoinPrepare),
         mk_step("etcd-join", JobKind::JoinEtcd),
-        mk_step("job-1", JobKind::ApplyTokens),
+        mk_step("job-1", JobKind::KeepWorker),
     ];
     let mut instruction = mk_instruction(1, steps);
     instruction.steps[1].open = false;
@@ -366,7 +364,7 @@ fn credentials_are_swept_once_the_join_is_recorded_and_not_between_its_parts() {
 #[test]
 fn a_task_that_is_recorded_and_gone_is_forgotten() {
     let mut driver =
-        Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("job-1", JobKind::ApplyTokens)]));
+        Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("job-1", JobKind::KeepWorker)]));
     driver.opened();
     driver.succeed(&key(1, "job-1"));
     driver.on(Input::Acknowledged(2));
@@ -376,7 +374,7 @@ fn a_task_that_is_recorded_and_gone_is_forgotten() {
 
 #[test]
 fn complete_means_recorded_and_nothing_left_to_tell() {
-    let complete = Instruction { complete: true, ..mk_instruction(1, vec![mk_step("job-1", JobKind::ApplyTokens)]) };
+    let complete = Instruction { complete: true, ..mk_instruction(1, vec![mk_step("job-1", JobKind::KeepWorker)]) };
     let mut driver = Driver::instructed(Journal::default(), complete);
     assert!(!driver.phase.is_complete());
     driver.opened();

@@ -1,9 +1,7 @@
-//! Upgrades, drains and reboots of a rehearsed machine.
+//! Upgrades and reboots of a simulated machine.
 //!
-//! Faults of the machine: `Fails=KIND` fails each job of that kind, and `RebootRequired` asks for a
-//! reboot. `Boots=v1.37.0` is what it runs after one. As a custodian it finds a Pod that can't
-//! leave with `Blocks=NODE`, a Node that is not Ready with `Unavailable=NODE`, and members of etcd
-//! that need the step with `OldEtcd=NAME,NAME` (until its own has taken it) or `Etcd=3.4.16`.
+//! Faults: `Fails=KIND` fails each job of that kind, `RebootRequired` asks for a reboot, and
+//! `Boots=v1.37.0` sets the version that runs after one.
 
 use muster_cluster::drain::REBOOT_REQUIRED;
 use muster_cluster::upgrade::Target;
@@ -30,6 +28,13 @@ impl Rehearsal {
     fn versions(&self) -> Versions {
         let kept = self.options.versions.as_ref().and_then(|file| std::fs::read(file).ok());
         kept.and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default()
+    }
+
+    /// Returns the fault words for the server. `OldEtcd=` no longer applies after `upgrade-etcd`.
+    pub(crate) fn reported_faults(&self) -> String {
+        let faults = self.faults().unwrap_or_default();
+        let applies = |word: &&str| !(word.starts_with("OldEtcd=") && self.versions().has_new_etcd);
+        faults.split_whitespace().filter(applies).collect::<Vec<_>>().join(" ")
     }
 
     pub(super) fn forget_versions(&self) {

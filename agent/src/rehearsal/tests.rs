@@ -3,7 +3,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::*;
 use crate::executor::News;
-use crate::instruction::{Payload};
+use crate::instruction::Payload;
 use crate::phase::{Verdict, judge};
 
 fn mk_job(dir: &Path, attempt: u32, step: &str, kind: JobKind, mode: Mode) -> Job {
@@ -43,18 +43,13 @@ fn logged(dir: &Path) -> String {
 
 #[tokio::test]
 async fn every_verb_succeeds_and_leaves_one_line() {
-    // About what a cluster alone can say there is nothing to play.
-    let silent = [JobKind::ObserveRequests, JobKind::ConcludeRequests, JobKind::ConfirmEndpoint];
     // A snapshot needs a server: the scenarios have one.
-    for kind in JobKind::ALL.iter().copied().filter(|kind| !silent.contains(kind) && *kind != JobKind::TakeSnapshot) {
+    for kind in JobKind::ALL.iter().copied().filter(|kind| *kind != JobKind::TakeSnapshot) {
         let dir = tempfile::tempdir().unwrap();
         let (ended, progress) = play(Options::default(), mk_job(dir.path(), 1, "step", kind, Mode::Fresh)).await;
         assert!(matches!(ended, Ended::Succeeded(_)), "{kind:?}: {ended:?}");
         assert!(!progress.is_empty(), "{kind:?}");
-        // Checks come again each day, surveys and rounds of a drain every few seconds.
-        let is_check = [JobKind::KeepCluster, JobKind::KeepLabels, JobKind::CheckMembers].contains(&kind)
-            || [JobKind::CheckUpgrade, JobKind::DrainNodes].contains(&kind);
-        assert_eq!(logged(dir.path()), if is_check { "" } else { "1 step\n" }, "{kind:?}");
+        assert_eq!(logged(dir.path()), "1 step\n", "{kind:?}");
     }
 }
 

@@ -318,7 +318,7 @@ impl Dial {
 }
 
 /// The TLS configuration with the machine's certificate. It accepts only servers of its fleet.
-fn tls(identity: &Identity, keyring: &Keyring) -> Result<Arc<ClientConfig>, Error> {
+pub(super) fn tls(identity: &Identity, keyring: &Keyring) -> Result<Arc<ClientConfig>, Error> {
     let shown = keyring.key(identity.key)?.with_chain(identity.chain()?);
     let verifier = identity.server_verifier()?;
     let config = IdentityCell::new(shown).and_then(|shown| client_config_with(verifier, Some(Arc::new(shown))));

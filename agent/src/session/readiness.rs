@@ -10,7 +10,7 @@ use super::{Event, Session};
 use crate::clock::unix_ms;
 use crate::preflight::Preflight;
 
-/// The least time between checks while they pass. Each check runs kubectl.
+/// The least time between checks while they pass.
 const INTERVAL: Duration = Duration::from_secs(9);
 /// The least time between checks after one has failed.
 const RETRY_INTERVAL: Duration = Duration::from_secs(4);

@@ -7,7 +7,10 @@ use tokio::time::Instant;
 use tracing::Instrument;
 
 use super::{Event, Session, renew};
+use crate::clock::unix_ms;
 use crate::error::Error;
+use crate::executor::Executor;
+use crate::preflight::Preflight;
 
 /// How often lines are sent and timers are checked while something is under way.
 const TICK: Duration = Duration::from_millis(500);
@@ -49,6 +52,7 @@ impl Session {
         }
         self.look_at_kubelet(now);
         self.check_readiness(now);
+        self.report_simulated_faults();
         self.report_clock(now);
         if self.clocks.renew.is_due()
             && let Some(link) = &self.link
@@ -74,6 +78,15 @@ impl Session {
             return Err(Error::Failed { message });
         }
         Ok(())
+    }
+
+    /// Reports a change of a simulated machine's faults, also while a job is running.
+    fn report_simulated_faults(&mut self) {
+        let Executor::Rehearsal(rehearsal) = &self.agent.executor else { return };
+        let simulated_faults = rehearsal.reported_faults();
+        if self.phase.journal().joined && simulated_faults != self.preflight.simulated_faults {
+            self.send_preflight(Preflight { simulated_faults, agent_unix_ms: unix_ms(), ..self.preflight.clone() });
+        }
     }
 
     pub(super) fn look_over(&self) {

@@ -29,7 +29,6 @@ fn a_payload_opens_for_its_own_node_attempt_and_step_only() {
     let message = join::StepPayload {
         files: vec![mk_file("/run/muster/join.yaml", 0o600)],
         config_path: "/run/muster/join.yaml".to_owned(),
-        delete: vec!["secret/kube-system/bootstrap-token-abcdef".to_owned(), "node//n1".to_owned()],
         scrub: vec!["hunter2-hunter2".to_owned()],
         ..join::StepPayload::default()
     };
@@ -37,7 +36,6 @@ fn a_payload_opens_for_its_own_node_attempt_and_step_only() {
     let opened = payload(&sealed, &key, "f", "n", &mk_key("join")).unwrap();
     assert_eq!(opened.config_path.as_deref(), Some("/run/muster/join.yaml"));
     assert_eq!(opened.transient_paths(), ["/run/muster/join.yaml"]);
-    assert_eq!((opened.delete[0].namespace.as_str(), opened.delete[1].name.as_str()), ("kube-system", "n1"));
     assert!(!format!("{opened:?}").contains("hunter2"));
     for (fleet, node, of) in [("g", "n", mk_key("join")), ("f", "m", mk_key("join")), ("f", "n", mk_key("init"))] {
         assert_eq!(payload(&sealed, &key, fleet, node, &of), Err(WireError::Sealed));
@@ -56,24 +54,6 @@ fn paths_that_do_not_say_where_they_lead_are_refused() {
     }
     let setuid = join::StepPayload { files: vec![mk_file("/a", 0o10_0644)], ..join::StepPayload::default() };
     assert!(matches!(opened(setuid), Err(WireError::Payload(_))));
-}
-
-#[test]
-fn names_of_objects_cannot_become_options_of_kubectl() {
-    for name in [
-        "",
-        "secret",
-        "a/b",
-        "--all/kube-system/x",
-        "secret/kube-system/-x",
-        "secret/--all/x",
-        "a/b/c/d",
-        "a//",
-        "s e/a/b",
-    ] {
-        assert!(object(name).is_err(), "{name:?}");
-    }
-    assert!(object("rolebinding/kube-public/kubeadm:bootstrap-signer-clusterinfo").is_ok());
 }
 
 #[test]

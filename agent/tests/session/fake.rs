@@ -68,6 +68,12 @@ pub(crate) struct World {
     pub(crate) urls: Vec<String>,
     /// How often an operator has removed all nodes.
     pub(crate) removals: u32,
+    pub(crate) wants_tunnel: bool,
+    /// The number of a server that ends and refuses Attach streams.
+    pub(crate) drops_streams: Option<usize>,
+    pub(crate) removed_servers: Vec<u64>,
+    /// The Tunnel calls that no test has taken, each with the number of its server.
+    pub(crate) tunnels: Vec<(usize, muster_proto::tunnel::Tunnel)>,
 }
 
 impl World {
@@ -145,6 +151,10 @@ impl Fleet {
             stranger: false,
             urls: Vec::new(),
             removals: 0,
+            wants_tunnel: false,
+            drops_streams: None,
+            removed_servers: Vec::new(),
+            tunnels: Vec::new(),
         };
         let shared = Arc::new(Shared { world: Mutex::new(world), changed: watch::channel(0).0, pki: Pki::new() });
         let mut fleet = Self { shared, servers: Vec::new() };
@@ -158,14 +168,14 @@ impl Fleet {
 
     async fn add(&mut self, number: usize, votes: bool) {
         let stop = CancellationToken::new();
-        let identity = || self.shared.pki.server(&format!("s{number}"), votes);
+        let identity = || self.shared.pki.server(&number.to_string(), votes);
         let nodes = RoleVerifier::new(Role::Node, pki::FLEET, vec![self.shared.pki.node_intermediate()]).unwrap();
         let enrolment = bind().await;
         let node = bind().await;
         let (enrolment_at, node_at) = (enrolment.local_addr().unwrap(), node.local_addr().unwrap());
         let enrolment = tls::incoming(enrolment, server_config(identity(), None).unwrap(), stop.clone());
         let node = tls::incoming(node, server_config(identity(), Some(nodes.into())).unwrap(), stop.clone());
-        let service = services::Service { shared: Arc::clone(&self.shared), stop: stop.clone() };
+        let service = services::Service { shared: Arc::clone(&self.shared), stop: stop.clone(), number };
         let enrol = Server::builder()
             .add_service(EnrolmentServiceServer::new(service.clone()))
             .serve_with_incoming_shutdown(enrolment, stop.clone().cancelled_owned());

@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Mutex;
 
+use muster_agent::api::{Request, Response};
 use muster_agent::etcd::EtcdError;
 use muster_agent::host::{Call, Exit, Host, Machine, OnLine, Output};
-use muster_agent::report::EtcdMembers;
+use muster_agent::report::{EtcdMembers, Failure};
+use muster_cluster::etcd::{EtcdReport, MemberReport};
 
 const KUBELET_CONF: &str = "/etc/kubernetes/kubelet.conf";
 const KUBELET_CERTIFICATE: &str = "/var/lib/kubelet/pki/kubelet-client-current.pem";
@@ -20,12 +22,18 @@ pub(crate) struct MachineInMemory {
     joins: Mutex<u32>,
     /// Runs `kubeadm join` as a real process.
     real: Option<Machine>,
+    is_never_ready: bool,
 }
 
 impl MachineInMemory {
     /// Creates a machine whose `kubeadm join` runs on `real`.
     pub(crate) fn joining_on(real: Machine) -> Self {
         Self { real: Some(real), ..Self::default() }
+    }
+
+    /// Creates a machine that waits for its Node forever.
+    pub(crate) fn never_ready() -> Self {
+        Self { is_never_ready: true, ..Self::default() }
     }
 
     /// How often `kubeadm join` ran.
@@ -70,8 +78,8 @@ impl Host for MachineInMemory {
         self.files.lock().unwrap().remove(path);
         Ok(())
     }
-    fn has_program(&self, _: &str) -> bool {
-        true
+    fn has_program(&self, program: &str) -> bool {
+        program != "kubectl"
     }
     fn port_in_use(&self, _: u16) -> bool {
         false
@@ -97,7 +105,6 @@ impl Host for MachineInMemory {
                 self.reset();
                 ""
             }
-            ("kubectl", argument) if argument != Some("version") => NODE,
             ("containerd", _) => "containerd github.com/containerd/containerd v2.1.0",
             _ => "v1.35.1",
         };
@@ -106,6 +113,13 @@ impl Host for MachineInMemory {
     }
     fn has_critical_child(&self) -> bool {
         self.real.as_ref().is_some_and(Host::has_critical_child)
+    }
+    async fn api_request(&self, _: &str, _: &Request) -> Result<Response, Failure> {
+        let node = if self.is_never_ready { NODE.replace("True", "False") } else { NODE.to_owned() };
+        Ok(Response { status: 200, body: node.into() })
+    }
+    async fn etcd_report(&self) -> Result<EtcdReport, EtcdError> {
+        Ok(EtcdReport { has_quorum: true, members: vec![MemberReport { name: "n1".into(), ..Default::default() }] })
     }
     async fn end_orphans(&self) {}
     async fn etcd_members(&self, _: bool) -> Result<EtcdMembers, EtcdError> {

@@ -5,6 +5,7 @@
 mod fake;
 mod machine;
 mod stopping;
+mod tunnel;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -266,11 +267,11 @@ async fn a_machine_whose_certificate_no_listener_accepts_proves_itself_anew() {
 }
 
 #[tokio::test]
-async fn a_custodians_tasks_are_done_while_its_own_node_is_not_ready() {
+async fn tasks_are_done_while_the_node_is_not_ready() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     fleet.change(|world| {
-        world.steps.push(("job-1", JobKind::ApplyTokens, true));
-        world.steps.push(("job-2", JobKind::ListEtcdMembers, true));
+        world.steps.push(("job-1", JobKind::KeepWorker, true));
+        world.steps.push(("job-2", JobKind::KeepControlPlane, true));
     });
     must_be_ready(fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1")).end().await);
     let mut log = log(dir.path(), "n1");
@@ -339,4 +340,22 @@ async fn a_machine_that_was_reset_by_hand_says_so() {
     assert_eq!(machine.joins(), 1, "whoever reset it may not want it back");
     agent.shutdown.cancel();
     agent.end().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_simulated_machine_reports_its_faults_and_drops_old_etcd_after_the_upgrade() {
+    let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
+    let (faults, versions) = (dir.path().join("faults"), Some(dir.path().join("versions")));
+    std::fs::write(&faults, " OldEtcd=n1\n\nDnsDown ").unwrap();
+    fleet.change(|world| world.steps.push(("job-1", JobKind::UpgradeEtcd, false)));
+    let options = muster_agent::RehearsalOptions { faults: Some(faults.clone()), versions, ..quick("n1") };
+    let agent = fleet.agent(fleet.settings(dir.path(), "n1"), options);
+    let reported = |world: &fake::World| Some(world.nodes.values().next()?.preflights.last()?.simulated_faults.clone());
+    fleet.until("the faults", |world| reported(world).as_deref() == Some("OldEtcd=n1 DnsDown")).await;
+    assert_eq!(fleet.world().nodes.values().next().unwrap().preflights[0].simulated_faults, "", "before the join");
+    std::fs::write(&faults, "OldEtcd=n1 Approves").unwrap();
+    fleet.until("the change", |world| reported(world).as_deref() == Some("OldEtcd=n1 Approves")).await;
+    fleet.change(|world| world.steps[2].2 = true);
+    must_be_ready(agent.end().await);
+    assert_eq!(reported(&fleet.world()).unwrap(), "Approves");
 }

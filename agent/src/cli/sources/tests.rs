@@ -146,3 +146,23 @@ fn once_gives_up_after_ten_minutes_and_a_service_never() {
     assert_eq!(limit("--once"), Some(Duration::from_secs(600)));
     assert_eq!(limit("--once --give-up-after 5"), Some(Duration::from_secs(5)));
 }
+
+#[test]
+fn every_source_can_disable_the_etcd_tunnel_and_a_restart_remembers_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let read = |flags: &str, around: Surroundings| {
+        settings(&mk_args(&format!("--state-dir {} {flags}", dir.path().display())), &around)
+    };
+    let (fleet, none) = (format!("--server a --ca-hash {PIN_A}"), Surroundings::default);
+    let file = || mk_surroundings(&[], "", "no_etcd_tunnel = true");
+    let environment = |value| mk_surroundings(&[("no_etcd_tunnel", value)], "", "");
+    for around in [environment("true"), mk_surroundings(&[], "muster.no-etcd-tunnel=1", ""), file()] {
+        assert!(read(&fleet, around).unwrap().no_etcd_tunnel);
+    }
+    assert!(matches!(read(&fleet, environment("ture")), Err(SettingsError::NoEtcdTunnel(_))));
+
+    read(&fleet, none()).unwrap().remember().unwrap();
+    assert!(!read("", none()).unwrap().no_etcd_tunnel && read("", file()).unwrap().no_etcd_tunnel);
+    read(&format!("{fleet} --no-etcd-tunnel"), none()).unwrap().remember().unwrap();
+    assert!(read("", none()).unwrap().no_etcd_tunnel);
+}

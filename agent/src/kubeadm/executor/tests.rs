@@ -12,21 +12,19 @@ use super::*;
 use crate::etcd::EtcdError;
 use crate::executor::News;
 use crate::host::{Call, Entry, EntryKind, Exit, Host, OnLine, Output};
-use crate::instruction::{Key, ObjectName, Payload};
+use crate::instruction::{Key, Payload};
 use crate::phase::Mode;
 use crate::report::{EtcdMember, Progress};
 
 const CONFIG: &str = "/etc/muster/kubeadm.yaml";
 const YAML: &str = "kind: JoinConfiguration\nskipPhases: [control-plane-join/mark-control-plane]\n";
 
-mod endpoint;
 mod existing_cluster;
 mod image_pulls;
 mod jobs;
 mod leftovers;
 mod readiness;
 mod reboot;
-mod requests;
 mod verdict;
 
 /// A machine in memory whose programs answer from a script.
@@ -35,7 +33,8 @@ struct FakeHost {
     files: Mutex<BTreeMap<String, Vec<u8>>>,
     calls: Mutex<Vec<String>>,
     synchronised: Mutex<Vec<String>>,
-    stdin: Mutex<Vec<u8>>,
+    /// The status and body of every API response; `None`: 200 with an empty object.
+    api: Option<(u16, String)>,
     /// Start of a command line, its exit code and its lines; the first that fits.
     answers: Vec<(&'static str, i32, Vec<String>)>,
     /// Left behind by every call of kubeadm that is no reset, and taken away by a reset.
@@ -125,12 +124,9 @@ impl Host for FakeHost {
     fn unix_ms(&self) -> u64 {
         0
     }
-    async fn run(&self, mut call: Call, on_line: OnLine<'_>) -> io::Result<Output> {
+    async fn run(&self, call: Call, on_line: OnLine<'_>) -> io::Result<Output> {
         let line = format!("{} {}", call.program, call.arguments.join(" "));
         self.calls.lock().unwrap().push(line.clone());
-        if let Some(content) = call.stdin.take() {
-            self.stdin.lock().unwrap().extend_from_slice(&content);
-        }
         if let Some(path) = self.leaves {
             if line.starts_with("kubeadm reset") {
                 self.files
@@ -145,6 +141,12 @@ impl Host for FakeHost {
         let (code, lines) = answer.map_or((0, Vec::new()), |(_, code, lines)| (*code, lines.clone()));
         lines.iter().for_each(|line| on_line(line));
         Ok(Output { exit: Exit::Code(Some(code)), stdout: lines.clone(), lines })
+    }
+    async fn api_request(&self, kubeconfig: &str, request: &api::Request) -> Result<api::Response, Failure> {
+        let api::Request { method, path, body } = request;
+        self.calls.lock().unwrap().push(format!("{kubeconfig} {method} {path} {body}"));
+        let (status, body) = self.api.clone().unwrap_or((200, "{}".to_owned()));
+        Ok(api::Response { status, body: body.into() })
     }
     async fn end_orphans(&self) {}
     async fn etcd_members(&self, _: bool) -> Result<EtcdMembers, EtcdError> {
@@ -331,8 +333,7 @@ async fn an_interrupted_call_is_either_resumed_or_reset() {
 async fn no_argument_of_any_program_is_a_secret() {
     for kind in JobKind::ALL.iter().copied().filter(|kind| *kind != JobKind::WaitReady) {
         let host = Arc::new(FakeHost { members: Mutex::new(vec![mk_members(false)]), ..FakeHost::default() });
-        let payload = Payload { manifest: Zeroizing::new(b"hunter2-hunter2".to_vec()), ..mk_payload() };
-        execute(&host, mk_job(kind, Mode::Fresh, payload)).await;
+        execute(&host, mk_job(kind, Mode::Fresh, mk_payload())).await;
         assert!(
             !host.calls().iter().any(|call| call.contains("hunter2") || call.contains("KEY")),
             "{:?}",
@@ -341,50 +342,10 @@ async fn no_argument_of_any_program_is_a_secret() {
     }
 }
 
-#[tokio::test]
-async fn a_custodian_applies_from_standard_input_closes_cluster_info_and_deletes() {
-    let host = Arc::new(FakeHost::default());
-    let object = |kind: &str, namespace: &str, name: &str| {
-        let [kind, namespace, name] = [kind, namespace, name].map(str::to_owned);
-        ObjectName { kind, namespace, name }
-    };
-    const CLUSTER_INFO: &str = "kubeadm:bootstrap-signer-clusterinfo";
-    let payload = Payload {
-        manifest: Zeroizing::new(b"objects".to_vec()),
-        delete: vec![object("clusterrolebinding", "", "b"), object("rolebinding", "kube-public", CLUSTER_INFO)],
-        ..Payload::default()
-    };
-    execute(&host, mk_job(JobKind::ApplyTokens, Mode::Fresh, payload)).await;
-    let payload = Payload { delete: vec![object("secret", "kube-system", "a")], ..Payload::default() };
-    execute(&host, mk_job(JobKind::DeleteTokens, Mode::Fresh, payload)).await;
-    assert_eq!(host.stdin.lock().unwrap().as_slice(), b"objects");
-    let start = "kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout=30s";
-    assert_eq!(
-        host.calls(),
-        [
-            format!("{start} apply --server-side --force-conflicts -f -"),
-            format!("{start} delete clusterrolebinding b --ignore-not-found --wait=false"),
-            format!("{start} delete rolebinding {CLUSTER_INFO} --ignore-not-found --wait=false -n kube-public"),
-            format!("{start} delete secret a --ignore-not-found --wait=false -n kube-system"),
-        ]
-    );
-}
-
-#[tokio::test]
-async fn a_custodians_failure_has_its_cause_and_no_secret() {
-    let words = "Unable to connect to the server: dial tcp 192.0.2.11:6443: connect: no route to host hunter2-hunter2";
-    let host = Arc::new(FakeHost { answers: vec![("kubectl", 1, vec![words.to_owned()])], ..FakeHost::default() });
-    let payload = Payload { manifest: Zeroizing::new(b"{}".to_vec()), ..mk_payload() };
-    let (ended, lines, _) = execute(&host, mk_job(JobKind::ApplyTokens, Mode::Fresh, payload)).await;
-    let Ended::Failed(failure) = ended else { panic!("{ended:?}") };
-    assert_eq!((failure.cause, failure.clean), (Cause::ApiServerUnreachable, true));
-    assert!(!failure.message.contains("hunter2") && !lines.concat().contains("hunter2"));
-}
-
 #[tokio::test(start_paused = true)]
 async fn a_watch_tells_each_change_once_and_ends_when_stopped() {
     let json = r#"{"metadata":{"uid":"u"},"status":{"conditions":[{"type":"Ready","status":"False","reason":"KubeletNotReady","message":"cni"}]}}"#;
-    let host = Arc::new(FakeHost { answers: vec![("kubectl", 0, vec![json.to_owned()])], ..FakeHost::default() });
+    let host = Arc::new(FakeHost { api: Some((200, json.to_owned())), missing: "kubectl", ..FakeHost::default() });
     let job = mk_job(JobKind::WaitReady, Mode::Fresh, Payload::default());
     let limited = Job { limit: Some(Duration::from_secs(60)), ..job };
     let (ended, _, progress) = execute(&host, limited).await;
@@ -398,9 +359,11 @@ async fn a_watch_tells_each_change_once_and_ends_when_stopped() {
 
 #[tokio::test(start_paused = true)]
 async fn a_node_that_nobody_can_see_says_why_and_is_never_reset_for_it() {
-    let host = Arc::new(FakeHost { missing: "kubectl", ..FakeHost::default() });
+    let host = Arc::new(FakeHost { api: Some((401, r#"{"message":"Unauthorized"}"#.into())), ..FakeHost::default() });
     let job = mk_job(JobKind::WaitReady, Mode::Fresh, Payload::default());
-    let (ended, _, progress) = execute(&host, Job { limit: Some(Duration::from_secs(60)), ..job }).await;
-    assert!(matches!(ended, Ended::Failed(Failure { cause: Cause::KubectlMissing, .. })));
-    assert!(matches!(&progress[..], [Progress::Node(node)] if node.message.contains("install it")));
+    let (ended, lines, _) = execute(&host, Job { limit: Some(Duration::from_secs(60)), ..job }).await;
+    let Ended::Failed(failure) = ended else { panic!("{ended:?}") };
+    assert!(failure.cause == Cause::NotReady && failure.message.contains("401: Unauthorized"), "{failure:?}");
+    assert_eq!(lines.iter().filter(|line| line.contains("401: Unauthorized")).count(), 1);
+    assert!(!host.calls().iter().any(|call| call == RESET));
 }

@@ -6,7 +6,7 @@ use zeroize::Zeroizing;
 
 use super::*;
 use crate::executor::{Feed, Job, News};
-use crate::instruction::{FileToLay, JobKind, Key, Payload, RequestsTask};
+use crate::instruction::{FileToLay, JobKind, Key, Payload};
 use crate::phase::Mode;
 use crate::report::{Ended, Failure, MESSAGE_BYTES_MAX};
 
@@ -53,7 +53,6 @@ async fn run_with(
         node_name: "n1".to_owned(),
         kubernetes_version: String::new(),
         payload,
-        requests: RequestsTask::default(),
         argument: argument.to_owned(),
         config_path: None,
         limit: None,

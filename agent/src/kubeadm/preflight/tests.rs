@@ -14,7 +14,7 @@ fn names(report: &Preflight) -> Vec<(&'static str, bool)> {
 }
 
 fn names_of(report: &Preflight, standing: Standing) -> Vec<(&'static str, bool)> {
-    let found = findings(report, standing, |program| program == "kubectl", false).into_iter();
+    let found = findings(report, standing, |_| false, false).into_iter();
     found.map(|finding| (&*finding.check.leak(), finding.fatal)).collect()
 }
 

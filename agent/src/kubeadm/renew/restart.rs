@@ -11,12 +11,12 @@ use muster_cluster::certificates::{CertificateKind, DAY_MS};
 use tokio::time::{Instant, sleep};
 
 use super::failed;
+use crate::api;
 use crate::executor::{Feed, Job};
 use crate::host::Host;
 use crate::kubeadm::certificates::Leaf;
 use crate::kubeadm::control_plane::{API, CONTROLLER_MANAGER, Pod, SCHEDULER, loopback};
 use crate::kubeadm::{Cause, Kubeadm};
-use crate::kubectl;
 use crate::report::{Ended, Progress};
 
 /// The programs that read their kubeconfig only at their start.
@@ -49,7 +49,7 @@ impl Before {
         let host = kubeadm.host.as_ref();
         let mut all = kubeadm.control_plane().certificates.into_iter();
         let had_run_out = all.any(|it| it.kind == CertificateKind::Renewable && it.ends_ms <= host.unix_ms());
-        Self { had_run_out, api_was_ready: !had_run_out && kubectl::own_api_ready(host).await }
+        Self { had_run_out, api_was_ready: !had_run_out && api::own_api_ready(host).await }
     }
 }
 
@@ -71,7 +71,7 @@ pub(super) async fn those_that_need_it(
             restarted.push(pod.name);
         }
         let began = Instant::now();
-        while before.api_was_ready && !kubectl::own_api_ready(host).await {
+        while before.api_was_ready && !api::own_api_ready(host).await {
             pause(began, ANSWER_LIMIT, job, "the API server was ready before the renewal, and is not now").await?;
         }
     }

@@ -14,18 +14,19 @@ use super::notes::{self, OLD_MANIFESTS};
 use super::programs::KUBEADM;
 use super::render::{self, CONFIG, Manifest};
 use super::{AWAY_LIMIT, BACK_LIMIT, Upgrade, done, failed, reworded, unwritten};
+use crate::api::{self, Request, items};
 use crate::kubeadm::Cause;
 use crate::kubeadm::control_plane::{API, ETCD, PODS, Pod};
-use crate::kubectl;
 use crate::report::{Ended, Seen};
 
 /// A program that has run for this long has read its flags and accepted them, in milliseconds.
 const SETTLED_MS: u64 = 3_000;
-/// What `kubeadm upgrade apply` makes again if it is gone, by kind and name.
+const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
+/// The bindings that `kubeadm upgrade apply` recreates: their collections below [`RBAC`], and names.
 const BINDINGS: [(&str, &str); 3] = [
-    ("clusterrolebinding", APPROVES_TOKENS),
-    ("clusterrolebinding", APPROVES_RENEWALS),
-    ("rolebinding", OPENS_CLUSTER_INFO),
+    ("clusterrolebindings", APPROVES_TOKENS),
+    ("clusterrolebindings", APPROVES_RENEWALS),
+    ("namespaces/kube-public/rolebindings", OPENS_CLUSTER_INFO),
 ];
 /// etcd's new manifest, for when the old etcd turns out to refuse the data.
 const NEW_ETCD: &str = "/var/lib/muster-upgrade/etcd.yaml";
@@ -212,7 +213,7 @@ impl Upgrade<'_> {
         {
             return Some(error.to_string());
         }
-        (!kubectl::own_api_ready(self.host).await).then(|| "the API server is not ready".to_owned())
+        (!api::own_api_ready(self.host).await).then(|| "the API server is not ready".to_owned())
     }
 
     pub(super) async fn await_healthy(&self) -> Result<(), Ended> {
@@ -229,15 +230,15 @@ impl Upgrade<'_> {
     /// are like its own. So the cluster has to show the new ones first.
     async fn await_mirror_pods(&self) -> Result<(), Ended> {
         let images: Vec<String> = PODS.into_iter().filter_map(|pod| render::present_image(self.host, pod)).collect();
-        let own = format!("--field-selector=spec.nodeName={}", self.job.node_name);
-        let get =
-            ["get", "pods", "-nkube-system", "-ltier=control-plane", &own, "-ojsonpath={..spec.containers[*].image}"];
         let began = Instant::now();
         loop {
-            let shown = self.ask(&get).await?.join(" ");
+            let pods = self.request_existing(&Request::list_static_pods()).await?;
+            let own = items(&pods["items"]).iter().filter(|pod| pod["spec"]["nodeName"] == self.job.node_name);
+            let shown: Vec<String> =
+                own.flat_map(|pod| items(&pod["spec"]["containers"])).map(|it| api::text(&it["image"])).collect();
             // An admission webhook may have given the mirror Pod another registry.
             let last = |image: &str| image.rsplit('/').next().unwrap_or_default().to_owned();
-            let Some(image) = images.iter().find(|image| !shown.split(' ').any(|it| last(it) == last(image))) else {
+            let Some(image) = images.iter().find(|image| !shown.iter().any(|it| last(it) == last(image))) else {
                 return Ok(());
             };
             let problem = format!("the kubelet has not told the cluster of its Pod with {image}");
@@ -271,18 +272,19 @@ impl Upgrade<'_> {
     }
 
     async fn note_absent_bindings(&self) -> Result<(), Ended> {
-        let all = BINDINGS.map(|(kind, name)| format!("{kind}/{name}"));
-        let get = ["get", "-nkube-public", "--ignore-not-found", "-oname", &all[0], &all[1], &all[2]];
-        let found = self.ask(&get).await?;
-        let is_absent = |(_, name): &(&str, &str)| !found.iter().any(|line| line.ends_with(&format!("/{name}")));
-        let absent: Vec<_> =
-            BINDINGS.into_iter().filter(is_absent).map(|(kind, name)| format!("{kind}/{name}")).collect();
+        let mut absent = Vec::new();
+        for (collection, name) in BINDINGS {
+            let binding = format!("{collection}/{name}");
+            if self.request(&Request::get(format!("{RBAC}/{binding}"))).await?.is_none() {
+                absent.push(binding);
+            }
+        }
         self.note(ABSENT, &absent)
     }
 
     async fn delete_bindings_that_came_back(&self) -> Result<(), Ended> {
         for binding in self.noted(ABSENT).unwrap_or_default() {
-            self.ask(&["delete", "-nkube-public", "--ignore-not-found", "--wait=false", &binding]).await?;
+            self.request(&Request::delete(format!("{RBAC}/{binding}"))).await?;
         }
         self.forget(ABSENT)
     }

@@ -9,6 +9,7 @@ use super::notes::STAGE;
 use super::programs::KUBEADM;
 use super::render::{self, CONFIG};
 use super::{TRIES, TRY_AGAIN, Upgrade, failed, reworded, unwritten};
+use crate::api::Request;
 use crate::host::ImageState;
 use crate::kubeadm::Cause;
 use crate::kubeadm::control_plane::ETCD;
@@ -22,15 +23,12 @@ impl Upgrade<'_> {
     /// for them, and looks whether it has run kube-proxy.
     pub(super) async fn left_out(&self) -> Result<Vec<Addon>, Ended> {
         let found = if self.target.control_plane {
-            self.ask(&[
-                "get",
-                "-nkube-system",
-                "--ignore-not-found",
-                "-oname",
-                "daemonset/kube-proxy",
-                "deployment/coredns",
-            ])
-            .await?
+            let mut found = Vec::new();
+            for object in ["daemonsets/kube-proxy", "deployments/coredns"] {
+                let request = Request::get(format!("/apis/apps/v1/namespaces/kube-system/{object}"));
+                found.extend(self.request(&request).await?.map(|_| object.to_owned()));
+            }
+            found
         } else {
             let pods = self.host.entries("/var/log/pods").unwrap_or_default().into_iter();
             pods.map(|pod| pod.name).filter(|name| name.starts_with("kube-system_")).collect()
@@ -130,7 +128,7 @@ impl Upgrade<'_> {
             self.host.pull_image(socket, image).await
         };
         self.job.stop.run_until_cancelled(pull).await.ok_or(Ended::Stopped)?.map_err(|error| {
-            let why = self.kubectl.scrubber.foreign_line(&error.to_string());
+            let why = self.scrubber.foreign_line(&error.to_string());
             failed(Cause::ImagePull, format!("{image} can't be pulled; put it into the registry or an archive: {why}"))
         })
     }

@@ -8,11 +8,11 @@ use tokio::time::Instant;
 use super::notes::{self, KUBELET_FLAGS};
 use super::programs::{KUBEADM, KUBECTL, KUBELET};
 use super::{AWAY_LIMIT, BACK_LIMIT, Upgrade, done, failed, render, reworded, unwritten};
+use crate::api::{self, Request};
 use crate::host::EntryKind;
 use crate::kubeadm::Cause;
 use crate::kubeadm::changes::KUBELET_CONFIG;
 use crate::kubeadm::control_plane::{PODS, Pod};
-use crate::kubectl;
 use crate::report::{Ended, NodeObservation, Seen};
 
 /// The kubelet of before, for the way back.
@@ -134,8 +134,9 @@ impl Upgrade<'_> {
         if pods.is_empty() {
             return Ok(pods);
         }
-        let get = ["get", "node", &self.job.node_name, "-ojsonpath={.status.nodeInfo.kubeletVersion}"];
-        Ok(if minor(&self.ask(&get).await?.concat()) == minor(&self.target.version) { Vec::new() } else { pods })
+        let node = self.request_existing(&Request::get_node(&self.job.node_name)).await?;
+        let running = api::text(&node["status"]["nodeInfo"]["kubeletVersion"]);
+        Ok(if minor(&running) == minor(&self.target.version) { Vec::new() } else { pods })
     }
 
     async fn await_process(&self) -> Result<(), Ended> {
@@ -156,14 +157,14 @@ impl Upgrade<'_> {
     async fn await_node(&self, ready: bool, limit: Duration) -> Result<NodeObservation, Ended> {
         let began = Instant::now();
         loop {
-            let problem = match kubectl::observe_node(self.host, &self.job.node_name).await {
-                None => "the API server could not be asked".to_owned(),
-                Some(node) if !node.found => node.message,
-                Some(node) if !self.is_target(&node.kubelet_version) => {
+            let problem = match api::observe_node(self.host, &self.job.node_name).await {
+                Err(failure) => failure.message,
+                Ok(node) if !node.found => node.message,
+                Ok(node) if !self.is_target(&node.kubelet_version) => {
                     format!("the Node says {}", node.kubelet_version)
                 }
-                Some(node) if node.ready || !ready => return Ok(node),
-                Some(node) => format!("the Node is not Ready: {}", node.message),
+                Ok(node) if node.ready || !ready => return Ok(node),
+                Ok(node) => format!("the Node is not Ready: {}", node.message),
             };
             self.pause(began, limit, Cause::NotReady, &problem).await?;
         }

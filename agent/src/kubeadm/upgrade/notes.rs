@@ -7,8 +7,10 @@ use std::io;
 use zeroize::Zeroizing;
 
 use super::{Upgrade, unwritten};
+use crate::api::{self, Request};
 use crate::host::{EntryKind, Host};
 use crate::instruction::JobKind;
+use crate::kubeadm::CRI_SOCKET_ANNOTATION;
 use crate::kubeadm::changes::KUBELET_CONFIG;
 use crate::kubeadm::control_plane::PODS;
 use crate::report::Ended;
@@ -29,8 +31,6 @@ pub(super) const KUBELET_FLAGS: &str = "/var/lib/kubelet/kubeadm-flags.env";
 const OLD_SETTINGS: &str = "/var/lib/muster-upgrade/old/settings.json";
 /// Has the runtime's socket from 1.34 on. kubeadm makes it in the upgrade to that version.
 const INSTANCE: &str = "/var/lib/kubelet/instance-config.yaml";
-/// The annotation of a Node that has the socket before that.
-const SOCKET: &str = "kubeadm.alpha.kubernetes.io/cri-socket";
 
 /// The kubelet's files that `kubeadm upgrade` overwrites in place, or makes.
 const OVERWRITTEN: [&str; 4] = [KUBELET_CONFIG, KUBELET_FLAGS, INSTANCE, "/etc/kubernetes/kubelet.conf"];
@@ -106,12 +106,14 @@ impl Upgrade<'_> {
         if self.host.exists(INSTANCE) {
             return Ok(());
         }
-        let (node, path) =
-            (&self.job.node_name, format!("-ojsonpath={{.metadata.annotations.{}}}", SOCKET.replace('.', "\\.")));
-        let now = self.ask(&["get", "node", node, &path]).await?;
+        let name = &self.job.node_name;
+        let node = self.request_existing(&Request::get_node(name)).await?;
+        let now = api::text(&node["metadata"]["annotations"][CRI_SOCKET_ANNOTATION]);
         match self.noted("socket").map(|noted| noted.concat()) {
-            _ if !now.concat().is_empty() => self.note("socket", &now),
-            Some(socket) => self.ask(&["annotate", "node", node, &format!("{SOCKET}={socket}")]).await.map(drop),
+            _ if !now.is_empty() => self.note("socket", &[now]),
+            Some(socket) => {
+                self.request_existing(&Request::annotate_node(name, CRI_SOCKET_ANNOTATION, &socket)).await.map(drop)
+            }
             None => Ok(()),
         }
     }

@@ -81,11 +81,11 @@ impl Upgrade<'_> {
     }
 
     /// Stages those of these programs that are not installed in the next version, and gives them.
-    /// A kubectl that has no file or no package stays as it is.
+    /// kubectl is optional: it is skipped if it is not installed, or has no file or package.
     pub(super) async fn get(&self, programs: &[Program]) -> Result<Vec<Program>, Ended> {
         let (mut wanted, mut to_download) = (Vec::new(), Vec::new());
         for program in programs.iter().copied() {
-            if self.is_installed(program).await {
+            if (program == KUBECTL && !self.host.has_program(KUBECTL.name)) || self.is_installed(program).await {
                 continue;
             }
             if self.uses_files() {

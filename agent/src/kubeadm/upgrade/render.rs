@@ -12,6 +12,7 @@ use zeroize::Zeroizing;
 use super::notes::{self, TMP};
 use super::programs::KUBEADM;
 use super::{Upgrade, failed, unwritten};
+use crate::api::{self, Request};
 use crate::host::Host;
 use crate::kubeadm::Cause;
 use crate::kubeadm::control_plane::{API, CONTROLLER_MANAGER, ETCD, Pod, SCHEDULER};
@@ -79,8 +80,8 @@ pub(super) fn endpoint(host: &dyn Host) -> Option<SocketAddr> {
 impl Upgrade<'_> {
     /// The `ClusterConfiguration` in the cluster's `kubeadm-config`.
     pub(super) async fn cluster_configuration(&self) -> Result<Value, Ended> {
-        let get = ["get", "configmap", "kubeadm-config", "-nkube-system", "-ojsonpath={.data.ClusterConfiguration}"];
-        Some(parse(&self.ask(&get).await?.join("\n")))
+        let request = Request::get("/api/v1/namespaces/kube-system/configmaps/kubeadm-config");
+        Some(parse(&api::text(&self.request_existing(&request).await?["data"]["ClusterConfiguration"])))
             .filter(Value::is_object)
             .ok_or_else(|| failed(Cause::InvalidConfiguration, "kubeadm-config has no ClusterConfiguration"))
     }

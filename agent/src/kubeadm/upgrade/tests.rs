@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use self::scripted::{NEW, OLD, SETTINGS, Scripted, TMP, World, mk_manifest};
 use super::*;
 use crate::instruction::JobKind::{FetchPrograms, UpgradeControlPlane, UpgradeEtcd, UpgradeKubelet};
-use crate::instruction::{Key, Payload, RequestsTask};
+use crate::instruction::{Key, Payload};
 use crate::kubeadm::control_plane::{ETCD, PODS};
 use crate::phase::Mode;
 
@@ -61,7 +61,6 @@ async fn execute(host: &Arc<Scripted>, kind: JobKind, target: &Target) -> Result
         node_name: "n1".to_owned(),
         kubernetes_version: String::new(),
         payload: Payload::default(),
-        requests: RequestsTask::default(),
         argument: serde_json::to_string(target).unwrap(),
         config_path: None,
         limit: None,
@@ -372,4 +371,15 @@ async fn kubeadms_check_is_repeated_while_its_job_waits_for_a_controller_manager
     };
     tokio::join!(execute(&host, UpgradeControlPlane, &target), leads_again).0.unwrap();
     assert!(calls(&host, &["phase preflight"]).len() > 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_worker_without_kubectl_is_upgraded_and_gets_none() {
+    let (host, target) = mk_machine(false);
+    host.world().files.remove("/usr/bin/kubectl");
+    for kind in [FetchPrograms, UpgradeKubelet] {
+        execute(&host, kind, &target).await.unwrap();
+    }
+    assert_eq!(host.world().kubelet.as_deref(), Some(NEW));
+    assert!(!host.exists("/usr/bin/kubectl"));
 }

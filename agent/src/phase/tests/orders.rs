@@ -40,7 +40,7 @@ fn an_order_that_is_cancelled_while_it_runs_ends_and_is_reported_before_the_next
 #[test]
 fn a_snapshot_runs_beside_other_jobs_and_ends_when_it_is_no_longer_asked_for() {
     let with = |snapshot: &str| {
-        mk_instruction(1, vec![mk_step(snapshot, JobKind::TakeSnapshot), mk_step("job-2", JobKind::ApplyTokens)])
+        mk_instruction(1, vec![mk_step(snapshot, JobKind::TakeSnapshot), mk_step("job-2", JobKind::KeepWorker)])
     };
     let mut driver = Driver::instructed(Journal { joined: true, ..Journal::default() }, with("job-1"));
     assert_eq!(driver.ran(), [("job-1".to_owned(), Mode::Fresh)]);

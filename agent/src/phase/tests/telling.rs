@@ -26,7 +26,7 @@ fn an_end_is_reported_until_it_is_acknowledged_and_then_never_again() {
 #[test]
 fn hundreds_of_ends_are_told_a_few_at_a_time_until_the_server_has_all() {
     let state = State::Succeeded { seen: Seen::default(), elapsed_ms: 1, reported: false };
-    let done = Entry { kind: JobKind::ApplyTokens, state };
+    let done = Entry { kind: JobKind::KeepWorker, state };
     let entries = (0..400).map(|number| (key(1, &format!("job-{number}")), done.clone())).collect();
     let mut driver = Driver::new(Journal { attempt: 1, entries, ..Journal::default() });
     let mut told = driver.on(Input::Attached).len();

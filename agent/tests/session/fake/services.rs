@@ -33,6 +33,7 @@ const NONCE: [u8; 32] = [7; 32];
 pub(crate) struct Service {
     pub(crate) shared: Arc<Shared>,
     pub(crate) stop: CancellationToken,
+    pub(crate) number: usize,
 }
 
 type Replies<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
@@ -162,6 +163,19 @@ fn check(proof: &enrolment::Proof) -> Result<(enrolment::Statement, Vec<u8>), St
 impl JoinService for Service {
     type AttachStream = Replies<join::ServerMessage>;
 
+    type TunnelStream = Replies<join::TunnelFrame>;
+
+    async fn tunnel(
+        &self,
+        request: Request<Streaming<join::TunnelFrame>>,
+    ) -> Result<Response<Self::TunnelStream>, Status> {
+        self.caller(&request)?;
+        let (sender, frames) = muster_proto::tunnel::channel();
+        let tunnel = muster_proto::tunnel::Tunnel::new(sender, request.into_inner());
+        self.shared.change(|world| world.tunnels.push((self.number, tunnel)));
+        Ok(Response::new(Box::pin(tokio_stream::StreamExt::map(frames, Ok))))
+    }
+
     async fn issue_kubelet_certificate(
         &self,
         _: Request<join::IssueKubeletCertificateRequest>,
@@ -183,6 +197,9 @@ impl JoinService for Service {
         let node = self.caller(&request)?;
         if !self.shared.lock().nodes.contains_key(&node) {
             return Err(Status::permission_denied("the node was removed"));
+        }
+        if self.shared.lock().drops_streams == Some(self.number) {
+            return Err(Status::unavailable("this server takes no streams"));
         }
         let (say, said) = mpsc::channel(64);
         let (service, mut heard) = (self.clone(), request.into_inner());
@@ -251,6 +268,9 @@ impl Service {
                     if !self.shared.lock().nodes.contains_key(id) {
                         return Err(Status::permission_denied("the node was removed"));
                     }
+                    if self.shared.lock().drops_streams == Some(self.number) {
+                        return Err(Status::unavailable("this server takes no streams"));
+                    }
                     let instruction = instruction(&self.shared.lock(), id, revision);
                     speak(say, Tell::Instruction(instruction)).await?;
                 }
@@ -315,6 +335,8 @@ fn instruction(world: &World, id: &str, revision: u64) -> join::Instruction {
         phase: enrolment::Phase::Joining.into(),
         message: "scripted".to_owned(),
         hold: world.hold,
+        wants_tunnel: world.wants_tunnel,
+        removed_servers: world.removed_servers.clone(),
         complete: !steps.is_empty() && steps.iter().all(|step| step.done),
         steps,
         kubernetes_version: "v1.35.1".to_owned(),

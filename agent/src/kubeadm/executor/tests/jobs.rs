@@ -2,29 +2,6 @@
 
 use super::*;
 
-const GET_W1: &str = "kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout=30s get node w1";
-const PATCH: &str = "kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout=30s patch";
-
-async fn label(patch_ends_with: i32) -> (Ended, Vec<String>) {
-    let node = vec![r#"{"metadata":{"labels":{"rack":"6"}}}"#.to_owned()];
-    let answers = vec![(GET_W1, 0, node), (PATCH, patch_ends_with, Vec::new())];
-    let host = Arc::new(FakeHost { answers, ..FakeHost::default() });
-    let argument =
-        r#"{"nodes":["gone","w1"],"from":{"labels":{},"taints":[]},"to":{"labels":{"rack":"7"},"taints":[]}}"#;
-    let job = Job { argument: argument.to_owned(), ..mk_job(JobKind::LabelNodes, Mode::Fresh, Payload::default()) };
-    let ended = execute(&host, job).await.0;
-    (ended, host.calls().iter().filter_map(|call| call.strip_prefix(PATCH)).map(str::to_owned).collect())
-}
-
-#[tokio::test]
-async fn a_node_that_is_gone_is_passed_over_and_a_patch_that_fails_is_tried_three_times() {
-    let (ended, patches) = label(0).await;
-    assert!(matches!(ended, Ended::Succeeded(_)), "{ended:?}");
-    assert_eq!(patches, [r#" node w1 --type=merge -p {"metadata":{"labels":{"rack":"7"}}}"#]);
-    let (ended, patches) = label(1).await;
-    assert!(matches!(ended, Ended::Failed(_)) && patches.len() == 3, "{ended:?} {patches:?}");
-}
-
 #[tokio::test]
 async fn an_inspection_hands_on_what_the_machine_runs_now() {
     let answers = vec![("kubelet --version", 0, vec!["Kubernetes v1.36.9".to_owned()])];
@@ -37,19 +14,16 @@ async fn an_inspection_hands_on_what_the_machine_runs_now() {
 }
 
 #[tokio::test]
-async fn definitions_are_awaited_before_other_objects_and_a_refusal_shows_no_secret() {
-    const APPLY: &str = "kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout=30s apply";
-    const WAIT: &str = "kubectl --kubeconfig /etc/kubernetes/admin.conf --request-timeout=30s wait";
-    let apply = async |code: i32| {
-        let answers = vec![(APPLY, code, vec!["invalid value hunter2".to_owned()]), (WAIT, 0, Vec::new())];
-        let host = Arc::new(FakeHost { answers, ..FakeHost::default() });
-        let manifest = br#"{"items":[{"kind":"Pool"},{"kind":"CustomResourceDefinition"}]}"#.to_vec().into();
-        let payload = Payload { manifest, scrub: vec!["hunter2".to_owned().into()], ..Payload::default() };
-        let ended = execute(&host, mk_job(JobKind::ApplyManifests, Mode::Fresh, payload)).await.0;
-        (ended, host.calls().iter().map(|call| call.starts_with(WAIT)).collect::<Vec<_>>())
-    };
-    let (ended, waits) = apply(0).await;
-    assert!(matches!(ended, Ended::Succeeded(_)) && waits == [false, true, false], "{ended:?} {waits:?}");
-    let (Ended::Failed(failure), waits) = apply(1).await else { panic!("it has not failed") };
-    assert_eq!((failure.message.as_str(), waits.len()), ("invalid value [redacted]", 1));
+async fn only_a_control_plane_with_strategic_patches_of_static_pods_misses_kubectl() {
+    use muster_cluster::Role::{ControlPlane, Worker};
+    for (role, patch, expected) in
+        [(ControlPlane, "etcd.yaml", true), (ControlPlane, "etcd+json.yaml", false), (Worker, "etcd.yaml", false)]
+    {
+        let host = Arc::new(FakeHost { missing: "kubectl", ..FakeHost::default() });
+        host.lay(&format!("/patches/{patch}"), 0o600, b"").unwrap();
+        let kubeadm = Kubeadm::new(host);
+        kubeadm.require(Some(Requirements { role: Some(role), paths: vec!["/patches".into()], ..Default::default() }));
+        let report = Box::pin(kubeadm.preflight(crate::preflight::Standing { joined: true, begun: true })).await;
+        assert_eq!(report.finding("KubectlMissing").is_some(), expected, "{role:?} {patch}");
+    }
 }

@@ -124,7 +124,7 @@ async fn evidence_of_an_untouched_machine_is_none_and_of_a_worker_its_node() {
     let evidence = kubeadm.evidence("n1").await;
     assert!(evidence.traces && evidence.kubelet_conf && !evidence.admin_conf);
     assert_eq!(evidence.node, crate::phase::Tristate::Yes);
-    assert!(host.calls()[0].contains("--kubeconfig /etc/kubernetes/kubelet.conf"));
+    assert!(host.calls()[0].starts_with("/etc/kubernetes/kubelet.conf GET /api/v1/nodes/n1"));
 }
 
 #[tokio::test]
@@ -134,6 +134,9 @@ async fn a_registered_worker_whose_kubeadm_was_interrupted_gets_its_cri_socket_a
     let host = with(&[("/var/lib/kubelet/kubeadm-flags.env", flags), (bootstrap, "")]);
     let (ended, ..) = execute(&host, mk_job(JobKind::JoinWorker, Mode::Remainder, mk_payload())).await;
     assert_eq!(ended, Ended::Succeeded(Seen::default()));
-    let annotates = "annotate node n1 kubeadm.alpha.kubernetes.io/cri-socket=unix:///run/cri.sock --overwrite";
+    let annotates = concat!(
+        "kubelet.conf PATCH /api/v1/nodes/n1 ",
+        r#"{"metadata":{"annotations":{"kubeadm.alpha.kubernetes.io/cri-socket":"unix:///run/cri.sock"}}}"#
+    );
     assert!(matches!(&host.calls()[..], [only] if only.ends_with(annotates)) && !host.has(bootstrap));
 }

@@ -20,6 +20,13 @@ fn saying(call: &'static str, code: i32, line: &str) -> Arc<FakeHost> {
     Arc::new(FakeHost { answers: vec![(call, code, vec![line.to_owned()])], ..FakeHost::default() })
 }
 
+fn with_node(boot_id: &str, ready: &str) -> Arc<FakeHost> {
+    let node = serde_json::json!({
+        "status": { "nodeInfo": { "bootID": boot_id }, "conditions": [{ "type": "Ready", "status": ready }] },
+    });
+    Arc::new(FakeHost { api: Some((200, node.to_string())), missing: "kubectl", ..FakeHost::default() })
+}
+
 #[track_caller]
 fn assert_fails((ended, reboots): (Ended, usize), words: &str, expected: usize) {
     assert!(
@@ -51,15 +58,15 @@ async fn no_machine_reboots_beside_a_package_manager_or_a_silent_member_of_etcd_
 
 #[tokio::test(start_paused = true)]
 async fn a_reboot_is_over_only_when_the_kubelet_of_the_new_boot_says_ready() {
-    for said in ["b1 True", "b2 False"] {
-        assert_fails(reboot("b2", &saying("kubectl", 0, said), 3600).await, "not Ready", 0);
+    for (boot_id, ready) in [("b1", "True"), ("b2", "False")] {
+        assert_fails(reboot("b2", &with_node(boot_id, ready), 3600).await, "not Ready", 0);
     }
-    assert!(matches!(reboot("b2", &saying("kubectl", 0, "b2 True"), 1).await, (Ended::Succeeded(_), 0)));
+    assert!(matches!(reboot("b2", &with_node("b2", "True"), 1).await, (Ended::Succeeded(_), 0)));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_reason_that_has_outlived_a_reboot_asks_for_no_other_until_it_changes() {
-    let host = saying("kubectl", 0, "b2 True");
+    let host = with_node("b2", "True");
     host.lay("/run/reboot-required", 0, b"").unwrap();
     reboot("b2", &host, 1).await;
     assert_eq!(finding(&*host, &Asked::default()).await.unwrap().check, "RebootDidNotHelp");

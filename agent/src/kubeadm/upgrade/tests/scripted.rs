@@ -6,14 +6,16 @@ use std::io;
 use std::sync::{Mutex, MutexGuard};
 
 use async_trait::async_trait;
-use serde_json::json;
+use serde_json::{Value, json};
 
+use crate::api::{self, Request, Response};
 use crate::etcd::EtcdError;
 use crate::host::{Call, Entry, EntryKind, Exit, Host, ImageState, OnLine, Output, PodProcess, Volume};
+use crate::kubeadm::Cause;
 use crate::kubeadm::control_plane::PODS;
 use crate::kubeadm::upgrade::programs::PARTIAL;
 use crate::kubeadm::upgrade::render::CONFIG;
-use crate::report::EtcdMembers;
+use crate::report::{EtcdMembers, Failure};
 
 pub(super) const OLD: &str = "v1.33.4";
 pub(super) const NEW: &str = "v1.34.3";
@@ -134,29 +136,34 @@ impl World {
         Ok(String::new())
     }
 
-    fn kubectl(&mut self, line: &str) -> Result<String, String> {
-        let version = self.kubelet.clone().unwrap_or_else(|| OLD.to_owned());
-        let status =
-            json!({ "nodeInfo": { "kubeletVersion": version }, "conditions": [{ "type": "Ready", "status": "True" }] });
-        Ok(match line {
-            _ if line.contains("/readyz") => self.running.get("kube-apiserver").cloned().ok_or("refused")?,
-            _ if !self.running.contains_key("kube-apiserver") && line.contains("admin.conf") => Err("refused")?,
-            _ if line.contains("daemonset/") => "kind/kube-proxy".repeat(self.has_proxy.into()),
-            _ if line.contains("annotations") => "socket".repeat(self.has_socket.into()),
-            _ if line.contains(" annotate ") => {
-                self.has_socket = true;
-                String::new()
+    /// Serves an API request; `None` for an object that does not exist.
+    fn api(&mut self, Request { method, path, .. }: &Request) -> Option<Value> {
+        let name = path.rsplit('/').next().unwrap();
+        match (method.as_str(), name) {
+            ("GET", "readyz") => Some(json!("ok")),
+            ("GET", "kube-proxy") => self.has_proxy.then(|| json!({})),
+            ("GET", "kubeadm-config") => {
+                let config = format!("apiVersion: a\nkubernetesVersion: {}", self.cluster_version);
+                Some(json!({ "data": { "ClusterConfiguration": config } }))
             }
-            _ if line.contains("configmap") => format!("apiVersion: a\nkubernetesVersion: {}", self.cluster_version),
-            _ if line.contains("get pods") => self.running.values().cloned().collect::<Vec<_>>().join(" "),
-            _ if line.contains("kubeletVersion") => version,
-            _ if line.contains("get node") => json!({ "metadata": {}, "status": status }).to_string(),
-            _ if line.contains(" delete ") => {
-                self.bindings.retain(|binding| !line.ends_with(binding));
-                String::new()
+            ("GET", _) if name.starts_with("pods?") => {
+                let pod = |image| json!({ "spec": { "nodeName": "n1", "containers": [{ "image": image }] } });
+                Some(json!({ "items": self.running.values().map(pod).collect::<Vec<_>>() }))
             }
-            _ => self.bindings.iter().map(|binding| format!("kind/{binding}\n")).collect(),
-        })
+            (_, "n1") => {
+                self.has_socket |= method == "PATCH";
+                let (version, socket) = (self.kubelet.as_deref().unwrap_or(OLD), self.has_socket.then_some("socket"));
+                Some(json!({
+                    "metadata": { "annotations": { crate::kubeadm::CRI_SOCKET_ANNOTATION: socket } },
+                    "status": {
+                        "nodeInfo": { "kubeletVersion": version },
+                        "conditions": [{ "type": "Ready", "status": "True" }],
+                    },
+                }))
+            }
+            ("DELETE", _) => self.bindings.remove(name).then(|| json!({})),
+            _ => self.bindings.contains(name).then(|| json!({})),
+        }
     }
 
     /// As apt does it, an installation lifts the hold.
@@ -180,7 +187,7 @@ impl World {
             ("kubeadm" | "kubelet" | "kubectl", _) if version.is_empty() => return Err("no such program".to_owned()),
             ("kubeadm", _) => return self.kubeadm(&version, words),
             ("kubelet", _) | ("kubectl", ["version", ..]) => return Ok(format!("Version: {version}")),
-            ("kubectl", _) => return self.kubectl(line),
+            ("kubectl", _) => panic!("an upgrade must not need kubectl: {line}"),
             ("systemctl", ["stop", ..]) => self.kubelet = None,
             ("systemctl", ["is-active", ..]) => return self.kubelet.clone().ok_or_else(String::new),
             ("systemctl", ["start", ..]) => self.start_kubelet(),
@@ -269,8 +276,8 @@ impl Host for Scripted {
         }
         Ok(())
     }
-    fn has_program(&self, _: &str) -> bool {
-        true
+    fn has_program(&self, program: &str) -> bool {
+        program != "kubectl" || self.exists("/usr/bin/kubectl")
     }
     async fn image_state(&self, _: &str, image: &str) -> io::Result<ImageState> {
         Ok(match self.world() {
@@ -307,7 +314,7 @@ impl Host for Scripted {
         let line = format!("{} {}", call.program, words.join(" "));
         world.calls.push(line.clone());
         // A death after a mere look is like one before it.
-        if ["version", "--help", " get ", "madison", "dpkg-query"].iter().any(|word| line.contains(word)) {
+        if ["version", "--help", "madison", "dpkg-query"].iter().any(|word| line.contains(word)) {
             world.life = world.life.map(|left| left + 1);
         }
         let refusal = world.refusal.filter(|(part, _)| line.contains(part));
@@ -315,6 +322,19 @@ impl Host for Scripted {
         let exit = Exit::Code(Some(i32::from(answer.is_err())));
         let lines: Vec<String> = answer.unwrap_or_else(|said| said).lines().map(str::to_owned).collect();
         Ok(Output { exit, stdout: lines.clone(), lines })
+    }
+    async fn api_request(&self, kubeconfig: &str, request: &Request) -> Result<Response, Failure> {
+        let refused = || Failure::untouched(Cause::ApiServerUnreachable, "refused");
+        let mut world = self.alive().map_err(|_| refused())?;
+        if request.method == "GET" {
+            world.life = world.life.map(|left| left + 1);
+        }
+        // The kubelet's requests reach another control plane.
+        if kubeconfig != api::KUBELET && !world.running.contains_key("kube-apiserver") {
+            return Err(refused());
+        }
+        let (status, body) = world.api(request).map_or((404, json!({ "reason": "NotFound" })), |body| (200, body));
+        Ok(Response { status, body: body.to_string().into() })
     }
     async fn end_orphans(&self) {}
     async fn etcd_members(&self, _: bool) -> Result<EtcdMembers, EtcdError> {

@@ -1,0 +1,194 @@
+//! The agent's requests to its cluster's API: readiness, its own Node, and what an upgrade reads.
+
+mod https;
+mod kubeconfig;
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use muster_cluster::claim::clip_to;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+use tonic::codegen::http::Method;
+
+use crate::executor::{Feed, Job};
+use crate::host::Host;
+use crate::kubeadm::Cause;
+use crate::phase::Tristate;
+use crate::report::{Ended, Failure, NodeObservation, Progress, Seen};
+
+pub(crate) use https::send;
+pub(crate) use kubeconfig::server_address;
+
+/// The kubeconfig of a control plane's administrator. It names the control plane endpoint.
+pub const ADMIN: &str = "/etc/kubernetes/admin.conf";
+/// The kubelet's kubeconfig, which every machine has.
+pub const KUBELET: &str = "/etc/kubernetes/kubelet.conf";
+/// The controller manager's kubeconfig. It names the local API server.
+pub const CONTROLLER_MANAGER: &str = "/etc/kubernetes/controller-manager.conf";
+
+/// The first and the longest pause when polling a Node that is not Ready.
+const PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(10));
+/// The most bytes of the API server's error message that are reported.
+const MESSAGE_BYTES_MAX: usize = 500;
+
+/// One request to the API server.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Request {
+    /// `GET`, `DELETE` or `PATCH`.
+    pub method: Method,
+    /// The path and query, percent-encoded.
+    pub path: String,
+    /// A JSON merge patch for `PATCH`; otherwise empty.
+    pub body: String,
+}
+
+impl Request {
+    pub(crate) fn get(path: impl Into<String>) -> Self {
+        Self { method: Method::GET, path: path.into(), body: String::new() }
+    }
+
+    pub(crate) fn delete(path: impl Into<String>) -> Self {
+        Self { method: Method::DELETE, ..Self::get(path) }
+    }
+
+    pub(crate) fn get_node(name: &str) -> Self {
+        Self::get(format!("/api/v1/nodes/{name}"))
+    }
+
+    pub(crate) fn annotate_node(name: &str, key: &str, value: &str) -> Self {
+        let body = json!({ "metadata": { "annotations": { key: value } } }).to_string();
+        Self { method: Method::PATCH, body, ..Self::get_node(name) }
+    }
+
+    /// Lists kubeadm's static Pods on all Nodes.
+    pub(crate) fn list_static_pods() -> Self {
+        Self::get("/api/v1/namespaces/kube-system/pods?labelSelector=tier%3Dcontrol-plane")
+    }
+}
+
+/// The API server's response.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Response {
+    /// The HTTP status code.
+    pub status: u16,
+    /// The whole body.
+    pub body: Vec<u8>,
+}
+
+/// Sends a request and parses the JSON response. Returns `None` if the object does not exist.
+///
+/// # Errors
+/// If there is no response, or it is an error other than `NotFound`.
+pub(crate) async fn call(host: &dyn Host, kubeconfig: &str, request: &Request) -> Result<Option<Value>, Failure> {
+    let Response { status, body } = host.api_request(kubeconfig, request).await?;
+    let body: Value = serde_json::from_slice(&body).unwrap_or_default();
+    let cause = match status {
+        200..300 if body.is_object() => return Ok(Some(body)),
+        // A 404 without a Status does not come from an API server, and proves nothing.
+        404 if body["reason"] == "NotFound" => return Ok(None),
+        401 | 403 => Cause::Forbidden,
+        _ => Cause::ApiServerUnreachable,
+    };
+    let message = clip_to(body["message"].as_str().unwrap_or("unexpected response"), MESSAGE_BYTES_MAX);
+    Err(Failure::untouched(cause, format!("{} {} returned {status}: {message}", request.method, request.path)))
+}
+
+/// Returns the elements of a JSON array; none for any other value.
+pub(crate) fn items(list: &Value) -> &[Value] {
+    list.as_array().map(Vec::as_slice).unwrap_or_default()
+}
+
+/// Returns a JSON string; an empty one for any other value.
+pub(crate) fn text(value: &Value) -> String {
+    value.as_str().unwrap_or_default().to_owned()
+}
+
+/// Returns the Ready condition of a Node or Pod; `null` if it has none.
+pub(crate) fn ready_condition(object: &Value) -> &Value {
+    items(&object["status"]["conditions"]).iter().find(|it| it["type"] == "Ready").unwrap_or(&Value::Null)
+}
+
+async fn passes_readyz(host: &dyn Host, kubeconfig: &str) -> bool {
+    host.api_request(kubeconfig, &Request::get("/readyz")).await.is_ok_and(|response| response.status == 200)
+}
+
+/// Checks whether the control plane endpoint leads to a ready API server.
+pub(crate) async fn api_ready(host: &dyn Host) -> Tristate {
+    if passes_readyz(host, ADMIN).await { Tristate::Yes } else { Tristate::Unknown }
+}
+
+/// Checks whether the local API server is ready, and accepts the controller manager's certificate.
+pub(crate) async fn own_api_ready(host: &dyn Host) -> bool {
+    passes_readyz(host, CONTROLLER_MANAGER).await
+}
+
+/// Checks whether this machine's Node exists.
+pub(crate) async fn node_exists(host: &dyn Host, name: &str) -> Tristate {
+    match call(host, KUBELET, &Request::get_node(name)).await {
+        Ok(Some(_)) => Tristate::Yes,
+        Ok(None) => Tristate::No,
+        Err(_) => Tristate::Unknown,
+    }
+}
+
+/// Reads this machine's Node.
+///
+/// # Errors
+/// As for [`call`].
+pub(crate) async fn observe_node(host: &dyn Host, name: &str) -> Result<NodeObservation, Failure> {
+    let Some(node) = call(host, KUBELET, &Request::get_node(name)).await? else {
+        return Ok(NodeObservation { message: format!("there is no Node {name} yet"), ..NodeObservation::default() });
+    };
+    let ready = ready_condition(&node);
+    Ok(NodeObservation {
+        found: true,
+        ready: ready["status"] == "True",
+        reason: text(&ready["reason"]),
+        message: text(&ready["message"]),
+        kubelet_version: text(&node["status"]["nodeInfo"]["kubeletVersion"]),
+        uid: text(&node["metadata"]["uid"]),
+    })
+}
+
+/// Checks whether a kubelet that started in this boot reports the Node as Ready.
+pub(crate) async fn is_ready_in(host: &dyn Host, name: &str, boot_id: &str) -> bool {
+    let Ok(Some(node)) = call(host, KUBELET, &Request::get_node(name)).await else { return false };
+    node["status"]["nodeInfo"]["bootID"] == boot_id && ready_condition(&node)["status"] == "True"
+}
+
+/// Polls this machine's Node until it is Ready. A missing network plugin is reported as progress,
+/// not as a failure.
+pub(crate) async fn wait_ready(host: &dyn Host, job: &Job, feed: &Feed) -> Ended {
+    let deadline = job.limit.map(|limit| Instant::now() + limit);
+    let mut pause = PAUSES.0;
+    let mut last: Option<NodeObservation> = None;
+    let mut last_error = String::new();
+    loop {
+        match job.stop.run_until_cancelled(observe_node(host, &job.node_name)).await {
+            None => return Ended::Stopped,
+            Some(Ok(node)) if node.ready => {
+                return Ended::Succeeded(Seen { node: Some(Box::new(node)), ..Seen::default() });
+            }
+            Some(Ok(node)) if last.as_ref() != Some(&node) => {
+                feed.progress(Progress::Node(node.clone()));
+                (last, pause) = (Some(node), PAUSES.0);
+            }
+            Some(Err(failure)) if failure.message != last_error => {
+                feed.line(format!("cannot read the Node: {}", failure.message));
+                last_error = failure.message;
+            }
+            Some(_) => {}
+        }
+        if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
+            let why = last.map_or(last_error, |node| format!("{}: {}", node.reason, node.message));
+            let message = format!("the Node did not become Ready in time; {why}");
+            return Ended::Failed(Failure::untouched(Cause::NotReady, message));
+        }
+        if job.stop.run_until_cancelled(sleep(pause)).await.is_none() {
+            return Ended::Stopped;
+        }
+        pause = (pause * 2).min(PAUSES.1);
+    }
+}

@@ -1,0 +1,62 @@
+//! Sends one HTTP/2 request to an API server, on the stack that the gRPC clients already link.
+
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::time::Duration;
+
+use http_body_util::{BodyExt as _, Full, Limited};
+use rustls_pki_types::ServerName;
+use tokio::time::timeout;
+use tonic::body::Body;
+use tonic::codegen::{Bytes, Service as _, StdError, http};
+use tonic::transport::Channel;
+
+use super::kubeconfig::Kubeconfig;
+use super::{Request, Response};
+use crate::client;
+use crate::host::Host;
+use crate::kubeadm::Cause;
+use crate::report::Failure;
+
+/// The timeout of a request, including the connection.
+const TIMEOUT: Duration = Duration::from_secs(15);
+/// The largest response. etcd stores no object larger than 1.5 MiB by default.
+pub(super) const RESPONSE_BYTES_MAX: usize = 4 << 20;
+
+/// Implements [`Host::api_request`]. The kubeconfig is read each time, because certificates rotate.
+pub(crate) async fn send(host: &dyn Host, kubeconfig: &str, request: &Request) -> Result<Response, Failure> {
+    let invalid = |why: String| Failure::untouched(Cause::InvalidConfiguration, why);
+    let config = Kubeconfig::read(host, kubeconfig).map_err(invalid)?;
+    let name = ServerName::try_from(config.server_name().to_owned());
+    let name = name.map_err(|_| invalid(format!("{kubeconfig} has an invalid server name")))?;
+    let (address, tls) = (config.address(), Arc::new(config.tls_config().map_err(invalid)?));
+    let attempt = async {
+        let channel = client::connect(&address, name, tls).await.map_err(|error| error.to_string())?;
+        exchange(channel, request).await.map_err(|error| {
+            // tonic's own text is only "transport error".
+            let causes = std::iter::successors(Some(&*error as &dyn std::error::Error), |error| error.source());
+            format!("{address}: {}", causes.last().map(ToString::to_string).unwrap_or_default())
+        })
+    };
+    let response = timeout(TIMEOUT, Box::pin(attempt)).await;
+    let response = response.unwrap_or_else(|_| Err(format!("{address}: no response within {} s", TIMEOUT.as_secs())));
+    response
+        .map_err(|why| Failure::untouched(Cause::ApiServerUnreachable, format!("cannot reach the API server: {why}")))
+}
+
+async fn exchange(mut channel: Channel, request: &Request) -> Result<Response, StdError> {
+    let mut builder = http::Request::builder()
+        .method(request.method.clone())
+        .uri(&request.path)
+        .header(http::header::ACCEPT, "application/json, */*")
+        .header(http::header::USER_AGENT, concat!("muster-agent/", env!("CARGO_PKG_VERSION")));
+    if !request.body.is_empty() {
+        builder = builder.header(http::header::CONTENT_TYPE, "application/merge-patch+json");
+    }
+    let request = builder.body(Body::new(Full::new(Bytes::from(request.body.clone()))))?;
+    poll_fn(|context| channel.poll_ready(context)).await?;
+    let response = channel.call(request).await?;
+    let status = response.status().as_u16();
+    let body = Limited::new(response.into_body(), RESPONSE_BYTES_MAX).collect().await?;
+    Ok(Response { status, body: body.to_bytes().into() })
+}

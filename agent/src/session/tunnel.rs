@@ -1,0 +1,159 @@
+//! Keeps one idle `Tunnel` call open to the attached server, and serves each call that the server
+//! claims. This is independent of jobs, so it also works during an upgrade.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use muster_proto::join::v1::TunnelTarget;
+use muster_proto::join::v1::join_service_client::JoinServiceClient;
+use muster_proto::tunnel::{self, Tunnel};
+use muster_trust::Peer;
+use rustls::ClientConfig;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
+use tonic::transport::Channel;
+use tracing::Instrument as _;
+
+use super::backoff::{pause, random_share};
+use super::{Session, link};
+use crate::client;
+use crate::error::{Error, LinkError};
+use crate::executor::Executor;
+use crate::kubeadm::Kubeadm;
+use crate::url::ServerUrl;
+
+/// The most tunnels in use. At this limit no call is offered, because a refusal would look like an
+/// outage of the target.
+const TUNNELS_MAX: usize = 32;
+const BACKOFF_MAX: Duration = Duration::from_secs(5);
+/// How often to dial an address that leads to several servers before backing off.
+const DIALS_MAX: usize = 8;
+
+/// The tunnels of a session. Dropping it ends them all.
+pub(super) struct Tunnels {
+    offering: Option<AbortOnDropHandle<()>>,
+    permits: Arc<Semaphore>,
+    /// Ends the tunnels in use, by server ID.
+    stops: BTreeMap<String, CancellationToken>,
+}
+
+impl Default for Tunnels {
+    fn default() -> Self {
+        Self { offering: None, permits: Arc::new(Semaphore::new(TUNNELS_MAX)), stops: BTreeMap::new() }
+    }
+}
+
+impl Tunnels {
+    /// Ends the idle call. Tunnels in use continue.
+    pub(super) fn withdraw(&mut self) {
+        self.offering = None;
+    }
+}
+
+impl Drop for Tunnels {
+    fn drop(&mut self) {
+        self.stops.values().for_each(CancellationToken::cancel);
+    }
+}
+
+impl Session {
+    /// Starts or stops offering tunnels, and ends those to removed servers.
+    pub(super) fn reconcile_tunnels(&mut self, is_wanted: bool) -> Result<(), Error> {
+        let Tunnels { offering, permits, stops } = &mut self.tunnels;
+        let removed = self.identity.removed_servers.iter().filter_map(|id| stops.get(&id.to_string()));
+        removed.for_each(CancellationToken::cancel);
+        match (&self.link, &self.agent.executor) {
+            (Some(_), _) if is_wanted && offering.is_some() => {}
+            (Some(link), Executor::Kubeadm(kubeadm)) if is_wanted => {
+                let offer = Offer {
+                    server: link.server.clone(),
+                    server_id: link.number.clone(),
+                    config: link::tls(&self.identity, &self.agent.keyring)?,
+                    kubeadm: kubeadm.clone(),
+                    no_etcd_tunnel: self.agent.settings.no_etcd_tunnel,
+                    permits: permits.clone(),
+                    stop: stops.entry(link.number.clone()).or_default().clone(),
+                };
+                *offering = Some(AbortOnDropHandle::new(tokio::spawn(offer.run().in_current_span())));
+            }
+            _ => *offering = None,
+        }
+        Ok(())
+    }
+}
+
+struct Offer {
+    server: ServerUrl,
+    server_id: String,
+    config: Arc<ClientConfig>,
+    kubeadm: Kubeadm,
+    no_etcd_tunnel: bool,
+    permits: Arc<Semaphore>,
+    stop: CancellationToken,
+}
+
+impl Offer {
+    async fn run(self) {
+        let mut failures = 0_u32;
+        while let Ok(permit) = self.permits.clone().acquire_owned().await {
+            let began = Instant::now();
+            match Box::pin(self.wait_for_request()).await {
+                Ok((channel, tunnel, target)) => {
+                    failures = 0;
+                    let serving = serve(self.kubeadm.clone(), self.no_etcd_tunnel, tunnel, target);
+                    let serving = self.stop.clone().run_until_cancelled_owned(Box::pin(serving));
+                    tokio::spawn(async move {
+                        serving.await;
+                        drop((channel, permit));
+                    });
+                }
+                Err(error) => {
+                    if matches!(error, LinkError::Closed) && began.elapsed() > BACKOFF_MAX {
+                        failures = 0;
+                    }
+                    // One failure is normal when a server restarts. Later ones would flood the log.
+                    if failures == 3 {
+                        tracing::warn!(server = %self.server, %error, "cannot offer a tunnel; retrying");
+                    }
+                    sleep(pause(failures, 1, random_share()).min(BACKOFF_MAX)).await;
+                    failures = failures.saturating_add(1);
+                }
+            }
+        }
+    }
+
+    /// Makes one call on a new connection, and waits until the server names a target.
+    async fn wait_for_request(&self) -> Result<(Channel, Tunnel, TunnelTarget), LinkError> {
+        let channel = self.connect().await?;
+        let (sender, frames) = tunnel::channel();
+        let mut tunnel =
+            Tunnel::new(sender, JoinServiceClient::new(channel.clone()).tunnel(frames).await?.into_inner());
+        let target = tunnel.requested().await.ok_or(LinkError::Closed)?;
+        Ok((channel, tunnel, target))
+    }
+
+    /// Connects to the attached server. Behind a load balancer or a shared DNS name, the same address
+    /// may lead to another server, where the leader would not look for the call.
+    async fn connect(&self) -> Result<Channel, LinkError> {
+        for _ in 0..DIALS_MAX {
+            let (channel, certificates) = client::connect_and_identify(&self.server, self.config.clone()).await?;
+            if Peer::of_certificates(&certificates).is_ok_and(|peer| peer.spiffe.id() == self.server_id) {
+                return Ok(channel);
+            }
+            client::pass_over(&self.server);
+        }
+        Err(LinkError::Protocol(format!("the address no longer leads to server {}", self.server_id)))
+    }
+}
+
+async fn serve(kubeadm: Kubeadm, no_etcd_tunnel: bool, tunnel: Tunnel, target: TunnelTarget) {
+    let connection = if no_etcd_tunnel && target == TunnelTarget::Etcd {
+        Err("the etcd tunnel is disabled on this machine (--no-etcd-tunnel)".to_owned())
+    } else {
+        kubeadm.connect_tunnel(target).await
+    };
+    tunnel.answer(connection).await;
+}
