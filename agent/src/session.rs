@@ -49,7 +49,7 @@ const LOOK_WITHIN: Duration = Duration::from_secs(20);
 
 /// Something that a task of the session found out.
 enum Event {
-    Preflight(Preflight),
+    Preflight(Box<Preflight>),
     /// Whether the kubelet of this member is down.
     KubeletDown(bool),
     /// The static Pods that have failed a readiness check.
@@ -310,7 +310,7 @@ impl Session {
                 Ok(())
             }
             News::Progress(key, progress, elapsed_ms) => self.step(Input::Progress(key, progress, elapsed_ms)),
-            News::Inspected(report) => self.on_event(Event::Preflight(*report)),
+            News::Inspected(report) => self.on_event(Event::Preflight(report)),
             News::Probed(evidence) => self.step(Input::Probed(evidence)),
             News::Ended(key, ended, elapsed_ms) => {
                 self.stops.remove(&key);
@@ -335,7 +335,7 @@ impl Session {
     fn on_event(&mut self, event: Event) -> Result<(), Error> {
         match event {
             Event::Preflight(report) => {
-                let report = self.without_half_upgrade(report);
+                let report = self.without_half_upgrade(*report);
                 self.send_preflight(report);
                 Ok(())
             }

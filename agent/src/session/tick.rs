@@ -95,7 +95,7 @@ impl Session {
         let version = self.phase.instruction().map(|instruction| instruction.kubernetes_version.clone());
         let look = async move {
             let report = executor.preflight(standing, version.as_deref()).await;
-            drop(events.send(Event::Preflight(report)).await);
+            drop(events.send(Event::Preflight(Box::new(report))).await);
         };
         self.tasks.spawn(look.in_current_span());
     }

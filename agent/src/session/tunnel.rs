@@ -117,6 +117,8 @@ impl Offer {
                     // One failure is normal when a server restarts. Later ones would flood the log.
                     if failures == 3 {
                         tracing::warn!(server = %self.server, %error, "cannot offer a tunnel; retrying");
+                    } else {
+                        tracing::debug!(server = %self.server, %error, "the idle tunnel call ended");
                     }
                     sleep(pause(failures, 1, random_share()).min(BACKOFF_MAX)).await;
                     failures = failures.saturating_add(1);

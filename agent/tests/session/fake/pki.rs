@@ -73,7 +73,7 @@ impl Pki {
         params.not_after = (begin + life).into();
         let issuer = if stranger { &self.stranger } else { &self.node };
         let leaf = params.signed_by(&request.public_key, issuer).unwrap();
-        (vec![leaf.der().to_vec(), issuer.der().to_vec()], fingerprint)
+        (vec![leaf.der().to_vec(), issuer.der().to_vec(), self.root()], fingerprint)
     }
 }
 
