@@ -1,40 +1,44 @@
-//! The leader's link to the API server and the etcd of each linked cluster. The only code that uses
-//! `kube`.
+//! Muster's only client of Kubernetes and etcd, and the controllers that use it.
 //!
-//! There is one link per cluster, held only by the leader and only during its term (`task`). The
-//! link authenticates with a one-hour certificate from the cluster's own CA, or with the kubeconfig
-//! of an imported cluster (`survey` inspects such a cluster first, and `rights` installs the RBAC
-//! that joining nodes need). It connects to the endpoint, or else to a joined control plane
-//! (`transport`). Until an error occurs (`link`), it creates, deletes and checks bootstrap tokens
-//! (`tokens`, `signatures`, `compare`), decides on certificate requests (`requests`, `claim`), and
-//! records the status of Nodes (`nodes`). In an imported cluster it also applies `manifests`. An
-//! error is classified (`trouble`), shown in the cluster's record, and followed by a growing
-//! back-off. Independently of the link, the leader monitors the cluster's etcd and removes members
-//! as decided in the log (`etcd`).
+//! The leader runs one task per cluster during its term (`task`), so a slow cluster delays no other.
+//! The task has three independent parts:
 //!
-//! Every action is decided in the log first and carried out afterwards, and is safe to repeat or to
-//! run late, because Kubernetes knows nothing of Raft terms. Each link begins with a list, so it
-//! finds what the previous one left unfinished. The size of every response is limited (`bounded`).
+//! - `link` keeps a connection to one API server and runs the controllers: `nodes`, `requests`
+//!   (CSRs), `tokens`, `certificates`, `manifests`, `settings` and `maintenance`.
+//! - `health` probes every component and records the transitions of its conditions.
+//! - `etcd` observes etcd and removes the members that the state has decided to remove.
 //!
-//! Absent on purpose: reading Secrets; a cache that outlives a connection; anything for detached
-//! clusters.
+//! `access` issues credentials and lists the API servers. `route` reaches each one directly or through
+//! a tunnel of its control plane's agent, with TLS end to end. Any voter can use them for a single
+//! request of an operator.
+//!
+//! Every action is committed to the log before it is carried out, and is safe to repeat or to run
+//! late, because Kubernetes knows nothing of Raft terms. Responses are bounded (`bounded`, `watcher`),
+//! and no Secret is ever read.
 
+mod access;
 mod bounded;
 mod call;
 mod certificates;
 mod claim;
 mod cluster_info;
 mod compare;
+mod drain;
 mod etcd;
-mod follow;
+mod health;
 mod link;
+mod maintenance;
 mod manifests;
 mod nodes;
 mod pace;
+mod preflight;
 mod requests;
 mod rights;
+mod route;
 mod secrets;
+mod settings;
 mod signatures;
+mod simulated;
 mod survey;
 mod task;
 #[cfg(test)]
@@ -42,15 +46,22 @@ mod tests;
 mod tokens;
 mod transport;
 mod trouble;
-mod upkeep;
+mod watcher;
 
 pub use manifests::bind_operators;
 use muster_state::{Change, ClusterId};
+pub use preflight::check_upgrade;
+pub use settings::restore_renewals;
 pub use survey::{confirm_endpoint, survey};
 pub use task::run;
 
-/// A filter for changes to that cluster's record.
+/// Returns a filter for changes to that cluster's record.
 fn of_cluster(id: &ClusterId) -> impl Fn(&Change) -> bool + Send + use<> {
     let id = id.clone();
     move |change| matches!(change, Change::Cluster(changed) if *changed == id)
+}
+
+/// Checks whether a change is to any cluster or node.
+const fn is_of_cluster_or_node(change: &Change) -> bool {
+    matches!(change, Change::Cluster(_) | Change::Node(_))
 }

@@ -21,7 +21,6 @@ use urls::{UrlSettings, Urls};
 
 pub mod admit_server;
 pub mod apply_cluster;
-pub mod ask_custodian;
 pub mod audit_log;
 pub mod audit_rate;
 pub mod certificates_object;
@@ -31,7 +30,6 @@ pub mod cluster_pki;
 pub mod cluster_spec;
 pub mod cluster_version;
 pub mod create_cluster;
-pub mod delete_cluster;
 pub mod discovery_file;
 pub mod enrol_machine;
 pub mod found_fleet;

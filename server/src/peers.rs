@@ -45,6 +45,8 @@ pub const APPEND_BYTES_MAX: usize = 1024 * 1024;
 /// The status code that tells the caller that another process has replaced it under the same server
 /// id. It is used for nothing else.
 const START_IS_OVER: tonic::Code = tonic::Code::Aborted;
+/// The metadata key of the `TunnelRequest` of a `Tunnel` call.
+const TUNNEL_REQUEST: &str = "muster-tunnel-bin";
 /// Bytes of one piece of a snapshot.
 pub const CHUNK_BYTES_MAX: usize = 512 * 1024;
 

@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use muster_proto::tunnel::Tunnel;
 use muster_state::NodeId;
 use parking_lot::Mutex;
 use tokio::{sync::watch, time::timeout};
@@ -18,6 +19,8 @@ const LINES_MAX: usize = 1_000;
 /// Maximum nodes whose lines are kept. With lines of up to 1 KiB, that is 256 MiB at worst. The
 /// node that has been silent longest is dropped first.
 const NODES_WITH_LINES_MAX: usize = 256;
+/// How long a claim waits for an agent to offer its next tunnel.
+const TUNNEL_WAIT: Duration = Duration::from_secs(4);
 
 /// A line of a node's output, scrubbed by its agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,6 +63,9 @@ struct Inner {
     streams: Mutex<Streams>,
     lines: Mutex<BTreeMap<NodeId, VecDeque<OutputLine>>>,
     logged: watch::Sender<u64>,
+    /// At most one idle tunnel per control plane.
+    tunnels: Mutex<BTreeMap<NodeId, Tunnel>>,
+    offered: watch::Sender<()>,
 }
 
 #[derive(Default)]
@@ -95,6 +101,28 @@ impl Sessions {
     /// The nodes attached now.
     pub fn attached(&self) -> BTreeSet<NodeId> {
         self.inner.streams.lock().by_node.keys().cloned().collect()
+    }
+
+    /// Keeps an idle tunnel of a node until it is claimed. An earlier one is closed.
+    pub fn offer_tunnel(&self, node: &NodeId, tunnel: Tunnel) {
+        let mut tunnels = self.inner.tunnels.lock();
+        tunnels.retain(|_, idle| !idle.is_closed());
+        tunnels.insert(node.clone(), tunnel);
+        self.inner.offered.send_replace(());
+    }
+
+    /// Takes the idle tunnel of a node; `None` if it offers none within a few seconds.
+    pub async fn claim_tunnel(&self, node: &NodeId) -> Option<Tunnel> {
+        let mut offered = self.inner.offered.subscribe();
+        let claim = async {
+            loop {
+                if let Some(tunnel) = self.inner.tunnels.lock().remove(node).filter(|idle| !idle.is_closed()) {
+                    return Some(tunnel);
+                }
+                offered.changed().await.ok()?;
+            }
+        };
+        timeout(TUNNEL_WAIT, claim).await.ok()?
     }
 
     /// Keeps lines of a node; the oldest fall off.

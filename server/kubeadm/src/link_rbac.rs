@@ -2,12 +2,13 @@
 //! the leader's short-lived certificates belong to.
 //!
 //! The link may read and patch Nodes, read certificate requests and approve those of kubelets, and
-//! read `kubeadm-config`. In `kube-public` it may read `cluster-info`, to see which tokens are
+//! read `kubeadm-config`. It lists and evicts Pods for drains, and reads Leases and EndpointSlices for
+//! conditions. In `kube-public` it may read `cluster-info`, to see which tokens are
 //! signed, and revoke public access to it. It cannot read any Secret. It creates, replaces and
 //! deletes bootstrap tokens and `kubeadm-certs` by name. RBAC cannot restrict `create`, or names
 //! that are not known in advance. So an admission policy limits the link to bootstrap tokens of
-//! this cluster's own groups, tokens without usages, and `kubeadm-certs`. If the API server has no
-//! admission policies, a custodian creates these Secrets and the link may touch none. In a cluster
+//! this cluster's own groups, tokens without usages, and `kubeadm-certs`. Before Kubernetes 1.30
+//! there are no admission policies, and nothing limits these writes. In a cluster
 //! that Muster made it may also delete kubeadm's two bindings that approve certificates.
 
 use std::str::FromStr;
@@ -107,19 +108,19 @@ impl Subject {
     }
 }
 
-/// The objects for the named cluster, to be applied after `kubeadm init`. If `secrets` is false the
-/// link gets no rights on Secrets, as needed where the API server has no admission policies.
+/// The objects for the named cluster, to be applied after `kubeadm init`. Set `policies` if
+/// the API server has admission policies.
 ///
 /// # Errors
 /// If the name of the cluster makes no group.
-pub fn objects(cluster: &str, secrets: bool) -> Result<Vec<Value>, GroupError> {
+pub fn objects(cluster: &str, policies: bool) -> Result<Vec<Value>, GroupError> {
     let takes_away = json!({
         "apiGroups": [RBAC],
         "resources": ["clusterrolebindings"],
         "resourceNames": KUBEADMS_APPROVALS,
         "verbs": ["get", "delete"],
     });
-    Ok(with_rule(objects_of(cluster, secrets, &Subject::of_link())?, takes_away))
+    Ok(with_rule(objects_of(cluster, policies, &Subject::of_link())?, takes_away))
 }
 
 /// The same objects for the user of a kubeconfig, who may also read roles and bindings to check
@@ -127,10 +128,10 @@ pub fn objects(cluster: &str, secrets: bool) -> Result<Vec<Value>, GroupError> {
 ///
 /// # Errors
 /// If the name of the cluster makes no group.
-pub fn objects_for(cluster: &str, secrets: bool, subject: &Subject) -> Result<Vec<Value>, GroupError> {
+pub fn objects_for(cluster: &str, policies: bool, subject: &Subject) -> Result<Vec<Value>, GroupError> {
     let looks =
         json!({ "apiGroups": [RBAC], "resources": ["clusterrolebindings", "rolebindings", "roles"], "verbs": ["get"] });
-    Ok(with_rule(objects_of(cluster, secrets, subject)?, looks))
+    Ok(with_rule(objects_of(cluster, policies, subject)?, looks))
 }
 
 /// Adds a rule to the ClusterRole among the objects.
@@ -142,9 +143,11 @@ fn with_rule(mut objects: Vec<Value>, rule: Value) -> Vec<Value> {
     objects
 }
 
-fn objects_of(cluster: &str, secrets: bool, subject: &Subject) -> Result<Vec<Value>, GroupError> {
+fn objects_of(cluster: &str, policies: bool, subject: &Subject) -> Result<Vec<Value>, GroupError> {
     let public = json!({ "name": NAME, "namespace": CLUSTER_INFO_NAMESPACE });
-    let mut objects = if secrets { rights_on_secrets(cluster, subject)? } else { Vec::new() };
+    let mut objects = if policies { vec![policy(cluster, subject)?, policy_binding()] } else { Vec::new() };
+    // The policy comes before the rights that it limits.
+    objects.extend(system_rights(subject));
     objects.extend([
         cluster_role(),
         binding("ClusterRoleBinding", "ClusterRole", json!({ "name": NAME }), subject),
@@ -169,20 +172,21 @@ fn objects_of(cluster: &str, secrets: bool, subject: &Subject) -> Result<Vec<Val
     Ok(objects)
 }
 
-fn rights_on_secrets(cluster: &str, subject: &Subject) -> Result<Vec<Value>, GroupError> {
+fn system_rights(subject: &Subject) -> [Value; 2] {
     let named = json!({ "name": NAME, "namespace": NAMESPACE });
-    // The policy comes before the right that it limits.
-    Ok(vec![
-        policy(cluster, subject)?,
-        policy_binding(),
+    [
         json!({
             "apiVersion": format!("{RBAC}/v1"),
             "kind": "Role",
             "metadata": named.clone(),
-            "rules": [{ "apiGroups": [""], "resources": ["secrets"], "verbs": ["create", "update", "delete"] }],
+            "rules": [
+                { "apiGroups": [""], "resources": ["secrets"], "verbs": ["create", "update", "delete"] },
+                { "apiGroups": ["coordination.k8s.io"], "resources": ["leases"], "verbs": ["get"] },
+                { "apiGroups": ["discovery.k8s.io"], "resources": ["endpointslices"], "verbs": ["list"] },
+            ],
         }),
         binding("RoleBinding", "Role", named, subject),
-    ])
+    ]
 }
 
 fn cluster_role() -> Value {
@@ -193,6 +197,8 @@ fn cluster_role() -> Value {
         "metadata": { "name": NAME },
         "rules": [
             { "apiGroups": [""], "resources": ["nodes"], "verbs": ["get", "list", "watch", "patch"] },
+            { "apiGroups": [""], "resources": ["pods"], "verbs": ["list"] },
+            { "apiGroups": [""], "resources": ["pods/eviction"], "verbs": ["create"] },
             { "apiGroups": [""], "resources": ["configmaps"], "resourceNames": [CONFIG_MAP], "verbs": ["get"] },
             {
                 "apiGroups": [API],
@@ -336,9 +342,8 @@ mod tests {
     }
 
     #[test]
-    fn without_policies_nothing_is_said_of_secrets() {
+    fn without_policies_there_is_only_rbac() {
         let objects = objects("prod", false).unwrap();
-        assert!(objects.iter().all(|object| !object.to_string().contains("secrets")));
         assert!(objects.iter().all(|object| object["apiVersion"] == "rbac.authorization.k8s.io/v1"));
     }
 

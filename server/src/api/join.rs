@@ -6,10 +6,12 @@ mod stream;
 
 use std::{pin::Pin, sync::Arc, time::Duration};
 
+use futures_util::StreamExt as _;
 use muster_proto::join::v1::{
     AgentMessage, IssueKubeletCertificateRequest, IssueKubeletCertificateResponse, PutSnapshotResponse, RenewRequest,
-    RenewResponse, ServerMessage, SnapshotPiece, agent_message::Message as FromAgent, join_service_server::JoinService,
+    RenewResponse, ServerMessage, SnapshotPiece, TunnelFrame, agent_message::Message as FromAgent, join_service_server::JoinService,
 };
+use muster_proto::tunnel::{self, Tunnel};
 use muster_state::{NodeId, Refusal, State, record::Node};
 use tokio::{sync::oneshot, time::timeout};
 use tokio_stream::Stream;
@@ -55,6 +57,25 @@ pub struct Join {
 #[tonic::async_trait]
 impl JoinService for Join {
     type AttachStream = Pin<Box<dyn Stream<Item = Result<ServerMessage, Status>> + Send>>;
+
+    type TunnelStream = Pin<Box<dyn Stream<Item = Result<TunnelFrame, Status>> + Send>>;
+
+    async fn tunnel(&self, request: Request<Streaming<TunnelFrame>>) -> Result<Response<Self::TunnelStream>, Status> {
+        let (caller, server) = (caller::node(&request)?, Arc::clone(&self.server));
+        let (id, mut watch) = (caller.id.clone(), server.ledger.watch_node(&caller.id));
+        let is_allowed =
+            move |state: &State| state.nodes.get(&caller.id).is_some_and(|it| it.may_tunnel() && it.owns_key(&caller.key));
+        if server.keys().is_err() || !server.ledger.read(&is_allowed) {
+            return Err(Status::failed_precondition("only a joined, unlocked control plane may offer a tunnel to a voter"));
+        }
+        let revoked = async move {
+            let allowed = async { while server.ledger.read(&is_allowed) && watch.changed().await.is_ok() {} };
+            server.stopping.run_until_cancelled(allowed).await;
+        };
+        let (revoked, (sender, frames)) = (futures_util::FutureExt::shared(revoked), tunnel::channel());
+        self.server.sessions.offer_tunnel(&id, Tunnel::new(sender, request.into_inner().take_until(revoked.clone())));
+        Ok(Response::new(Box::pin(frames.map(Ok).take_until(revoked))))
+    }
 
     async fn attach(&self, request: Request<Streaming<AgentMessage>>) -> Result<Response<Self::AttachStream>, Status> {
         let node = caller::node(&request)?;

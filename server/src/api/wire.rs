@@ -2,6 +2,7 @@
 
 pub mod certificates;
 pub mod cluster;
+pub mod condition;
 pub mod etcd;
 pub mod event;
 pub mod instruction;

@@ -7,8 +7,6 @@ mod join;
 mod maintenance;
 mod permits;
 mod preflight;
-mod requests;
-mod tasks;
 mod upkeep;
 
 use std::collections::BTreeSet;
@@ -33,12 +31,12 @@ pub enum Planned {
         /// For whom.
         node: NodeId,
     },
-    /// Ask a custodian for a snapshot of etcd. That needs a new key, so it is not a command either.
+    /// Ask a control plane for a snapshot of etcd. That needs a new key, so it is not a command either.
     Snapshot {
         /// The cluster.
         cluster: ClusterId,
         /// The control plane whose agent takes the snapshot.
-        custodian: NodeId,
+        node: NodeId,
     },
 }
 
@@ -64,8 +62,7 @@ pub struct View<'a> {
     pub now_ms: u64,
     /// Whether a node has a stream to a server that lives.
     pub is_attached: &'a dyn Fn(&Node) -> bool,
-    /// Whether to look for what time has ended too, which is a look at every token, and for Nodes
-    /// that lack labels.
+    /// Whether to look for what time has ended too, which is a look at every token.
     pub sweeps: bool,
 }
 
@@ -83,8 +80,6 @@ pub fn plan(view: View<'_>) -> Vec<Planned> {
         planned.extend(join::plan(view, cluster));
         planned.extend(permits::plan(view, cluster));
         planned.extend(certificates::plan(view, cluster));
-        planned.extend(tasks::plan(view, cluster));
-        planned.extend(tasks::out_of_date(view, cluster));
         planned.extend(upkeep::plan(view, cluster));
         planned.extend(maintenance::plan(view, cluster));
     }

@@ -124,8 +124,8 @@ async fn carry_out(server: &Server, planned: Planned) {
             let minted = mint_token::run(server, &cluster, Purpose::Node(node), mint_token::NODE_TOKEN_TTL_MS).await;
             proposed(minted.map(drop), "a bootstrap token could not be minted")
         }
-        Planned::Snapshot { cluster, custodian } => {
-            proposed(snapshots::begin(server, &cluster, custodian).await.map(drop), "no snapshot of etcd was begun")
+        Planned::Snapshot { cluster, node } => {
+            proposed(snapshots::begin(server, &cluster, node).await.map(drop), "no snapshot of etcd was begun")
         }
     };
     match result {

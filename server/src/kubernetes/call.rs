@@ -2,8 +2,10 @@
 
 use std::{future::Future, time::Duration};
 
-use http::{Method, Request};
+use http::{Method, Request, Response};
+use http_body_util::BodyExt as _;
 use kube::Client;
+use muster_cluster::claim::{clip_to, word};
 use muster_state::record::LinkCondition;
 use serde_json::Value;
 use zeroize::Zeroizing;
@@ -12,6 +14,17 @@ use super::trouble::Trouble;
 
 /// How long any one answer may take.
 pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(15);
+/// The timeout of a list with a limit, for which an API server may read all objects of a kind.
+const SLOW_LIST_TIMEOUT: Duration = Duration::from_secs(60);
+/// The timeout of `/readyz`, including the connection. An API server gives etcd two seconds.
+const READYZ_TIMEOUT: Duration = Duration::from_secs(8);
+/// The longest message of an API server that is passed on.
+const MESSAGE_BYTES_MAX: usize = 300;
+
+const JSON: &str = "application/json";
+/// The media type of a list that has only the metadata of its objects.
+pub(super) const METADATA: &str = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
+const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io";
 
 /// Awaits a call to the API server, with a timeout.
 pub(super) async fn answer<T>(what: &str, asked: impl Future<Output = kube::Result<T>>) -> Result<T, Trouble> {
@@ -44,4 +57,158 @@ pub(super) async fn raw(
 pub(super) async fn object(client: &Client, path: &str) -> Result<Value, Trouble> {
     let text = raw(client, Method::GET, path, None).await?;
     serde_json::from_str(&text).map_err(|err| kube::Error::SerdeError(err).into())
+}
+
+/// Sends a request and returns the response, whatever its status.
+async fn exchange(
+    client: &Client,
+    (method, path): (Method, &str),
+    (header, media_type): (&str, &str),
+    body: Vec<u8>,
+    within: Duration,
+) -> Result<Response<Vec<u8>>, Trouble> {
+    let request = Request::builder().method(&method).uri(path).header(header, media_type).body(body.into());
+    let request = request.map_err(|err| Trouble::down(LinkCondition::Failing, err.to_string()))?;
+    let exchange = async {
+        let (head, body) = client.send(request).await?.into_parts();
+        Ok(Response::from_parts(head, body.collect().await?.to_bytes().into()))
+    };
+    let what = || Trouble::silence(&format!("{method} {}", path.split('?').next().unwrap_or_default()));
+    tokio::time::timeout(within, exchange).await.map_err(|_| what())?
+}
+
+/// The answer of an API server to `/readyz`.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Readiness {
+    Ready,
+    /// The names of the failed checks, or the status if it names none.
+    NotReady(String),
+}
+
+/// Asks an API server whether it is ready.
+pub(super) async fn readiness(client: &Client) -> Result<Readiness, Trouble> {
+    let response = exchange(client, (Method::GET, "/readyz"), ("accept", "*/*"), Vec::new(), READYZ_TIMEOUT).await?;
+    if response.status().is_success() {
+        return Ok(Readiness::Ready);
+    }
+    if !response.status().is_server_error() {
+        return Err(Answer::from(response).into_error());
+    }
+    let text = String::from_utf8_lossy(response.body());
+    let failed = text.lines().filter_map(|line| line.strip_prefix("[-]")?.split(' ').next());
+    let failed: Vec<String> = failed.take(4).map(word).collect();
+    Ok(Readiness::NotReady(if failed.is_empty() { response.status().to_string() } else { failed.join(", ") }))
+}
+
+/// A response in JSON. The body is null if it cannot be parsed.
+#[derive(Debug)]
+pub(super) struct Answer {
+    pub(super) code: u16,
+    pub(super) body: Value,
+}
+
+impl From<Response<Vec<u8>>> for Answer {
+    fn from(response: Response<Vec<u8>>) -> Self {
+        Self { code: response.status().as_u16(), body: serde_json::from_slice(response.body()).unwrap_or_default() }
+    }
+}
+
+impl Answer {
+    pub(super) fn is_ok(&self) -> bool {
+        (200..300).contains(&self.code)
+    }
+
+    /// Returns the reason of a refusal. A PodDisruptionBudget's is among the causes.
+    pub(super) fn message(&self) -> String {
+        let said = self.body["details"]["causes"][0]["message"].as_str().or(self.body["message"].as_str());
+        said.map_or_else(|| format!("status {}", self.code), |said| clip_to(said, MESSAGE_BYTES_MAX))
+    }
+
+    fn into_error(self) -> Trouble {
+        let mut status = kube::core::Status::failure(&self.message(), text(&self.body["reason"])).with_code(self.code);
+        status.details = serde_json::from_value(self.body["details"].clone()).unwrap_or_default();
+        kube::Error::Api(status.boxed()).into()
+    }
+}
+
+/// Sends a `POST`, or a `PATCH` with a merge patch. The caller judges the status.
+pub(super) async fn send(client: &Client, method: Method, path: &str, body: &Value) -> Result<Answer, Trouble> {
+    let media_type = if method == Method::PATCH { "application/merge-patch+json" } else { JSON };
+    let sent = exchange(client, (method, path), ("content-type", media_type), body.to_string().into(), ANSWER_WITHIN);
+    Ok(sent.await?.into())
+}
+
+/// Gets an object without secrets; `None` if it does not exist.
+pub(super) async fn find(client: &Client, path: &str) -> Result<Option<Value>, Trouble> {
+    find_as(client, path, JSON).await
+}
+
+async fn find_as(client: &Client, path: &str, accept: &str) -> Result<Option<Value>, Trouble> {
+    let within = if path.contains("limit=") { SLOW_LIST_TIMEOUT } else { ANSWER_WITHIN };
+    let answer = Answer::from(exchange(client, (Method::GET, path), ("accept", accept), Vec::new(), within).await?);
+    match answer.code {
+        404 if answer.body["kind"] == "Status" => Ok(None),
+        200 if answer.body.is_object() => Ok(Some(answer.body)),
+        // A truncated response, or a proxy's, must not be taken for an empty list.
+        200 | 404 => Err(Trouble::down(LinkCondition::Failing, format!("the response to {path} cannot be parsed"))),
+        _ => Err(answer.into_error()),
+    }
+}
+
+/// Lists the objects at `path` with one request; none if the API server does not serve it.
+pub(super) async fn list(client: &Client, path: &str) -> Result<Vec<Value>, Trouble> {
+    list_as(client, path, JSON).await
+}
+
+/// Lists objects like [`list`], in the media type `accept`.
+pub(super) async fn list_as(client: &Client, path: &str, accept: &str) -> Result<Vec<Value>, Trouble> {
+    let mut list = find_as(client, path, accept).await?.unwrap_or_default();
+    Ok(if let Some(Value::Array(items)) = list.get_mut("items") { std::mem::take(items) } else { Vec::new() })
+}
+
+/// Lists the EndpointSlices of a Service, from the API server's cache.
+pub(super) async fn endpoint_slices(client: &Client, namespace: &str, service: &str) -> Result<Vec<Value>, Trouble> {
+    let query = format!("labelSelector=kubernetes.io%2Fservice-name%3D{service}&resourceVersion=0");
+    list(client, &format!("/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices?{query}")).await
+}
+
+/// A row of `kubectl get nodes`.
+pub(super) struct NodeRow {
+    pub(super) name: String,
+    pub(super) ready: bool,
+    pub(super) control_plane: bool,
+    pub(super) version: String,
+}
+
+/// Reads all Nodes afresh, at a hundredth of the size of their objects.
+pub(super) async fn node_rows(client: &Client) -> Result<Vec<NodeRow>, Trouble> {
+    let table = find_as(client, "/api/v1/nodes?includeObject=None", TABLE).await?.unwrap_or_default();
+    let column = |name| items(&table["columnDefinitions"]).iter().position(|column| column["name"] == name);
+    let [Some(name), Some(status), Some(roles), Some(version)] = ["Name", "Status", "Roles", "Version"].map(column) else {
+        return Err(Trouble::down(LinkCondition::Failing, "the table of Nodes cannot be parsed"));
+    };
+    let has = |cell: &Value, word| text(cell).split(',').any(|it| it == word);
+    let row = |cells: &Value| NodeRow {
+        name: clip_to(text(&cells[name]), muster_state::limits::CLAIM_MAX),
+        ready: has(&cells[status], "Ready"),
+        control_plane: has(&cells[roles], "control-plane"),
+        version: word(text(&cells[version])),
+    };
+    Ok(items(&table["rows"]).iter().map(|it| row(&it["cells"])).collect())
+}
+
+/// Returns the elements of a JSON array; none for any other value.
+pub(super) fn items(value: &Value) -> &[Value] {
+    value.as_array().map(Vec::as_slice).unwrap_or_default()
+}
+
+/// Returns a JSON string; empty for any other value.
+pub(super) fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+/// Returns `namespace/name` of an object.
+pub(super) fn full_name(object: &Value) -> String {
+    let name = format!("{}/{}", text(&object["metadata"]["namespace"]), text(&object["metadata"]["name"]));
+    clip_to(&name, MESSAGE_BYTES_MAX)
 }

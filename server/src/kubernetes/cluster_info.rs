@@ -12,7 +12,7 @@ use muster_state::{
     record::{Cluster, LinkCondition},
 };
 
-use super::{call::raw, of_cluster, trouble::Trouble, upkeep};
+use super::{call::raw, of_cluster, settings, trouble::Trouble};
 use crate::operations::Server;
 
 /// The interval of the check, since somebody may make it public again.
@@ -55,7 +55,7 @@ pub(super) async fn keep(
         tell(server, id, public).await?;
         if was_closed && closes && !public {
             let text = format!("cluster-info was public again, for at most {} s", CLOSED_TICK.as_secs());
-            upkeep::tell(&server.ledger, id, text).await?;
+            settings::tell(&server.ledger, id, text).await?;
         }
         was_closed = !public && server.ledger.read(|state| is_to_be_closed(state, id));
         tokio::select! {
@@ -97,9 +97,11 @@ async fn is_still_public(everybody: &Client) -> Result<bool, Trouble> {
     is_public(everybody).await
 }
 
-async fn close(client: &Client) -> Result<(), Trouble> {
+/// Deletes the binding that makes `cluster-info` public, and returns whether it existed.
+pub(super) async fn close(client: &Client) -> Result<bool, Trouble> {
     match raw(client, Method::DELETE, &binding(), None).await {
-        Ok(_) | Err(Trouble::Absent) => Ok(()),
+        Ok(_) => Ok(true),
+        Err(Trouble::Absent) => Ok(false),
         Err(other) => Err(other),
     }
 }

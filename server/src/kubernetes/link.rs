@@ -1,179 +1,211 @@
-//! The life cycle of one link: connect, work until an error occurs, record the error, back off, and
-//! retry.
+//! The life cycle of the leader's link to a cluster's API: connect, run the controllers until an
+//! error occurs, record the error, back off, and connect again by any route.
 
-use std::{convert::Infallible, time::Duration};
+use std::{
+    convert::Infallible,
+    sync::{Arc, atomic::Ordering},
+    time::{Duration, Instant},
+};
 
 use kube::Client;
 use muster_cluster::Relabel;
-use muster_kubeadm::{config::api_port, endpoint::Endpoint};
 use muster_state::{
-    ClusterId, State,
+    State,
     command::RecordLink,
-    record::{Cluster, LinkCondition, Node},
+    record::{Cluster, LinkCondition},
 };
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
 
 use super::{
-    call::answer,
-    certificates, cluster_info, compare,
-    follow::InitialLists,
-    manifests, nodes, of_cluster,
+    access::{self, Access, Connected, Identity, RENEW_AFTER},
+    call::{Readiness, readiness},
+    certificates, cluster_info, compare, is_of_cluster_or_node, maintenance, manifests,
+    nodes::{self, NodeWatch},
     pace::Pace,
-    requests, rights, tokens,
-    transport::{self, Target},
+    requests, rights,
+    route::Destination,
+    settings,
+    task::Shared,
+    tokens,
     trouble::Trouble,
-    upkeep,
 };
-use crate::operations::{Server, link_identity};
 
-/// A client with a one-hour certificate reconnects with a new one after two thirds of its lifetime.
-pub(super) const RENEW_AFTER: Duration = Duration::from_millis(muster_secrets::pki::LINK_LIFETIME_MS / 3 * 2);
-/// How often the API server is pinged, to detect a connection that has died silently.
+/// The interval of the check that the API server is ready and accepts the link.
 const HEARTBEAT: Duration = Duration::from_secs(10);
-/// Addresses that are tried besides the endpoint.
-const OTHERS_MAX: usize = 8;
+/// After an interruption of this length the Nodes are listed again: etcd may have been restored.
+const RELIST_AFTER: Duration = Duration::from_secs(10);
+/// The least time between two repairs of the link's RBAC.
+const REPAIR_INTERVAL: Duration = Duration::from_secs(300);
+
+/// What outlives a connection.
+struct Link<'a> {
+    shared: &'a Shared,
+    nodes: Option<NodeWatch<'a>>,
+    /// A change of labels that may have reached only some Nodes.
+    relabel: Option<Relabel>,
+    /// The last destination. It is tried first, so that a renewal keeps the route.
+    destination: Option<Destination>,
+    disconnected: Instant,
+    needs_rights: bool,
+    repaired: Option<Instant>,
+}
 
 /// Keeps the link of one cluster for as long as it is polled.
-pub(super) async fn keep(server: Server, id: ClusterId) {
-    let (mut pace, mut relabel) = (Pace::new(), None);
+pub(super) async fn keep(shared: &Shared) {
+    let disconnected = Instant::now();
+    let mut link =
+        Link { shared, nodes: None, relabel: None, destination: None, disconnected, needs_rights: false, repaired: None };
+    let mut pace = Pace::new();
     loop {
-        let Err(trouble) = Box::pin(session(&server, &id, &mut relabel)).await;
-        let wait = match trouble.clone() {
+        let known = read(shared, access::destinations);
+        let Err(trouble) = Box::pin(link.session()).await;
+        if shared.client.lock().take().is_some() {
+            link.disconnected = Instant::now();
+        }
+        match &trouble {
             Trouble::Renewal => continue,
-            Trouble::Down { condition, message, wait } => {
-                tracing::warn!(cluster = %id, err = %message, "the link to a cluster's API is down: {condition:?}");
-                record(&server, &id, condition, message).await;
-                wait
+            Trouble::Undecided(why) => tracing::info!(cluster = %shared.id, err = %why, "a link waits for the log"),
+            _ => {
+                link.needs_rights |= trouble.is_forbidden() && link.may_repair();
+                let (condition, message) = trouble.to_link();
+                if record(shared, condition, message.clone()).await {
+                    tracing::warn!(cluster = %shared.id, err = %message, "the link to a cluster's API is down: {condition:?}");
+                }
             }
-            // A required object is missing or not as expected.
-            Trouble::Absent | Trouble::Conflict | Trouble::Expired | Trouble::Rejected(_) => {
-                record(&server, &id, LinkCondition::Failing, trouble.to_string()).await;
-                None
-            }
-            Trouble::Undecided(why) => {
-                tracing::info!(cluster = %id, err = %why, "the link to a cluster's API waits for the log");
-                None
-            }
-        };
-        pace.wait(wait).await;
+        }
+        let retry_after = if let Trouble::Down { wait, .. } = trouble { wait } else { None };
+        tokio::select! {
+            () = pace.wait(retry_after) => {}
+            // An agent that has connected is a new route.
+            () = changed(shared, known, access::destinations), if retry_after.is_none() => {}
+        }
     }
 }
 
-/// Records the link's condition. A failure is ignored: the next attempt records it again.
-async fn record(server: &Server, id: &ClusterId, condition: LinkCondition, message: String) {
-    if let Err(err) =
-        server.ledger.propose(RecordLink { cluster: id.clone(), condition, message, cluster_info_public: None }).await
-    {
-        tracing::debug!(cluster = %id, err = %err, "the condition of a link was not recorded");
+/// Records the link's condition, and returns whether it is new. A failure is ignored: the next
+/// attempt records it again.
+async fn record(shared: &Shared, condition: LinkCondition, message: String) -> bool {
+    let command = RecordLink { cluster: shared.id.clone(), condition, message, cluster_info_public: None };
+    let is_news = shared.server.ledger.read(|state| command.is_news(state));
+    if is_news && let Err(err) = shared.server.ledger.propose(command).await {
+        tracing::debug!(cluster = %shared.id, err = %err, "the condition of a link was not recorded");
     }
+    is_news
 }
 
-async fn session(server: &Server, id: &ClusterId, relabel: &mut Option<Relabel>) -> Result<Infallible, Trouble> {
-    let cluster = server.ledger.read(|state| state.clusters.get(id).cloned()).ok_or(Trouble::Absent)?;
-    if !cluster.spec.is_linked() {
-        return Err(Trouble::Absent);
-    }
-    let (client, everybody) = connect(server, &cluster)?;
-    if cluster.credentials.is_some() {
-        rights::install(&client, &cluster).await?;
-    }
-    let approves = cluster.spec.csr_approval().is_musters();
-    let makes_secrets = !cluster.secrets_by_custodian();
-    let (listed, kinds) = (InitialLists::default(), 1 + usize::from(approves));
-    let work = async {
-        tokio::try_join!(
-            nodes::watch(client.clone(), &server.ledger, id, &listed),
-            nodes::relabel(client.clone(), &server.ledger, id, relabel),
-            only_if(approves, requests::watch(client.clone(), &server.ledger, id, &listed)),
-            only_if(makes_secrets, tokens::keep(client.clone(), server, id)),
-            only_if(makes_secrets, certificates::keep(client.clone(), server, id)),
-            only_if(makes_secrets, compare::keep(client.clone(), server, id)),
-            only_if(cluster.credentials.is_some(), Box::pin(manifests::keep(client.clone(), server, id))),
-            only_if(approves, Box::pin(upkeep::keep_approvals(&client, &server.ledger, id))),
-            heartbeat(&client, server, id),
-            async {
-                listed.wait(kinds).await;
-                record(server, id, LinkCondition::Connected, String::new()).await;
-                cluster_info::keep(&client, &everybody, server, id).await
-            },
-        )
-        .map(|(never, ..)| never)
-    };
-    tokio::select! {
-        outcome = work => outcome,
-        () = tokio::time::sleep(RENEW_AFTER) => Err(Trouble::Renewal),
-        () = replaced(server, id, &cluster) => Err(Trouble::Renewal),
-    }
+fn read<T>(shared: &Shared, value: fn(&State, &Cluster) -> T) -> Option<T> {
+    shared.server.ledger.read(|state| Some(value(state, state.clusters.get(&shared.id)?)))
 }
 
-/// Waits until the cluster's credentials or endpoint change.
-async fn replaced(server: &Server, id: &ClusterId, cluster: &Cluster) {
-    let revision = |cluster: &Cluster| cluster.credentials.as_ref().map(|given| given.secret.revision);
-    let is_as_it_was = |now: &Cluster| {
-        revision(now) == revision(cluster) && now.spec.kubernetes.endpoint == cluster.spec.kubernetes.endpoint
-    };
-    let is_other = |state: &State| (!state.clusters.get(id).is_some_and(is_as_it_was)).then_some(());
-    if server.ledger.until(of_cluster(id), is_other).await.is_err() {
+/// Waits until `value` differs from `known`.
+async fn changed<T: PartialEq>(shared: &Shared, known: Option<T>, value: fn(&State, &Cluster) -> T) {
+    let differs = |state: &State| (state.clusters.get(&shared.id).map(|it| value(state, it)) != known).then_some(());
+    if shared.server.ledger.until(is_of_cluster_or_node, differs).await.is_err() {
         // The server is stopping, which will drop this future.
         std::future::pending::<()>().await;
     }
+}
+
+impl Link<'_> {
+    fn may_repair(&self) -> bool {
+        self.repaired.is_none_or(|at| at.elapsed() >= REPAIR_INTERVAL)
+    }
+
+    async fn session(&mut self) -> Result<Infallible, Trouble> {
+        let shared = self.shared;
+        let Shared { server, id, .. } = shared;
+        let cluster = Box::new(read(shared, |_, cluster| cluster.clone()).ok_or(Trouble::Absent)?);
+        let inputs = read(shared, access::inputs);
+        let access = Access::new(server, &cluster, Identity::Routine)?;
+        let Connected { api, destination, .. } = Box::pin(self.connect(&access, &cluster)).await?;
+        let anonymous = Access::new(server, &cluster, Identity::Anonymous)?.client(destination)?.client;
+        let client = api.client;
+        *shared.client.lock() = Some(client.clone());
+        self.nodes.take_if(|_| self.disconnected.elapsed() >= RELIST_AFTER);
+        let may_repair = self.may_repair();
+        let watch = self.nodes.get_or_insert_with(|| NodeWatch::new(following_client(shared), &shared.nodes));
+        let approves = cluster.spec.csr_approval().is_musters();
+        let (nodes_listed, requests_listed) = (CancellationToken::new(), CancellationToken::new());
+        let work = async {
+            tokio::try_join!(
+                Box::pin(watch.run(client.clone(), &server.ledger, id, &nodes_listed)),
+                nodes::relabel(client.clone(), &server.ledger, id, &mut self.relabel),
+                only_if(approves, Box::pin(requests::watch(client.clone(), &server.ledger, id, &requests_listed))),
+                tokens::keep(client.clone(), server, id),
+                certificates::keep(client.clone(), server, id),
+                compare::keep(client.clone(), server, id),
+                Box::pin(manifests::keep(server, id)),
+                Box::pin(settings::keep(&client, server, id)),
+                Box::pin(maintenance::keep(&client, server, id)),
+                Box::pin(heartbeat(shared, &access, &client, may_repair && cluster.credentials.is_none())),
+                Box::pin(async {
+                    nodes_listed.cancelled().await;
+                    if approves {
+                        requests_listed.cancelled().await;
+                    }
+                    let route = format!("connected {}", api.route.lock());
+                    record(shared, LinkCondition::Connected, route).await;
+                    cluster_info::keep(&client, &anonymous, server, id).await
+                }),
+            )
+            .map(|(never, ..)| never)
+        };
+        let has_policies = |_: &State, cluster: &Cluster| rights::has_policies(cluster);
+        tokio::select! {
+            outcome = work => return outcome,
+            () = sleep(RENEW_AFTER) => {}
+            () = changed(shared, inputs, access::inputs) => {}
+            () = changed(shared, Some(rights::has_policies(&cluster)), has_policies) => self.needs_rights = true,
+        }
+        Err(Trouble::Renewal)
+    }
+
+    /// Connects, and installs the RBAC if it may be missing.
+    async fn connect(&mut self, access: &Access, cluster: &Cluster) -> Result<Connected, Trouble> {
+        let mut destinations = read(self.shared, access::destinations).unwrap_or_default();
+        destinations.sort_by_key(|destination| Some(destination) != self.destination.as_ref());
+        let connected = access.connect(destinations).await?;
+        self.destination = Some(connected.destination.clone());
+        if cluster.credentials.is_some() {
+            rights::install(&connected.api.client, cluster).await?;
+        } else if self.needs_rights || !cluster.rbac_installed {
+            rights::install_all(&self.shared.server, cluster, &connected).await?;
+            self.repaired = cluster.rbac_installed.then(Instant::now);
+            self.needs_rights = false;
+        }
+        self.shared.lacks_rights.store(false, Ordering::Relaxed);
+        Ok(connected)
+    }
+}
+
+/// Creates a client that sends each request over the link's current connection.
+fn following_client(shared: &Shared) -> Client {
+    let current = Arc::clone(&shared.client);
+    let service = tower::service_fn(move |request| {
+        let client = current.lock().clone();
+        async move { Ok::<_, Trouble>(client.ok_or(Trouble::Renewal)?.send(request).await?) }
+    });
+    Client::new(service, "")
 }
 
 async fn only_if(wanted: bool, work: impl Future<Output = Result<Infallible, Trouble>>) -> Result<Infallible, Trouble> {
     if wanted { work.await } else { std::future::pending().await }
 }
 
-async fn heartbeat(client: &Client, server: &Server, id: &ClusterId) -> Result<Infallible, Trouble> {
+/// Ends the link when its API server stops working, or is not ready while another one is.
+async fn heartbeat(shared: &Shared, access: &Access, client: &Client, repairs: bool) -> Result<Infallible, Trouble> {
     loop {
-        tokio::time::sleep(HEARTBEAT).await;
-        let version = answer("version", client.apiserver_version()).await?;
-        Box::pin(upkeep::follow(client, &server.ledger, id, version.git_version)).await?;
-    }
-}
-
-/// A client with the link's certificate, and one without any.
-pub(super) fn connect(server: &Server, cluster: &Cluster) -> Result<(Client, Client), Trouble> {
-    let failing = |err: anyhow::Error| Trouble::down(LinkCondition::Failing, format!("{err:#}"));
-    let Some(identity) = link_identity::issue(server, cluster).map_err(failing)? else {
-        return Err(Trouble::down(
-            LinkCondition::NoKey,
-            "the key of the cluster's authority is not here (external CA)",
-        ));
-    };
-    let authority = link_identity::authority(cluster).unwrap_or_default();
-    let targets = server.ledger.read(|state| targets(state, cluster));
-    let everybody = transport::client(targets.clone(), authority, None)?;
-    Ok((transport::client(targets, authority, Some(identity))?, everybody))
-}
-
-/// The addresses to try for the API server: the endpoint, the kubeconfig's server, then joined
-/// control planes. Addresses reported by machines are not trusted: the server must present a
-/// certificate from the cluster's CA for that address.
-fn targets(state: &State, cluster: &Cluster) -> Vec<Target> {
-    let target = |text: &String| text.parse().ok().map(|endpoint: Endpoint| Target::of(&endpoint));
-    let endpoint = target(&cluster.spec.kubernetes.endpoint);
-    let given = cluster.credentials.as_ref().and_then(|given| target(&given.server));
-    let planes = state.nodes_of(&cluster.id).filter(|node| is_joined_plane(node));
-    let addresses = planes.flat_map(|node| own_addresses(cluster, node));
-    let mut targets: Vec<Target> = endpoint.clone().into_iter().collect();
-    targets.extend(given.filter(|given| endpoint.as_ref() != Some(given)));
-    for host in addresses {
-        let target = Target { host, port: api_port(&cluster.spec.kubeadm) };
-        if target.host.parse::<std::net::IpAddr>().is_ok() && !targets.contains(&target) && targets.len() <= OTHERS_MAX
-        {
-            targets.push(target);
+        sleep(HEARTBEAT).await;
+        if readiness(client).await? != Readiness::Ready {
+            let others = read(shared, access::destinations).unwrap_or_default();
+            if access.connect(others).await.is_ok_and(|other| other.is_ready) {
+                return Err(Trouble::Renewal);
+            }
+        }
+        rights::check(client).await?;
+        if repairs && shared.lacks_rights.load(Ordering::Relaxed) {
+            return Err(Trouble::down(LinkCondition::Forbidden, "a part of Muster's RBAC is missing"));
         }
     }
-    targets
-}
-
-/// Where a machine is: the address that an operator declared, then those it claims.
-pub(super) fn own_addresses(cluster: &Cluster, node: &Node) -> Vec<String> {
-    let declared = node.placement().and_then(|place| cluster.spec.named_node(&place.name));
-    let declared = declared.into_iter().flat_map(|(_, named)| named.addresses()).map(|address| address.to_string());
-    declared.chain(node.facts.addresses.iter().cloned()).collect()
-}
-
-/// Whether the node has joined as a control plane and is not locked.
-pub(super) fn is_joined_plane(node: &Node) -> bool {
-    node.locked.is_none() && node.has_joined() && node.is_control_plane()
 }

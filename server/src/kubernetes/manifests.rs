@@ -1,65 +1,73 @@
-//! Applies manifests and the operators' bindings in an imported cluster that has no custodian. The
-//! link does it with the rights of its kubeconfig. A failure is recorded and does not end the link.
+//! Applies a cluster's manifests and the operators' bindings, as an administrator. A failure is
+//! recorded and does not end the link.
 
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
 use kube::Client;
-use muster_cluster::job::APPLIED_FIRST;
 use muster_kubeadm::operator_rbac;
 use muster_state::{
-    ClusterId,
-    command::RecordTask,
-    record::{Cluster, LinkCondition, Task},
+    ClusterId, State,
+    command::{Applied, RecordApplied},
+    failure::backoff_ms,
+    record::{Cluster, LinkCondition},
 };
 use serde_json::Value;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
-use super::{call::object, link::connect, pace::Pace, rights::put, trouble::Trouble};
+use super::{
+    access::{Identity, connect},
+    call::object,
+    of_cluster,
+    rights::put,
+    trouble::Trouble,
+};
 use crate::operations::{Server, manifests};
 
-/// How often the state is looked at for manifests that are due.
-const TICK: Duration = Duration::from_secs(2);
+/// The kinds that are applied before all others, which may need them.
+const APPLIED_FIRST: [&str; 2] = ["Namespace", "CustomResourceDefinition"];
 /// How long the API server may take to serve the kinds of new CustomResourceDefinitions.
 const SERVED_WITHIN: Duration = Duration::from_secs(15);
 /// The pause between two questions for such a kind.
 const ASK_AGAIN: Duration = Duration::from_millis(250);
 
 /// Applies the cluster's manifests whenever they are due, until the log takes no record of it.
-pub(super) async fn keep(client: Client, server: &Server, id: &ClusterId) -> Result<Infallible, Trouble> {
-    let mut pace = Pace::new();
+pub(super) async fn keep(server: &Server, id: &ClusterId) -> Result<Infallible, Trouble> {
+    let due = |state: &State| {
+        let cluster = state.clusters.get(id).filter(|cluster| !cluster.may_be_outdated())?;
+        Some((cluster.manifests_due()?, Box::new(cluster.clone())))
+    };
+    let mut failures = 0;
     loop {
-        let due = server.ledger.read(|state| {
-            let cluster = state.clusters.get(id).filter(|cluster| state.applies_through_link(cluster))?;
-            Some((cluster.manifests_due().filter(|_| !cluster.may_be_outdated())?, Box::new(cluster.clone())))
-        });
-        let Some((revision, cluster)) = due else {
-            sleep(TICK).await;
-            continue;
-        };
-        let problem = apply_manifests(&client, server, &cluster).await.err();
-        let has_failed = problem.is_some();
-        server
-            .ledger
-            .propose(RecordTask { cluster: id.clone(), task: Task::ApplyManifests(revision), problem })
-            .await?;
-        if has_failed {
-            pace.wait(None).await;
+        let next = server.ledger.until(of_cluster(id), due).await;
+        let (revision, cluster) = next.map_err(|stopped| Trouble::Undecided(stopped.to_string()))?;
+        let problem = Box::pin(apply_manifests(server, &cluster)).await.err();
+        failures = if problem.is_some() { failures + 1 } else { 0 };
+        let applied = Applied::Manifests { revision, problem };
+        server.ledger.propose(RecordApplied { cluster: id.clone(), applied }).await?;
+        if failures > 0 {
+            // Corrected manifests do not wait for the backoff.
+            let is_replaced = |state: &State| due(state).is_none_or(|(next, _)| next != revision).then_some(());
+            let backoff = Duration::from_millis(backoff_ms(failures));
+            let _ = timeout(backoff, server.ledger.until(of_cluster(id), is_replaced)).await;
         }
     }
 }
 
-/// Makes the bindings of the operators' groups, and records that.
+/// Applies the bindings of the operators' groups, and records that.
 ///
 /// # Errors
-/// A sentence on why they could not be made.
+/// A sentence on why they could not be applied.
 pub async fn bind_operators(server: &Server, cluster: &Cluster) -> Result<(), String> {
-    let (client, _) = connect(server, cluster).map_err(|trouble| trouble.to_string())?;
+    let identity = Identity::Administrator("binding the operators' groups");
+    let client = connect(server, cluster, identity).await.map_err(|trouble| trouble.to_string())?;
     apply(&client, &operator_rbac::bindings()).await?;
-    let done = RecordTask { cluster: cluster.id.clone(), task: Task::BindOperators, problem: None };
+    let done = RecordApplied { cluster: cluster.id.clone(), applied: Applied::OperatorBindings };
     server.ledger.propose(done).await.map_err(|err| err.to_string())
 }
 
-async fn apply_manifests(client: &Client, server: &Server, cluster: &Cluster) -> Result<(), String> {
+async fn apply_manifests(server: &Server, cluster: &Cluster) -> Result<(), String> {
+    let identity = Identity::Administrator("applying manifests");
+    let client = &connect(server, cluster, identity).await.map_err(|trouble| trouble.to_string())?;
     let objects = manifests::open(server, cluster).map_err(|err| format!("{err:#}"))?;
     apply(client, objects.expose()).await.map_err(|problem| {
         let secrets = objects.secret_values();
@@ -78,7 +86,7 @@ fn redact(text: &str, secret: &str) -> String {
 }
 
 /// Applies all objects, as kubectl does also after one was refused. Returns the first problem.
-async fn apply(client: &Client, objects: &[Value]) -> Result<(), String> {
+pub(super) async fn apply(client: &Client, objects: &[Value]) -> Result<(), String> {
     let (first, rest): (Vec<&Value>, Vec<&Value>) =
         objects.iter().partition(|one| APPLIED_FIRST.iter().any(|kind| one["kind"] == *kind));
     let (mut kinds, mut outcome) = (BTreeMap::new(), Ok(()));
@@ -88,7 +96,7 @@ async fn apply(client: &Client, objects: &[Value]) -> Result<(), String> {
             let Err(trouble) = apply_one(client, one, &mut kinds, deadline).await else { continue };
             let [kind, name] = [&one["kind"], &one["metadata"]["name"]].map(|text| text.as_str().unwrap_or_default());
             outcome = outcome.and(Err(format!("{kind} {name}: {trouble}")));
-            if matches!(trouble, Trouble::Down { condition: LinkCondition::Unreachable, .. }) {
+            if trouble.to_link().0 == LinkCondition::Unreachable {
                 return outcome;
             }
         }

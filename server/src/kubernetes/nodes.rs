@@ -1,7 +1,15 @@
-//! What Nodes say, into the log: only what Muster's own nodes are concerned by, and only what is
-//! new. And the labels and taints of their pools.
+//! Watches a cluster's Nodes, records the transitions of Muster's own, and keeps the labels and
+//! taints of their pools.
 
-use std::{collections::BTreeMap, convert::Infallible, time::Duration};
+use std::{
+    collections::BTreeMap,
+    convert::Infallible,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use k8s_openapi::api::core::v1::Node;
 use kube::{
@@ -15,76 +23,142 @@ use muster_state::{
     limits,
     record::{ApiNode, Node as Record, Relabel},
 };
+use parking_lot::Mutex;
+use tokio_util::sync::CancellationToken;
 
 use super::{
     call::answer,
-    follow::{Follower, InitialLists, ObjectEvent, follow},
+    simulated::is_simulated,
     trouble::Trouble,
+    watcher::{Event, LISTED_MAX, Watcher, too_many},
 };
 use crate::ledger::Ledger;
 
 /// How often it is looked whether Nodes lack a change of their pool.
 const RELABEL_TICK: Duration = Duration::from_secs(2);
+/// kubeadm's label of control planes. No kubelet may set it.
+const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
 
 type ApiNodes = BTreeMap<NodeName, Option<ApiNode>>;
 
-/// Watches Nodes and records their status until an error occurs.
-pub(super) async fn watch(
-    client: Client,
-    ledger: &Ledger,
-    cluster: &ClusterId,
-    listed: &InitialLists,
-) -> Result<Infallible, Trouble> {
-    let api = Api::all(client);
-    follow(&api, listed, Nodes { api: &api, ledger, cluster }).await
+/// The few fields that are kept of each Node of a cluster, by name.
+pub(super) type Nodes = BTreeMap<String, CachedNode>;
+
+/// What is kept of one Node.
+pub(super) struct CachedNode {
+    pub(super) status: ApiNode,
+    pub(super) is_control_plane: bool,
 }
 
-struct Nodes<'a> {
-    api: &'a Api<Node>,
-    ledger: &'a Ledger,
-    cluster: &'a ClusterId,
+/// The Nodes as the watch has last shown them.
+#[derive(Default)]
+pub(super) struct NodeCache {
+    nodes: Nodes,
+    /// `None` until the first list is complete.
+    is_watching: Option<Arc<AtomicBool>>,
 }
 
-impl Follower<Node> for Nodes<'_> {
-    async fn told(&mut self, told: ObjectEvent<Node>) -> Result<(), Trouble> {
-        let bare: Vec<_> = match &told {
-            ObjectEvent::All(nodes) => nodes.iter().filter_map(|node| self.lacks(node)).collect(),
-            ObjectEvent::Changed(node) => self.lacks(node).into_iter().collect(),
-            ObjectEvent::Gone(_) => Vec::new(),
-        };
-        let (seen, all) = match told {
-            ObjectEvent::All(nodes) => {
-                (nodes.iter().filter_map(|node| Some((name(node)?, Some(read(node))))).collect(), true)
-            }
-            ObjectEvent::Changed(node) => {
-                (name(&node).map(|name| (name, Some(read(&node)))).into_iter().collect(), false)
-            }
-            ObjectEvent::Gone(node) => (name(&node).map(|name| (name, None)).into_iter().collect(), false),
-        };
-        note(self.ledger, self.cluster, seen, all).await?;
-        for (node, labels) in bare {
-            patch(self.api, &node, serde_json::json!({ "metadata": { "labels": labels } })).await?;
+impl NodeCache {
+    /// Returns the Nodes, unless the watch is down.
+    pub(super) fn current(&self) -> Option<&Nodes> {
+        self.is_watching.as_ref()?.load(Ordering::Relaxed).then_some(&self.nodes)
+    }
+}
+
+/// The watch of a cluster's Nodes. It outlives a connection, so a new route needs no new list.
+pub(super) struct NodeWatch<'a> {
+    watcher: Watcher<Node>,
+    cache: &'a Mutex<NodeCache>,
+    /// The Nodes of a list that is not complete yet.
+    listing: Option<Nodes>,
+    /// The pool labels that Nodes lack and that their kubelets may not set.
+    missing_labels: BTreeMap<String, BTreeMap<String, String>>,
+}
+
+impl<'a> NodeWatch<'a> {
+    /// Starts with a list. `client` must follow the link to each new connection.
+    pub(super) fn new(client: Client, cache: &'a Mutex<NodeCache>) -> Self {
+        *cache.lock() = NodeCache::default();
+        Self { watcher: Watcher::new(client), cache, listing: None, missing_labels: BTreeMap::new() }
+    }
+
+    /// Records the status of Nodes until an error occurs. Cancels `listed` once the log has them all.
+    pub(super) async fn run(
+        &mut self,
+        client: Client,
+        ledger: &Ledger,
+        cluster: &ClusterId,
+        listed: &CancellationToken,
+    ) -> Result<Infallible, Trouble> {
+        // The end of the previous connection surfaces as one error.
+        let mut may_fail_once = self.listing.is_none() && self.cache.lock().is_watching.is_some();
+        if may_fail_once {
+            self.record_all(ledger, cluster).await?;
+            listed.cancel();
         }
-        Ok(())
+        let api = Api::all(client);
+        loop {
+            while let Some((node, labels)) = self.missing_labels.first_key_value().filter(|_| self.listing.is_none()) {
+                patch(&api, node, serde_json::json!({ "metadata": { "labels": labels } })).await?;
+                self.missing_labels.pop_first();
+            }
+            let event = match self.watcher.next().await {
+                Err(_) if std::mem::take(&mut may_fail_once) => continue,
+                event => event?,
+            };
+            match event {
+                Event::Init => self.listing = Some(Nodes::new()),
+                Event::InitApply(node) => {
+                    self.missing_labels.extend(lacks(ledger, cluster, &node));
+                    self.listing.get_or_insert_default().extend([cached(&node)]);
+                }
+                Event::InitDone => {
+                    let (nodes, is_watching) = (self.listing.take().unwrap_or_default(), self.watcher.is_watching());
+                    is_watching.store(true, Ordering::Relaxed);
+                    *self.cache.lock() = NodeCache { nodes, is_watching: Some(is_watching) };
+                    self.record_all(ledger, cluster).await?;
+                    listed.cancel();
+                }
+                Event::Apply(node) => {
+                    self.missing_labels.extend(lacks(ledger, cluster, &node));
+                    self.cache.lock().nodes.extend([cached(&node)]);
+                    if self.cache.lock().nodes.len() > LISTED_MAX {
+                        return Err(too_many(api.resource_url()));
+                    }
+                    note(ledger, cluster, name(&node).map(|it| (it, Some(read(&node)))).into_iter().collect(), false).await?;
+                }
+                Event::Delete(node) => {
+                    self.cache.lock().nodes.remove(&cached(&node).0);
+                    note(ledger, cluster, name(&node).map(|it| (it, None)).into_iter().collect(), false).await?;
+                }
+            }
+        }
+    }
+
+    fn record_all<'b>(&self, ledger: &'b Ledger, cluster: &'b ClusterId) -> impl Future<Output = Result<(), Trouble>> + use<'b> {
+        let cache = self.cache.lock();
+        let seen = cache.nodes.iter().filter_map(|(name, it)| Some((NodeName::parse(name).ok()?, Some(it.status.clone()))));
+        note(ledger, cluster, seen.collect(), true)
     }
 }
 
-impl Nodes<'_> {
-    /// The pool labels that this Node lacks and that its kubelet may not set.
-    fn lacks(&self, node: &Node) -> Option<(String, BTreeMap<String, String>)> {
-        let name = name(node)?;
-        let wanted = self.ledger.read(|state| {
-            // If Muster's node has not been told to join yet, the Node of this name is another
-            // machine.
-            let record = state.node_named(self.cluster, &name).filter(|record| !record.steps.is_empty())?;
-            let cluster = state.clusters.get(self.cluster)?;
-            Some(cluster.spec.pool(&record.placement()?.pool)?.labels.clone())
-        })?;
-        let is_set = |key: &str, value: &str| node.labels().get(key).is_some_and(|is| is == value);
-        let lacks = wanted.into_iter().filter(|(key, value)| !kubelet_may_set(key) && !is_set(key, value));
-        let lacks: BTreeMap<String, String> = lacks.collect();
-        (!lacks.is_empty()).then(|| (node.name_any(), lacks))
-    }
+fn cached(node: &Node) -> (String, CachedNode) {
+    let cached = CachedNode { status: read(node), is_control_plane: node.labels().contains_key(CONTROL_PLANE) };
+    (limits::clip_to(&node.name_any(), limits::CLAIM_MAX), cached)
+}
+
+/// Returns the pool labels that this Node lacks and that its kubelet may not set.
+fn lacks(ledger: &Ledger, cluster: &ClusterId, node: &Node) -> Option<(String, BTreeMap<String, String>)> {
+    let name = name(node)?;
+    let wanted = ledger.read(|state| {
+        // If Muster's node has not been told to join yet, the Node of this name is another machine.
+        let record = state.node_named(cluster, &name).filter(|record| !record.steps.is_empty())?;
+        Some(state.clusters.get(cluster)?.spec.pool(&record.placement()?.pool)?.labels.clone())
+    })?;
+    let is_set = |key: &str, value: &str| node.labels().get(key).is_some_and(|is| is == value);
+    let lacks = wanted.into_iter().filter(|(key, value)| !kubelet_may_set(key) && !is_set(key, value));
+    let lacks: BTreeMap<String, String> = lacks.collect();
+    (!lacks.is_empty()).then(|| (node.name_any(), lacks))
 }
 
 /// Brings changes of pools' labels and taints to Nodes that exist, until something goes wrong.
@@ -183,6 +257,10 @@ pub(super) async fn find(api: &Api<Node>, name: &NodeName) -> Result<Option<ApiN
 /// `seen` are recorded as gone.
 async fn note(ledger: &Ledger, cluster: &ClusterId, mut seen: ApiNodes, all: bool) -> Result<(), Trouble> {
     let news: Vec<(NodeName, Option<ApiNode>)> = ledger.read(|state| {
+        // A simulated Node has no kubelet, so its status is no evidence about its machine.
+        if state.clusters.get(cluster).is_none_or(|cluster| is_simulated(state, cluster)) {
+            return Vec::new();
+        }
         if all {
             let known = state.nodes_of(cluster).filter(|node| node.api.is_some()).filter_map(Record::placement);
             for place in known {

@@ -1,4 +1,4 @@
-//! Back-off between retries: half a second, doubling up to half a minute. Jitter keeps the links to
+//! Back-off between retries: half a second, doubling up to five seconds. Jitter keeps the links to
 //! many clusters from reconnecting all at once.
 
 use std::time::{Duration, Instant};
@@ -8,7 +8,7 @@ use backon::{BackoffBuilder as _, ExponentialBackoff, ExponentialBuilder};
 /// The first pause.
 const FIRST: Duration = Duration::from_millis(500);
 /// The longest pause, before jitter.
-const LONGEST: Duration = Duration::from_secs(30);
+const LONGEST: Duration = Duration::from_secs(5);
 /// The back-off is reset after this long without a failure.
 const GOOD_AFTER: Duration = Duration::from_secs(60);
 /// The longest `Retry-After` that is honoured.

@@ -21,13 +21,14 @@ use muster_state::{
     csr::{CsrClaim, CsrDecision, NextAction},
     limits,
 };
+use tokio_util::sync::CancellationToken;
 
 use super::{
     call::answer,
     claim,
-    follow::{Follower, InitialLists, LISTED_MAX, ObjectEvent, follow, list, too_many},
     nodes,
     trouble::Trouble,
+    watcher::{Event, LISTED_MAX, Watcher, too_many},
 };
 use crate::{
     clock::now_ms,
@@ -45,16 +46,32 @@ const HELD_LOOK: Duration = Duration::from_millis(500);
 /// After a token has been gone for this long, no API server still has it cached.
 const FORGOTTEN: Duration = Duration::from_millis(limits::TOKEN_FORGOTTEN_MS);
 
-/// Decides upon requests until something goes wrong.
+/// Decides on requests until an error occurs. Cancels `listed` after the first list.
 pub(super) async fn watch(
     client: Client,
     ledger: &Ledger,
     cluster: &ClusterId,
-    listed: &InitialLists,
+    listed: &CancellationToken,
 ) -> Result<Infallible, Trouble> {
-    let (api, nodes) = (Api::all(client.clone()), Api::all(client));
+    let (api, nodes, mut watcher) = (Api::all(client.clone()), Api::all(client.clone()), Watcher::new(client));
     let (waiting, held, fading) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
-    follow(&api, listed, Requests { api: &api, nodes: &nodes, ledger, cluster, waiting, held, fading }).await
+    let mut requests = Requests { api: &api, nodes: &nodes, ledger, cluster, waiting, held, fading };
+    let mut ticks = tokio::time::interval(HELD_LOOK);
+    ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    loop {
+        tokio::select! {
+            event = watcher.next() => match event? {
+                Event::Init => {
+                    requests.settle_all(watcher.list().await?).await?;
+                    listed.cancel();
+                }
+                Event::Apply(request) => requests.settle(request, Round::Any).await?,
+                Event::Delete(request) => requests.forget(&request.uid().unwrap_or_default()),
+                Event::InitApply(_) | Event::InitDone => {}
+            },
+            _ = ticks.tick(), if !requests.held.is_empty() => requests.look().await?,
+        }
+    }
 }
 
 struct Requests<'a> {
@@ -78,25 +95,15 @@ struct HeldRequest {
     claim: CsrClaim,
 }
 
-impl Follower<CertificateSigningRequest> for Requests<'_> {
-    async fn told(&mut self, told: ObjectEvent<CertificateSigningRequest>) -> Result<(), Trouble> {
-        match told {
-            ObjectEvent::All(requests) => {
-                // Requests that are missing from the new list are no longer held.
-                self.held.clear();
-                for request in requests {
-                    self.settle(request, Round::Any).await?;
-                }
-                self.fading.retain(|uid, _| self.held.contains_key(uid));
-            }
-            ObjectEvent::Changed(request) => self.settle(request, Round::Any).await?,
-            ObjectEvent::Gone(request) => self.forget(&request.uid().unwrap_or_default()),
+impl Requests<'_> {
+    async fn settle_all(&mut self, all: Vec<CertificateSigningRequest>) -> Result<(), Trouble> {
+        // Requests that are missing from the new list are no longer held.
+        self.held.clear();
+        for request in all {
+            self.settle(request, Round::Any).await?;
         }
+        self.fading.retain(|uid, _| self.held.contains_key(uid));
         Ok(())
-    }
-
-    fn looks_after(&self) -> Option<Duration> {
-        (!self.held.is_empty()).then_some(HELD_LOOK)
     }
 
     async fn look(&mut self) -> Result<(), Trouble> {
@@ -140,7 +147,7 @@ impl Requests<'_> {
     /// Decides requests that have been held long enough. It first lists and decides all others,
     /// because the watch may not yet have delivered a second request with the same token.
     async fn settle_ripe(&mut self, ripe: BTreeSet<String>) -> Result<(), Trouble> {
-        let (all, _) = list(self.api).await?;
+        let all = Watcher::new(self.api.clone().into_client()).list().await?;
         let is_ripe = |request: &CertificateSigningRequest| request.uid().is_some_and(|uid| ripe.contains(&uid));
         let (last, first): (Vec<_>, Vec<_>) = all.into_iter().partition(is_ripe);
         self.held.retain(|uid, _| !ripe.contains(uid));
@@ -157,7 +164,7 @@ impl Requests<'_> {
     /// may have.
     fn hold(&mut self, uid: String, held: HeldRequest) -> Result<(), Trouble> {
         self.held.insert(uid, held);
-        if self.held.len() > LISTED_MAX { Err(too_many(self.api)) } else { Ok(()) }
+        if self.held.len() > LISTED_MAX { Err(too_many(self.api.resource_url())) } else { Ok(()) }
     }
 
     fn forget(&mut self, uid: &str) {

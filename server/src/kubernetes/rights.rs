@@ -1,18 +1,29 @@
-//! Installs the RBAC for Muster's bootstrap groups in an imported cluster. In a cluster that Muster
-//! created, the first control plane does that. The link's own rights are not installed: they come
-//! with its kubeconfig.
+//! Installs the RBAC of Muster's bootstrap groups and of the link itself. A link that uses a
+//! kubeconfig has the rights of that kubeconfig's user instead.
+
+use std::time::Duration;
 
 use http::Method;
 use kube::Client;
-use muster_kubeadm::rbac;
-use muster_state::record::{Cluster, LinkCondition};
+use muster_cluster::upkeep::ClusterSettings;
+use muster_kubeadm::{link_rbac, operator_rbac, rbac, version::KubernetesVersion};
+use muster_state::{
+    command::{Applied, RecordApplied},
+    record::{Cluster, LinkCondition, Origin},
+};
 use serde_json::Value;
 use zeroize::Zeroizing;
 
 use super::{
-    call::{object, raw},
+    access::{Access, Connected, Identity},
+    call::{find, object, raw},
+    manifests, settings,
     trouble::Trouble,
 };
+use crate::operations::Server;
+
+/// An API server learns of new bindings by a watch. The link polls this often, and so many times.
+const PROPAGATION: (Duration, usize) = (Duration::from_millis(100), 50);
 
 /// The field manager for server-side apply.
 const OWNER: &str = "fieldManager=muster&force=true";
@@ -24,6 +35,43 @@ const OWNER: &str = "fieldManager=muster&force=true";
 fn wanted(cluster: &Cluster) -> Result<Vec<Value>, Trouble> {
     rbac::rights(&cluster.spec.name, cluster.workers_only.is_empty(), cluster.spec.csr_approval())
         .map_err(|err| Trouble::down(LinkCondition::Failing, err.to_string()))
+}
+
+/// Returns whether the cluster has admission policies, which confine the link's writes to Secrets.
+pub(super) fn has_policies(cluster: &Cluster) -> bool {
+    KubernetesVersion::parse(&cluster.spec.kubernetes.version).is_ok_and(|version| link_rbac::is_possible(&version))
+}
+
+/// Checks that the API server can read from etcd, and that the link has its basic rights.
+pub(super) async fn check(client: &Client) -> Result<(), Trouble> {
+    find(client, "/api/v1/nodes/muster-access-check").await.map(drop)
+}
+
+/// Applies all of Muster's RBAC as an administrator, and removes kubeadm's bindings that the cluster
+/// file excludes. Returns when the rights of `link` are effective.
+pub(super) async fn install_all(server: &Server, cluster: &Cluster, link: &Connected) -> Result<(), Trouble> {
+    let failing = |message: String| Trouble::down(LinkCondition::Failing, format!("installing RBAC: {message}"));
+    let access = Access::new(server, cluster, Identity::Administrator("installing RBAC"))?;
+    let client = access.client(link.destination.clone())?.client;
+    let mut objects = wanted(cluster)?;
+    objects.extend(link_rbac::objects(&cluster.spec.name, has_policies(cluster)).map_err(|err| failing(err.to_string()))?);
+    // In an imported cluster an administrator decides whether operators get rights.
+    let binds_operators = cluster.origin == Origin::Created && !cluster.operators_bound;
+    objects.extend(binds_operators.then(operator_rbac::bindings).into_iter().flatten());
+    let (no_approvals, closed) = (cluster.needs_muster_for_renewals(), cluster.spec.has_closed_cluster_info());
+    let unwanted = ClusterSettings { no_approvals, closed, ..ClusterSettings::default() };
+    settings::delete_bindings(&client, &unwanted, &mut Vec::new()).await?;
+    manifests::apply(&client, &objects).await.map_err(failing)?;
+    for applied in binds_operators.then_some(Applied::OperatorBindings).into_iter().chain([Applied::Rbac]) {
+        server.ledger.propose(RecordApplied { cluster: cluster.id.clone(), applied }).await?;
+    }
+    for _ in 0..PROPAGATION.1 {
+        if !check(&link.api.client).await.is_err_and(|trouble| trouble.is_forbidden()) {
+            break;
+        }
+        tokio::time::sleep(PROPAGATION.0).await;
+    }
+    Ok(())
 }
 
 /// Applies the bindings that are missing or differ. Writes nothing if all are correct.

@@ -14,9 +14,11 @@ use muster_state::record::{Cluster, LinkCondition};
 use serde_json::Value;
 
 use super::{
+    access::{self, Access, Identity},
     call::{answer, object},
     cluster_info,
-    transport::{self, Target},
+    route::{Destination, Target},
+    transport::Transport,
     trouble::Trouble,
 };
 use crate::operations::{Server, link_identity};
@@ -119,17 +121,21 @@ async fn what_runs(client: &Client, version: String) -> Survey {
     }
 }
 
-/// Connects to `endpoint` and checks that the cluster's own configuration names it as the endpoint.
+/// Checks that the cluster's own configuration names `endpoint` as its endpoint.
 ///
 /// # Errors
 /// A sentence: what it says instead, or why it could not be asked.
 pub async fn confirm_endpoint(server: &Server, cluster: &Cluster, endpoint: &Endpoint) -> Result<(), String> {
-    let shown = link_identity::issue(server, cluster).map_err(|err| format!("{err:#}"))?;
-    let shown = shown.ok_or("the key of the cluster's authority is not here (external CA)")?;
-    let authority = link_identity::authority(cluster).unwrap_or_default();
-    let client =
-        transport::client(vec![Target::of(endpoint)], authority, Some(shown)).map_err(|err| err.to_string())?;
+    let access = Access::new(server, cluster, Identity::Routine).map_err(|trouble| trouble.to_string())?;
+    if matches!(access, Access::Simulated(_)) {
+        return Ok(());
+    }
+    // Not the old endpoint, which may be gone. Control planes serve where the new one is firewalled.
+    let mut destinations = server.ledger.read(|state| access::destinations(state, cluster));
+    destinations.retain(|destination| !destination.node_name.is_empty());
+    destinations.insert(0, Destination::at(Target::of(endpoint)));
     let failed = |trouble: Trouble| format!("{endpoint}: {trouble}");
+    let client = access.connect(destinations).await.map_err(failed)?.api.client;
     let configuration = ClusterConfiguration::parse(&configuration(&client).await.map_err(failed)?);
     let configured = configuration.map_err(|err| err.to_string())?.endpoint();
     let info = object(&client, &cluster_info::object()).await.map_err(failed)?;
@@ -146,8 +152,9 @@ pub async fn confirm_endpoint(server: &Server, cluster: &Cluster, endpoint: &End
 fn connect(kubeconfig: &Kubeconfig) -> Result<Client, String> {
     let server: Endpoint = kubeconfig.server.parse().map_err(|err| format!("server {err}"))?;
     let shown = link_identity::shown(&kubeconfig.login).map_err(|err| err.to_string())?;
-    let targets = vec![Target::of(&server)];
-    transport::client(targets, &kubeconfig.authority, Some(shown)).map_err(|trouble| trouble.to_string())
+    let api = Transport::new(None, &kubeconfig.authority, Some(shown));
+    let api = api.and_then(|transport| transport.client(Destination::at(Target::of(&server))));
+    Ok(api.map_err(|trouble| trouble.to_string())?.client)
 }
 
 async fn configuration(client: &Client) -> Result<String, Trouble> {

@@ -1,38 +1,79 @@
-//! Runs a link to each linked cluster. Like the conductor, it runs only on the leader and only
-//! during its term.
+//! Runs one task per initialised cluster, only on the leader and only during its term.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::atomic::AtomicBool,
+    time::{Duration, Instant},
+};
 
-use muster_state::{Change, ClusterId, State, record::Cluster};
+use kube::Client;
+use muster_state::{Change, ClusterId};
+use parking_lot::Mutex;
 use tokio::task::{AbortHandle, JoinSet};
 
-use super::{etcd, link};
+use super::{etcd, health, link, nodes::NodeCache};
 use crate::operations::Server;
 
 /// The polling interval, in addition to changes: a server may get its keys after it became leader.
 const TICK: Duration = Duration::from_secs(5);
+/// After the fleet has had no leader for this long, the recorded conditions are out of date.
+const STALE_AFTER: Duration = Duration::from_secs(20);
 
-/// Keeps links, in each term in which this server leads.
-pub async fn run(server: Server) {
-    server.ledger.while_leading(|ledger| keep_links(Server { ledger, ..server.clone() })).await;
+/// What the three parts of a cluster's task share.
+pub(super) struct Shared {
+    pub(super) server: Server,
+    pub(super) id: ClusterId,
+    /// The link's client while it is connected.
+    pub(super) client: std::sync::Arc<Mutex<Option<Client>>>,
+    pub(super) nodes: Mutex<NodeCache>,
+    /// A probe was refused with 403, so the link should install its RBAC again.
+    pub(super) lacks_rights: AtomicBool,
+    /// The quota in the flags of each etcd member's Pod, in bytes, by node name.
+    pub(super) etcd_quotas: Mutex<BTreeMap<String, u64>>,
+    pub(super) recorder: tokio::sync::Mutex<health::Recorder>,
 }
 
-/// Runs the links. It is dropped at the end of the term, and all links with it.
-async fn keep_links(server: Server) {
+/// Runs the tasks in each term in which this server leads.
+pub async fn run(server: Server) {
+    // When this server last knew of a leader, which was observing the clusters.
+    let had_leader = Mutex::new(None::<Instant>);
+    let follow = async {
+        loop {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            if server.ledger.status().leader.is_some() {
+                *had_leader.lock() = Some(Instant::now());
+            }
+        }
+    };
+    let lead = server.ledger.while_leading(|ledger| {
+        let is_stale = had_leader.lock().is_none_or(|at| at.elapsed() >= STALE_AFTER);
+        run_term(Server { ledger, ..server.clone() }, is_stale)
+    });
+    tokio::select! {
+        biased;
+        () = lead => {}
+        () = follow => {}
+    }
+}
+
+/// Keeps one task per cluster. It is dropped at the end of the term, and all tasks with it.
+async fn run_term(server: Server, is_stale: bool) {
     let mut watch = server.ledger.watch(|change| matches!(change, Change::Cluster(_)));
-    let (mut tasks, mut links) = (JoinSet::new(), BTreeMap::<ClusterId, AbortHandle>::new());
+    let (mut tasks, mut running) = (JoinSet::new(), BTreeMap::<ClusterId, AbortHandle>::new());
     loop {
-        let wanted = if server.keys().is_ok() { server.ledger.read(linked) } else { Vec::new() };
-        links.retain(|id, link| {
-            let stays = wanted.contains(id) && !link.is_finished();
+        let wanted: Vec<ClusterId> = server.ledger.read(|state| {
+            let clusters = state.clusters.values().filter(|cluster| cluster.initialised);
+            clusters.filter(|_| server.keys().is_ok()).map(|cluster| cluster.id.clone()).collect()
+        });
+        running.retain(|id, task| {
+            let stays = wanted.contains(id) && !task.is_finished();
             if !stays {
-                link.abort();
+                task.abort();
             }
             stays
         });
         for id in wanted {
-            let server = server.clone();
-            links.entry(id.clone()).or_insert_with(|| tasks.spawn(hold(server, id)));
+            running.entry(id.clone()).or_insert_with(|| tasks.spawn(run_cluster(server.clone(), id, is_stale)));
         }
         while tasks.try_join_next().is_some() {}
         tokio::select! {
@@ -42,17 +83,18 @@ async fn keep_links(server: Server) {
     }
 }
 
-/// Runs the link and the etcd monitor. Neither returns.
-async fn hold(server: Server, id: ClusterId) {
-    tokio::join!(link::keep(server.clone(), id.clone()), etcd::keep(server, id));
-}
-
-/// The linked clusters whose API server can accept the link. For a cluster that Muster creates,
-/// that is only after its first control plane has joined and installed the link's rights.
-fn linked(state: &State) -> Vec<ClusterId> {
-    let is_up = |cluster: &&Cluster| {
-        cluster.link.is_some() || cluster.is_linked_from_outside() || state.custodian(&cluster.id).is_some()
+async fn run_cluster(server: Server, id: ClusterId, is_stale: bool) {
+    let shared = Shared {
+        server,
+        id,
+        client: std::sync::Arc::default(),
+        nodes: Mutex::default(),
+        lacks_rights: AtomicBool::new(false),
+        etcd_quotas: Mutex::default(),
+        recorder: tokio::sync::Mutex::default(),
     };
-    let linked = state.clusters.values().filter(|cluster| cluster.spec.is_linked() && cluster.initialised);
-    linked.filter(is_up).map(|cluster| cluster.id.clone()).collect()
+    if is_stale {
+        health::expire(&shared).await;
+    }
+    tokio::join!(Box::pin(link::keep(&shared)), Box::pin(health::keep(&shared)), Box::pin(etcd::keep(&shared)));
 }

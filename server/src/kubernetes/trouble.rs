@@ -4,7 +4,10 @@ use std::{error::Error, time::Duration};
 
 use muster_state::{limits, record::LinkCondition};
 
-use super::bounded::TooLong;
+use super::{
+    bounded::TooLong,
+    route::{ConnectError, Evidence},
+};
 use crate::ledger::ProposeError;
 
 /// Why a link has ended.
@@ -20,8 +23,11 @@ pub(super) enum Trouble {
         /// The API server's `Retry-After`, if any.
         wait: Option<Duration>,
     },
+    /// The agent of a control plane could not connect to its own API server or to the endpoint.
+    #[error("{0}")]
+    NotServing(String),
     /// The resource version has expired (410): list again.
-    #[error("the API server has forgotten where the watch was")]
+    #[error("watch expired: resourceVersion too old")]
     Expired,
     /// Somebody else has changed the object meanwhile (409).
     #[error("the object has changed meanwhile")]
@@ -40,16 +46,6 @@ pub(super) enum Trouble {
     Undecided(String),
 }
 
-/// A connection that did not come about.
-#[derive(Debug, thiserror::Error)]
-#[error("{message}")]
-pub(super) struct ConnectError {
-    /// The server's certificate was rejected.
-    pub(super) untrusted: bool,
-    /// The details.
-    pub(super) message: String,
-}
-
 impl Trouble {
     /// A `Down` error. The message may come from the cluster, so it is clipped to the length that a
     /// record holds.
@@ -62,9 +58,39 @@ impl Trouble {
         matches!(self, Self::Down { condition: LinkCondition::Forbidden, .. })
     }
 
+    /// Returns how a link that has ended with this error is recorded.
+    pub(super) fn to_link(&self) -> (LinkCondition, String) {
+        match self {
+            Self::Down { condition, message, .. } => (*condition, message.clone()),
+            Self::NotServing(message) => (LinkCondition::Unreachable, message.clone()),
+            other => (LinkCondition::Failing, other.to_string()),
+        }
+    }
+
+    /// Picks the most specific of the errors of several API servers.
+    pub(super) fn combine(errors: Vec<Self>) -> Self {
+        let (silent, mut answered): (Vec<_>, Vec<_>) =
+            errors.into_iter().partition(|error| error.to_link().0 == LinkCondition::Unreachable);
+        answered.pop().unwrap_or_else(|| {
+            let evidence = |error: &Self| if matches!(error, Self::NotServing(_)) { Evidence::Down } else { Evidence::None };
+            let errors = silent.iter().map(|it| ConnectError { evidence: evidence(it), message: it.to_link().1 });
+            Self::from(&ConnectError::combine(&errors.collect::<Vec<_>>()))
+        })
+    }
+
     /// Nothing was heard in time.
     pub(super) fn silence(what: &str) -> Self {
         Self::down(LinkCondition::Unreachable, format!("no answer in time to: {what}"))
+    }
+}
+
+impl From<&ConnectError> for Trouble {
+    fn from(error: &ConnectError) -> Self {
+        match error.evidence {
+            Evidence::None => Self::down(LinkCondition::Unreachable, &error.message),
+            Evidence::Untrusted => Self::down(LinkCondition::Untrusted, &error.message),
+            Evidence::Down => Self::NotServing(limits::clip(&error.message)),
+        }
     }
 }
 
@@ -110,8 +136,10 @@ fn of_connection(err: &(dyn Error + 'static)) -> Trouble {
     let mut next = Some(err);
     while let Some(one) = next {
         if let Some(connect) = one.downcast_ref::<ConnectError>() {
-            let condition = if connect.untrusted { LinkCondition::Untrusted } else { LinkCondition::Unreachable };
-            return Trouble::down(condition, &connect.message);
+            return connect.into();
+        }
+        if let Some(trouble) = one.downcast_ref::<Trouble>() {
+            return trouble.clone();
         }
         if let Some(too_long) = one.downcast_ref::<TooLong>() {
             return Trouble::down(LinkCondition::Failing, too_long.to_string());

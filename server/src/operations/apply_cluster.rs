@@ -71,7 +71,6 @@ pub async fn run(server: &Server, request: Request, order: ApplyOrder) -> Result
         None => {}
     }
     cluster_spec::check(&mut spec)?;
-    let custodian_secrets = cluster_spec::needs_custodian_for_secrets(&spec, known.as_ref());
     let Some(cluster) = known else {
         return create(server, request, spec, tokens, dry_run).await;
     };
@@ -83,7 +82,7 @@ pub async fn run(server: &Server, request: Request, order: ApplyOrder) -> Result
     notes.extend(lags);
     // After a restore, an unchanged file confirms the spec, which ends the pause.
     if changes.is_empty() && tokens.tokens.is_empty() && !cluster.is_paused_for(muster_state::PauseReason::Restored) {
-        notes.extend(server.ledger.read(|state| cluster_version::lag(state, &cluster)));
+        notes.extend(cluster_version::lag(&cluster));
         return Ok(Applied { cluster: Some(cluster.id), outcome, changes, notes });
     }
     notes.extend(server.ledger.read(|state| running::check(state, &cluster, &spec, already_applied))?);
@@ -91,7 +90,7 @@ pub async fn run(server: &Server, request: Request, order: ApplyOrder) -> Result
         notes.extend(server.ledger.read(|state| lines_that_are_out(state, &cluster.id)));
     }
     let (id, revision) = (cluster.id.clone(), cluster.revision);
-    let command = UpdateCluster { id, revision, spec, custodian_secrets, tokens, endpoint_confirmed };
+    let command = UpdateCluster { id, revision, spec, tokens, endpoint_confirmed };
     let now_ms = server.ledger.now_ms();
     let lost = server.ledger.read(|state| left_behind::losses(state, &cluster, &command.spec, now_ms));
     if dry_run || lost.is_some() {
@@ -161,7 +160,6 @@ fn inherit(spec: &mut ClusterSpec, cluster: &Cluster) {
         }
     }
     existing::fill_in(&mut spec.kubeadm, &cluster.spec.kubeadm, &own.version);
-    own.access = own.access.or(known.access);
     own.csr_approval = own.csr_approval.or(known.csr_approval);
     spec.key_algorithm = spec.key_algorithm.or(cluster.spec.key_algorithm);
 }

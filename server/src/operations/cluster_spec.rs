@@ -58,19 +58,6 @@ pub fn of_values(state: &State, spec: &ClusterSpec, id: Option<&ClusterId>) -> V
     warnings
 }
 
-/// Whether a custodian, not the link, creates a linked cluster's Secrets. That is so if its API
-/// server had no admission policies when the cluster was created. An imported cluster gets its
-/// rights from its kubeconfig.
-pub fn needs_custodian_for_secrets(spec: &ClusterSpec, known: Option<&Cluster>) -> bool {
-    match known.filter(|cluster| cluster.initialised) {
-        Some(cluster) => cluster.custodian_secrets,
-        None => {
-            let version = KubernetesVersion::parse(&spec.kubernetes.version);
-            spec.is_linked() && version.is_ok_and(|version| !link_rbac::is_possible(&version))
-        }
-    }
-}
-
 /// What an operator should read about a cluster: expiry, unverified discovery, versions beyond
 /// those tried.
 pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
@@ -95,10 +82,8 @@ pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
     if let Some(files) = missing.filter(|_| !cluster.keys.contains_key(file::ETCD_CLIENT_KEY)) {
         warnings.push(format!("etcd is outside of the cluster: each control plane must have {files} before it joins"));
     }
-    if cluster.custodian_secrets {
-        warnings.push(
-            "a custodian makes its Secrets, not the link: an API server before Kubernetes 1.30 can't hold the link to its own".into(),
-        );
+    if KubernetesVersion::parse(&cluster.spec.kubernetes.version).is_ok_and(|it| !link_rbac::is_possible(&it)) {
+        warnings.push("before Kubernetes 1.30 no admission policy confines Muster's writes to Secrets in kube-system".into());
     }
     for pool in cluster.spec.pools.iter().filter(|pool| pool.discovery == Discovery::TokenUnsafe) {
         warnings.push(format!("pool {}: machines join without verifying the CA (unsafeSkipCAVerification)", pool.name));

@@ -2,11 +2,13 @@
 //! planes run, and says which machines may join; a change of the file upgrades nothing. Pure
 //! functions of the state.
 
+use std::collections::BTreeMap;
+
 use muster_kubeadm::{cluster_spec::faults, version::KubernetesVersion};
 use muster_state::{
     State,
     command::FollowVersion,
-    record::{Cluster, ClusterSpec, Node, Role},
+    record::{Cluster, ClusterSpec, Node},
 };
 
 use super::OperationError;
@@ -19,13 +21,12 @@ const NAMES_SHOWN: usize = 5;
 /// A joined node and its version: that of its API server if it tells one, else its kubelet's.
 struct Running<'a> {
     node: &'a Node,
-    role: Role,
     version: KubernetesVersion,
 }
 
 fn running<'a>(state: &'a State, cluster: &'a Cluster) -> impl Iterator<Item = Running<'a>> {
     let joined = state.nodes_of(&cluster.id).filter(|node| node.has_joined());
-    joined.filter_map(|node| Some(Running { node, role: node.placement()?.role, version: version_of(node)? }))
+    joined.filter_map(|node| Some(Running { node, version: version_of(node)? }))
 }
 
 /// A kubelet is never newer than the API server beside it. So if the Node shows a newer one, the
@@ -47,17 +48,20 @@ fn release(text: &str) -> Option<KubernetesVersion> {
     KubernetesVersion::parse(text.split(['-', '+', '_']).next()?).ok()
 }
 
-/// The command by which the cluster's version becomes that of its oldest control plane, if it is
-/// another. `others` are versions that control planes which are not Muster's run at least. No
-/// worker has a say, and nothing moves while the version of one control plane is unknown.
-pub fn follow(state: &State, cluster: &Cluster, others: &[String]) -> Option<FollowVersion> {
-    let is = release(&cluster.spec.kubernetes.version)?;
-    let planes = || state.control_planes(&cluster.id).filter(|node| node.has_joined());
-    // A rehearsed kubelet only repeats a version that it was given.
-    let own = planes().map(|node| if node.rehearsed { api_server_of(node) } else { version_of(node) });
-    let oldest = own.chain(others.iter().map(|text| release(text))).min()??;
+/// Returns the command that sets the cluster's version to that of its oldest API server, if it
+/// differs. `kubelets` has the versions of the control plane Nodes by name: a lower bound for API
+/// servers that cannot be asked. Nothing changes while one of Muster's own does not answer.
+pub fn follow(state: &State, cluster: &Cluster, kubelets: &BTreeMap<String, String>) -> Option<FollowVersion> {
+    let (is, reported) = (release(&cluster.spec.kubernetes.version)?, &cluster.health.api_server_versions);
+    let answers = |name: &String| reported.get(name).is_some_and(|version| !version.is_empty());
+    if !state.control_planes(&cluster.id).filter(|node| node.has_joined()).all(|node| answers(&node.label())) {
+        return None;
+    }
+    let of_api_servers = observed(cluster)?;
+    let bounds = kubelets.iter().filter(|(name, _)| !answers(name)).map(|(_, version)| release(version));
+    let oldest = bounds.chain([Some(of_api_servers.clone())]).min()??;
     // A kubelet may be older than its API server, so only an API server takes the version back.
-    let went_back = oldest.minor() < is.minor() && planes().any(|node| api_server_of(node).as_ref() == Some(&oldest));
+    let went_back = oldest.minor() < is.minor() && oldest == of_api_servers;
     let fits = (oldest > is || went_back) && misfit(cluster, &oldest).is_none();
     fits.then(|| FollowVersion { cluster: cluster.id.clone(), revision: cluster.revision, version: oldest.to_string() })
 }
@@ -81,34 +85,13 @@ pub fn keep(cluster: &Cluster, file: &mut ClusterSpec) -> Option<String> {
     })
 }
 
-fn control_planes<'a>(state: &'a State, cluster: &'a Cluster) -> impl Iterator<Item = Running<'a>> {
-    running(state, cluster).filter(|one| one.role == Role::ControlPlane)
-}
-
-/// Returns the version of the oldest API server among Muster's control planes; `None` if there is
-/// none, or if the version of one is unknown.
-fn reported(state: &State, cluster: &Cluster) -> Option<KubernetesVersion> {
-    let of_node = |node: &Node| match (api_server_of(node), version_of(node)) {
-        // A rehearsed machine that was never upgraded has the version that it was given.
-        (None, _) if node.rehearsed => release(&cluster.spec.kubernetes.version),
-        // A kubelet may have a newer patch version than its API server.
-        (Some(api_server), Some(newest)) if api_server.minor() == newest.minor() => Some(api_server),
-        (_, newest) => newest,
-    };
-    state.control_planes(&cluster.id).filter(|node| node.has_joined()).map(of_node).min()?
-}
-
-/// Returns the version that the cluster runs, which is that of its oldest API server; `None` if it
-/// does not run yet, or if neither an agent nor a link has reported a version.
-pub fn observed(state: &State, cluster: &Cluster) -> Option<KubernetesVersion> {
-    // Import reads this version from the cluster, and the link keeps it current for the control
-    // planes that have no agent.
-    let linked = release(&cluster.spec.kubernetes.version).filter(|_| cluster.is_linked_from_outside());
-    reported(state, cluster).into_iter().chain(linked).min()
+/// Returns the oldest version that the cluster's API servers report; `None` if none answers.
+pub fn observed(cluster: &Cluster) -> Option<KubernetesVersion> {
+    cluster.health.api_server_versions.values().filter_map(|version| release(version)).min()
 }
 
 /// Checks that the version of a running cluster may change to `to`, and returns notes for the
-/// operator. `already_applied` counts only if no control plane reports its version.
+/// operator. `already_applied` counts only if no API server reports its version.
 ///
 /// # Errors
 /// [`OperationError::Invalid`] unless the cluster already runs `to`.
@@ -124,7 +107,7 @@ pub fn change(
     }
     let parse = |text: &str| KubernetesVersion::parse(text).map_err(|err| OperationError::invalid(FIELD, err));
     let (was, is) = (parse(from)?, parse(to)?);
-    let problem = match reported(state, cluster) {
+    let problem = match observed(cluster) {
         Some(oldest) if Some(&oldest) == release(to).as_ref() => None,
         Some(oldest) if is > oldest => Some(format!(
             "the cluster runs {oldest}, and applying a file upgrades nothing. Run `muster cluster upgrade {} --to {is}` \
@@ -139,8 +122,8 @@ pub fn change(
         None if is.minor() < was.minor() => Some(format!("is {was}, and Kubernetes is not downgraded")),
         None if already_applied => None,
         None => Some(format!(
-            "is {was}, applying a file upgrades nothing, and no agent reports the version of the control planes. If \
-             they already run {is}, record that with --already-applied"
+            "is {was}, applying a file upgrades nothing, and no API server reports its version. If \
+             they all run {is}, record that with --already-applied"
         )),
     };
     match problem {
@@ -160,9 +143,9 @@ fn others(state: &State, cluster: &Cluster, is: &KubernetesVersion) -> Option<St
 }
 
 /// All control planes run a newer minor version, and Muster has not followed them.
-pub fn lag(state: &State, cluster: &Cluster) -> Option<String> {
+pub fn lag(cluster: &Cluster) -> Option<String> {
     let file = KubernetesVersion::parse(&cluster.spec.kubernetes.version).ok()?;
-    let oldest = control_planes(state, cluster).map(|one| one.version).min()?;
+    let oldest = observed(cluster)?;
     (oldest.minor() > file.minor()).then(|| {
         let why = misfit(cluster, &oldest).map(|why| format!("; with that version, {why}")).unwrap_or_default();
         format!(

@@ -60,7 +60,6 @@ pub async fn run(
         // An imported cluster runs as it is, and gets warnings instead.
         cluster_spec::check_together(&spec, None)?;
     }
-    let custodian_secrets = matches!(pki, Pki::Made) && cluster_spec::needs_custodian_for_secrets(&spec, None);
     let Ready { pki, origin, kubeconfig, workers_only } = ready(&spec, pki, server.ledger.clock_ms()).await?;
     let id = ClusterId(uuid::Uuid::new_v4().to_string());
     let keys = server.keys()?;
@@ -82,7 +81,6 @@ pub async fn run(
     let command = CreateCluster {
         id,
         spec,
-        custodian_secrets,
         tokens,
         origin,
         certificates: stored.certificates,

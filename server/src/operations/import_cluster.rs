@@ -10,7 +10,7 @@ use muster_kubeadm::{
 use muster_secrets::pki::{file, kubeconfig::Kubeconfig};
 use muster_state::{
     ClusterId, NodeTokens, Request, State,
-    record::{Access, CaCertificate, Certificates, ClusterSpec, Pool, Role},
+    record::{CaCertificate, Certificates, ClusterSpec, Pool, Role},
 };
 
 use super::{
@@ -58,7 +58,6 @@ pub async fn run(
         verdict = judge(&files, &found, &spec);
         verdict.notes.extend(found.other_published_authority(&kubeconfig.authority));
         authority(&mut files, kubeconfig)?;
-        spec.kubernetes.access.get_or_insert(Access::Linked);
     }
     let Verdict { workers_only, mut notes } = verdict;
     if spec.pools.is_empty() {

@@ -35,6 +35,8 @@ pub struct Instruction {
     pub requirements: Option<Requirements>,
     /// Without a TPM it is to make a lasting key in its firmware's variables.
     pub wants_firmware_key: bool,
+    /// Its agent is to offer tunnels.
+    pub wants_tunnel: bool,
 }
 
 /// One job of an instruction.
@@ -92,6 +94,7 @@ pub fn of(state: &State, id: &NodeId) -> Option<Instruction> {
         complete,
         jobs: node.steps.iter().chain(node.open_jobs()).map(told).collect(),
         wants_firmware_key: state.wants_firmware_key(node),
+        wants_tunnel: node.may_tunnel(),
         removed_servers: state.removed_servers().collect(),
         requirements: checks.map(|(cluster, place)| super::requirements::with_peers(state, cluster, node, place)),
     })

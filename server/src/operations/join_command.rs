@@ -194,12 +194,11 @@ fn check(cluster: &Cluster, role: Role, order: &JoinCommandOrder) -> Result<(), 
     Err(OperationError::NotNow(why))
 }
 
-/// Whether `cluster-info` is known not to be public. A detached cluster is not inspected, so its
-/// spec decides.
+/// Whether `cluster-info` is not public. Until that is observed, the spec decides.
 fn is_closed(cluster: &Cluster) -> bool {
     match cluster.link.as_ref().and_then(|link| link.cluster_info_public) {
         Some(public) => !public,
-        None => !cluster.spec.is_linked() && cluster.spec.has_closed_cluster_info(),
+        None => cluster.spec.has_closed_cluster_info(),
     }
 }
 

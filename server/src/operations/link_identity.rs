@@ -1,11 +1,11 @@
-//! The leader's credentials for a linked cluster's API server and etcd. They are a certificate from
+//! The leader's credentials for a cluster's API server and etcd. They are a certificate from
 //! the cluster's CA, whose key is decrypted only for this and then wiped, or the credentials in an
 //! imported cluster's kubeconfig.
 
 use anyhow::Context as _;
 use muster_kubeadm::link_rbac::GROUP;
 use muster_secrets::pki::{
-    ClientTerms, file, issue_for_link,
+    ClientTerms, LINK_LIFETIME_MS, file, issue_until,
     kubeconfig::{Kubeconfig, Login},
 };
 use muster_secrets::seal::SecretText;
@@ -14,6 +14,11 @@ use muster_trust::TlsIdentity;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 
 use super::{Server, sealed_secret::Secret};
+
+/// The lifetime of an administrator certificate.
+const ADMINISTRATOR_LIFETIME_MS: u64 = 5 * 60 * 1000;
+/// The only group whose rights do not depend on RBAC, which may be what needs repair.
+const ADMINISTRATORS: &str = "system:masters";
 
 /// Credentials for an API server, held in memory only.
 #[derive(Debug)]
@@ -32,7 +37,21 @@ pub fn issue(server: &Server, cluster: &Cluster) -> anyhow::Result<Option<LinkCr
     if let Some(credentials) = &cluster.credentials {
         return Ok(Some(shown(&open(server, cluster, credentials)?.login)?));
     }
-    Ok(certified_by(server, cluster, file::CA_CRT, file::CA_KEY)?.map(LinkCredential::Certificate))
+    Ok(certified_by(server, cluster, (file::CA_CRT, file::CA_KEY), GROUP, LINK_LIFETIME_MS)?.map(LinkCredential::Certificate))
+}
+
+/// Issues a five-minute administrator certificate, and logs its purpose. Without the CA's key it
+/// returns the credentials of the kubeconfig, if there is one.
+///
+/// # Errors
+/// As [`issue`].
+pub fn issue_for_administrator(server: &Server, cluster: &Cluster, purpose: &str) -> anyhow::Result<Option<LinkCredential>> {
+    let files = (file::CA_CRT, file::CA_KEY);
+    let Some(identity) = certified_by(server, cluster, files, ADMINISTRATORS, ADMINISTRATOR_LIFETIME_MS)? else {
+        return issue(server, cluster);
+    };
+    tracing::info!(cluster = %cluster.id, purpose, "issued an administrator certificate");
+    Ok(Some(LinkCredential::Certificate(identity)))
 }
 
 /// A one-hour client certificate for the cluster's etcd, which accepts any certificate from its CA.
@@ -41,16 +60,17 @@ pub fn issue(server: &Server, cluster: &Cluster) -> anyhow::Result<Option<LinkCr
 /// # Errors
 /// If this server has no keys, or what is stored of the authority does not fit together.
 pub fn issue_for_etcd(server: &Server, cluster: &Cluster) -> anyhow::Result<Option<TlsIdentity>> {
-    certified_by(server, cluster, file::ETCD_CA_CRT, file::ETCD_CA_KEY)
+    certified_by(server, cluster, (file::ETCD_CA_CRT, file::ETCD_CA_KEY), GROUP, LINK_LIFETIME_MS)
 }
 
-fn certified_by(server: &Server, cluster: &Cluster, crt: &str, key: &str) -> anyhow::Result<Option<TlsIdentity>> {
+fn certified_by(server: &Server, cluster: &Cluster, (crt, key): (&str, &str), group: &str, lifetime_ms: u64) -> anyhow::Result<Option<TlsIdentity>> {
     let Some(sealed) = cluster.keys.get(key) else { return Ok(None) };
     let authority = pem(cluster, crt).with_context(|| format!("the cluster has no {crt}"))?;
     let key = Secret::ClusterKey(&cluster.id, key).open(&server.keys()?.sealer, sealed)?;
     let user = format!("muster:server:{}", server.id);
-    let terms = ClientTerms { user: &user, group: GROUP };
-    Ok(Some(issue_for_link(authority, &key, terms, server.ledger.clock_ms())?))
+    let terms = ClientTerms { user: &user, group };
+    let now_ms = server.ledger.clock_ms();
+    Ok(Some(issue_until(authority, &key, terms, now_ms, now_ms.saturating_add(lifetime_ms))?))
 }
 
 fn open(server: &Server, cluster: &Cluster, credentials: &Credentials) -> anyhow::Result<Kubeconfig> {

@@ -6,13 +6,12 @@ mod join;
 mod node_inputs;
 mod pki_files;
 pub(super) mod restore;
-mod task;
 
 use anyhow::{Context as _, anyhow};
 use muster_kubeadm::{certificate_key::CertificateKey, endpoint::Endpoint, token, version::KubernetesVersion};
 use muster_state::{
     ClusterId, JobId, NodeId, TokenId,
-    record::{BootstrapToken, Cluster, Job, JobKind, Node, Placement, Task},
+    record::{BootstrapToken, Cluster, Job, JobKind, Node, Placement},
 };
 use zeroize::Zeroizing;
 
@@ -30,16 +29,10 @@ pub struct Payload {
     pub files: Vec<File>,
     /// Which of them is kubeadm's configuration.
     pub config_path: String,
-    /// A JSON `List` for kubectl.
-    pub manifest: Zeroizing<Vec<u8>>,
-    /// `kind/namespace/name` to delete.
-    pub delete: Vec<String>,
     /// Values to blank out of output.
     pub scrub: Vec<Zeroizing<String>>,
     /// Whether the agent must request the kubelet's client certificate first.
     pub needs_kubelet_certificate: bool,
-    /// The Nodes for which the agent reports whether they are Ready.
-    pub node_names: Vec<String>,
 }
 
 /// A file for a machine.
@@ -72,33 +65,17 @@ struct Records {
 
 /// Whether a job of that kind has a payload.
 pub(super) fn is_needed(kind: JobKind) -> bool {
-    use JobKind::{
-        ApplyManifests, ApplyTokens, BindOperators, Custodian, DeleteTokens, RestoreRenewals, UploadCertificates,
-    };
-    kind.is_join_call()
-        || kind == JobKind::Adopt
-        || matches!(
-            kind,
-            Custodian
-                | ApplyTokens
-                | DeleteTokens
-                | UploadCertificates
-                | RestoreRenewals
-                | ApplyManifests
-                | BindOperators
-        )
+    kind.is_join_call() || kind == JobKind::Adopt
 }
 
 /// The payload of one job of a node.
 pub fn render(server: &Server, node: &NodeId, job: &JobId) -> anyhow::Result<Payload> {
     let records = records(server, node, job)?;
-    match (records.job.task(), records.job.kind) {
-        (Some(task), _) => task::render(server, &records, task),
-        (None, JobKind::Init) => init::render(server, &records),
-        (None, JobKind::Custodian) => task::custodian(&records),
-        (None, JobKind::Adopt) => Ok(restore::adopt(&records.cluster)),
-        (None, kind) if kind.is_join_call() => join::render(server, &records, kind),
-        (None, _) => Ok(Payload::default()),
+    match records.job.kind {
+        JobKind::Init => init::render(server, &records),
+        JobKind::Adopt => Ok(restore::adopt(&records.cluster)),
+        kind if kind.is_join_call() => join::render(server, &records, kind),
+        _ => Ok(Payload::default()),
     }
 }
 
@@ -108,13 +85,8 @@ fn records(server: &Server, id: &NodeId, job: &JobId) -> anyhow::Result<Records>
         let place = node.placement().cloned().ok_or_else(|| anyhow!("node {id} has not been admitted"))?;
         let cluster = state.cluster(&place.cluster)?.clone();
         let job = node.job(job).cloned().ok_or_else(|| anyhow!("node {id} has no job {job}"))?;
-        let of_node = node.bootstrap_token.iter();
-        let wanted: Vec<&TokenId> = match job.task() {
-            Some(Task::ApplyTokens(tokens)) => tokens.iter().collect(),
-            Some(_) => Vec::new(),
-            None => of_node.chain(cluster.first_token.iter()).collect(),
-        };
-        let tokens = wanted.into_iter().filter_map(|id| state.bootstrap_tokens.get(id)).cloned().collect();
+        let wanted = node.bootstrap_token.iter().chain(&cluster.first_token);
+        let tokens = wanted.filter_map(|id| state.bootstrap_tokens.get(id)).cloned().collect();
         Ok(Records { cluster, node, place, tokens, job })
     })
 }

@@ -162,11 +162,8 @@ fn encode(payload: Payload) -> Zeroizing<Vec<u8>> {
     let message = StepPayload {
         files: payload.files.into_iter().map(file).collect(),
         config_path: payload.config_path,
-        manifest: payload.manifest.to_vec(),
-        delete: payload.delete,
         scrub: payload.scrub.into_iter().map(|text| text.to_string()).collect(),
         needs_kubelet_certificate: payload.needs_kubelet_certificate,
-        node_names: payload.node_names,
     };
     Zeroizing::new(message.encode_to_vec())
 }

@@ -1,6 +1,6 @@
 //! Snapshots of clusters' etcd (docs/snapshots.md).
 //!
-//! In reading order: `take` asks a custodian for one, `receive` takes its pieces, `verify`
+//! In reading order: `take` asks a control plane for one, `receive` takes its pieces, `verify`
 //! test-decrypts them, `store` is this server's disk, `keep` fetches copies and deletes what is not
 //! wanted, `source` reads one from here or from another server, `export` decrypts it for an
 //! operator. The rules are the state's:

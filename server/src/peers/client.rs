@@ -10,6 +10,10 @@ use std::time::Duration;
 
 use muster_consensus::transport::TransportError;
 use muster_consensus::types::{Peer, ServerId};
+use muster_proto::internal::raft::v1::{TunnelRequest, peer_service_client::PeerServiceClient};
+use muster_proto::tunnel::{self, Tunnel};
+use muster_state::NodeId;
+use tonic::metadata::MetadataValue;
 use muster_proto::internal::raft::v1::{Answer, Envelope, Question};
 use muster_trust::ServerVerifier;
 use parking_lot::{Mutex, RwLock};
@@ -151,6 +155,26 @@ impl Client {
             self.credentials().ok_or_else(|| unreachable("this server has no certificate yet".to_owned()))?;
         let peer = self.inner.addresses.of(to, peer);
         dial::look(&Target { id: to, peer, credentials }, verifier).await.map_err(unreachable)
+    }
+
+    /// Claims the idle tunnel that `node` has offered to another server. The tunnel gets its own
+    /// connection, so that it delays no Raft message.
+    ///
+    /// # Errors
+    /// [`TransportError::Unreachable`], also if that server has no such tunnel.
+    pub async fn claim_tunnel(&self, to: ServerId, peer: &Peer, node: &NodeId) -> Result<Tunnel, TransportError> {
+        let unreachable = TransportError::Unreachable;
+        let credentials = self.credentials().ok_or_else(|| unreachable("this server has no certificate yet".to_owned()))?;
+        let envelope = Envelope { fleet: credentials.fleet.clone(), from: credentials.id, to, ..Envelope::default() };
+        let asked = TunnelRequest { envelope: Some(envelope), node: node.to_string() }.encode_to_vec();
+        let target = Target { id: to, peer: self.inner.addresses.of(to, peer), credentials };
+        let dialled = dial::dial(&target).await.map_err(unreachable)?;
+        let (sender, frames) = tunnel::channel();
+        let mut request = tonic::Request::new(frames);
+        request.metadata_mut().insert_bin(super::TUNNEL_REQUEST, MetadataValue::from_bytes(&asked));
+        let response = PeerServiceClient::new(dialled.channel).tunnel(request).await;
+        let frames = response.map_err(|status| unreachable(status.message().to_owned()))?.into_inner();
+        Ok(Tunnel::new(sender, futures_util::StreamExt::take_until(frames, target.credentials.until_refused(dialled.certificates))))
     }
 
     /// Asks one question and waits for its answer.

@@ -6,17 +6,21 @@ use std::sync::Arc;
 
 use muster_consensus::{ForwardError, Forwarded, Machine, Peer, PeerError, PeerHandle, Sender, ServerId, codec};
 use muster_proto::internal::raft::v1::{
-    Answer, Envelope, Question,
+    Answer, Envelope, Question, TunnelRequest,
     peer_service_server::{PeerService, PeerServiceServer},
 };
+use muster_proto::join::v1::TunnelFrame;
+use muster_proto::tunnel::{self, Tunnel};
 use muster_state::Refusal;
 use muster_state::version::FIRST;
 use muster_storage::process;
 use muster_trust::Role;
 use openraft::error::{InstallSnapshotError, RaftError};
 use openraft::raft::{AppendEntriesRequest, InstallSnapshotRequest};
+use prost::Message as _;
 use serde::Serialize;
 use tokio::sync::mpsc;
+use tokio_stream::StreamExt as _;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
@@ -28,7 +32,7 @@ use super::logs;
 use super::raft_access::RaftAccess;
 use super::relay_rights::Right;
 use super::start_check::{Announcement, Memory, Refused, Start, StartAnswer};
-use super::{MESSAGE_BYTES_MAX, START_IS_OVER};
+use super::{MESSAGE_BYTES_MAX, START_IS_OVER, TUNNEL_REQUEST};
 use crate::sessions::Sessions;
 
 /// The caller, as authenticated by TLS. The listener adds it to each request; requests without it
@@ -77,6 +81,23 @@ pub fn service<M: Machine>(server: PeerServer<M>) -> PeerServiceServer<impl Peer
 #[tonic::async_trait]
 impl<M: Machine> PeerService for PeerServer<M> {
     type ConverseStream = ResponseStream<Answer>;
+
+    type TunnelStream = ResponseStream<TunnelFrame>;
+
+    async fn tunnel(&self, request: Request<Streaming<TunnelFrame>>) -> Result<Response<Self::TunnelStream>, Status> {
+        let encoded = request.metadata().get_bin(TUNNEL_REQUEST).and_then(|value| value.to_bytes().ok());
+        let asked = encoded.and_then(|bytes| TunnelRequest::decode(bytes).ok()).unwrap_or_default();
+        let caller = request.extensions().get::<Caller>();
+        self.member(self.sender(caller, asked.envelope.as_ref())?)?;
+        if !caller.is_some_and(|caller| caller.0.votes) {
+            return Err(Status::permission_denied("only a voter may claim a tunnel"));
+        }
+        let idle = self.sessions.claim_tunnel(&asked.node.as_str().into()).await;
+        let idle = idle.ok_or_else(|| Status::not_found("that node offers no tunnel to this server"))?;
+        let (sender, frames) = tunnel::channel();
+        tokio::spawn(self.stop.clone().run_until_cancelled_owned(idle.splice(Tunnel::new(sender, request.into_inner()))));
+        Ok(Response::new(Box::pin(frames.map(Ok))))
+    }
 
     async fn ask(&self, request: Request<Question>) -> Result<Response<Answer>, Status> {
         let caller = request.extensions().get::<Caller>().cloned();

@@ -34,8 +34,16 @@ pub fn issue_for_link(
     terms: ClientTerms<'_>,
     now_ms: u64,
 ) -> Result<TlsIdentity, PkiError> {
+    issue_until(authority, key, terms, now_ms, now_ms.saturating_add(LINK_LIFETIME_MS))
+}
+
+/// Issues a certificate like [`issue_for_link`] that expires at `until_ms`.
+///
+/// # Errors
+/// As [`issue_for_link`].
+pub fn issue_until(authority: &str, key: &[u8], terms: ClientTerms<'_>, now_ms: u64, until_ms: u64) -> Result<TlsIdentity, PkiError> {
     let own = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
-    let certificate = sign((authority, key), &own, terms, now_ms, now_ms.saturating_add(LINK_LIFETIME_MS))?;
+    let certificate = sign((authority, key), &own, terms, now_ms, until_ms)?;
     let own = PrivatePkcs8KeyDer::from(own.serialized_der().to_vec());
     Ok(TlsIdentity { chain: vec![certificate], key: PrivateKeyDer::Pkcs8(own) })
 }

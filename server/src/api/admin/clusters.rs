@@ -8,7 +8,7 @@ use muster_proto::admin::v1::{
 use muster_state::{
     ClusterId, NodeName, NodeTokens,
     command::{DeleteCluster, RemoveEtcdMember},
-    record::{Cluster as Record, ClusterSpec, Task},
+    record::{Cluster as Record, ClusterSpec},
 };
 use tonic::{Request, Response};
 use zeroize::Zeroizing;
@@ -24,12 +24,12 @@ use crate::{
         wire::{self, permit},
     },
     kubernetes,
+    ledger::ProposeError,
     operations::{
         OperationError, Server,
         apply_cluster::{self, Applied, ApplyOrder},
-        ask_custodian,
         create_cluster::{self, Pki},
-        delete_cluster,
+       
         manifests::{self, Checked},
     },
 };
@@ -106,11 +106,7 @@ async fn has_moved(server: &Server, spec: &ClusterSpec) -> Result<bool, Operatio
     let is_other = |cluster: &&Record| cluster.initialised && cluster.spec.kubernetes.endpoint != endpoint.to_string();
     let found = server.ledger.read(|state| state.cluster_named(&spec.name).filter(is_other).cloned());
     let Some(cluster) = found else { return Ok(false) };
-    let confirmed = if cluster.spec.is_linked() {
-        kubernetes::confirm_endpoint(server, &cluster, &endpoint).await
-    } else {
-        ask_custodian::run(server, &cluster.id, Task::ConfirmEndpoint(endpoint.to_string())).await
-    };
+    let confirmed = Box::pin(kubernetes::confirm_endpoint(server, &cluster, &endpoint)).await;
     let was = &cluster.spec.kubernetes.endpoint;
     confirmed.map(|()| true).map_err(|why| {
         let problem =
@@ -137,7 +133,7 @@ pub(super) async fn delete(server: &Server, request: Request<DeleteClusterReques
     let id = server.ledger.read(|state| resolve::cluster_id(state, "cluster", &cluster)).map_err(of_operation)?;
     let before = view(server, &id);
     let renewals_restored =
-        delete_cluster::run(server, request, DeleteCluster { id, force, reason }).await.map_err(of_propose)?;
+        delete_record(server, request, DeleteCluster { id, force, reason }).await.map_err(of_propose)?;
     Ok(Response::new(Cluster { renewals_restored, ..before }))
 }
 
@@ -194,4 +190,23 @@ mod tests {
         };
         assert_eq!(left("hunter2"), left("hunter3"));
     }
+}
+
+/// Deletes a cluster's record, and leaves the cluster working. If Muster had disabled its automatic
+/// approval of kubelet renewals, that is restored first. Returns whether it was; the record is
+/// deleted either way.
+async fn delete_record(server: &Server, request: muster_state::Request, command: DeleteCluster) -> Result<bool, ProposeError> {
+    let due = server.ledger.read(|state| {
+        command.check(state).ok()?;
+        state.clusters.get(&command.id).filter(|cluster| cluster.needs_muster_for_renewals()).cloned().map(Box::new)
+    });
+    let mut is_restored = false;
+    if let Some(cluster) = due {
+        match Box::pin(kubernetes::restore_renewals(server, &cluster)).await {
+            Ok(()) => is_restored = true,
+            Err(why) => tracing::warn!(cluster = %command.id, why, "a cluster is left that approves no renewals of kubelets"),
+        }
+    }
+    server.ledger.propose_for(request, command).await?;
+    Ok(is_restored)
 }

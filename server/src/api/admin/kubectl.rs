@@ -6,7 +6,7 @@ use muster_proto::admin::v1::{
 };
 use muster_state::{
     Digest,
-    record::{Cluster, OperatorRole, Origin, Task},
+    record::{OperatorRole, Origin},
 };
 use tonic::{Request, Response, Status};
 
@@ -23,7 +23,7 @@ use crate::{
     },
     kubernetes,
     operations::{
-        Server, ask_custodian,
+        Server,
         cluster_certificate::{self, Order},
     },
 };
@@ -52,7 +52,7 @@ pub(super) async fn issue(
     let order = Order { caller, operator, operator_key, role, csr: body.csr_der, ttl_seconds: body.ttl_seconds, binds };
     let (certificate_pem, end_ms) = cluster_certificate::issue(server, &cluster, order).await.map_err(of_operation)?;
     let bindings_problem = match (is_wanted, binds) {
-        (_, true) => Box::pin(bind(server, &cluster)).await.err().unwrap_or_default(),
+        (_, true) => Box::pin(kubernetes::bind_operators(server, &cluster)).await.err().unwrap_or_default(),
         (true, false) => "in an imported cluster an administrator runs `muster kubeconfig` first".to_owned(),
         (false, false) => String::new(),
     };
@@ -65,12 +65,4 @@ pub(super) async fn issue(
         cluster_role: group.cluster_role.to_owned(),
         bindings_problem,
     }))
-}
-
-async fn bind(server: &Server, cluster: &Cluster) -> Result<(), String> {
-    if server.ledger.read(|state| state.applies_through_link(cluster)) {
-        kubernetes::bind_operators(server, cluster).await
-    } else {
-        ask_custodian::run(server, &cluster.id, Task::BindOperators).await
-    }
 }

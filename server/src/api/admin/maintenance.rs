@@ -10,7 +10,6 @@ use muster_proto::admin::v1::{
 use muster_state::{
     ClusterId, State,
     command::{MaintainNodes, NodeAction, SteerMaintenance, Steering, UpgradeCluster},
-    record::Task,
 };
 use tonic::{Request, Response, Status};
 
@@ -25,7 +24,8 @@ use crate::{
         status::{of_operation, of_propose},
         wire,
     },
-    operations::{OperationError, Server, ask_custodian, upgrade_plan},
+    kubernetes,
+    operations::{OperationError, Server, upgrade_plan},
 };
 
 pub(super) fn plan(server: &Server, request: Request<UpgradeClusterRequest>) -> RpcResult<Streamed<UpgradePlan>> {
@@ -33,7 +33,7 @@ pub(super) fn plan(server: &Server, request: Request<UpgradeClusterRequest>) -> 
     let (asked, own) = (parse(server, reading(request)?)?, server.clone());
     server.ledger.read(|state| state.check_version(&asked.clone().into())).map_err(|it| of_propose(it.into()))?;
     Ok(stream::start(&server.stopping, move |reader| async move {
-        let looked = Box::pin(ask_custodian::run(&own, &asked.cluster, Task::CheckUpgrade)).await;
+        let looked = Box::pin(kubernetes::check_upgrade(&own, &asked.cluster)).await;
         match planned(&own, &asked) {
             Ok(mut plan) => {
                 plan.against.extend(looked.err().map(|why| format!("the cluster could not be looked at: {why}")));

@@ -367,7 +367,7 @@ fn last_hello(stream: &NodeStream) -> Option<RecordHello> {
 async fn record_report(server: &Server, node: &NodeCaller, report: Report) -> Result<(), Status> {
     let report = wire::report::parse(node.id.clone(), report).map_err(Status::invalid_argument)?;
     let job = report.job.clone();
-    // A custodian does a task every few seconds: only its end is worth an entry of the log.
+    // Only the end of a task is worth a log entry.
     let is_task = || server.ledger.read(|state| state.nodes.get(&node.id)?.job(&job)?.task().map(drop)).is_some();
     if matches!(report.outcome, JobOutcome::Running { .. }) && is_task() {
         return Ok(());

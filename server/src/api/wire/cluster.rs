@@ -1,24 +1,18 @@
 //! Clusters as operators write and see them.
 
-use muster_cluster::upkeep::LostMember;
 use muster_kubeadm::together::check_node_name;
 use muster_proto::admin::v1::{
-    CertificateExpiry, Cluster as Wire, ClusterCredentials, ClusterSpec as WireSpec, ManifestsStatus, cluster::Link,
+    CertificateExpiry, Cluster as Wire, ClusterCredentials, ClusterSpec as WireSpec, ManifestsStatus,
     manifests_status::State as ManifestsState,
 };
 use muster_secrets::pki::file::CA_CRT;
 use muster_state::{
-    ClusterId, NodeName, State,
-    record::{Cluster, ClusterSpec, Credentials, JobKind, LinkCondition, ManifestsOutcome, Node, Role},
+    NodeName, State,
+    record::{Cluster, ClusterSpec, Credentials, ManifestsOutcome, Node, Role},
 };
 
 use super::time::timestamp;
-use crate::operations::{OperationError, ask_custodian, cluster_spec, cluster_version};
-
-/// How a cluster without a link to its API is served: a custodian acts for it.
-const DETACHED: &str = "Detached";
-/// How one with a link is served: the leader speaks to its API itself.
-const LINKED: &str = "Linked";
+use crate::operations::{OperationError, cluster_spec, cluster_version};
 
 /// Reads what an operator wrote. What depends on Kubernetes, and on other records, is checked
 /// after.
@@ -57,19 +51,19 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
     });
     let of_values = cluster_spec::of_values(state, &cluster.spec, Some(&cluster.id));
     let warnings =
-        cluster_spec::warnings(cluster, now_ms).into_iter().chain(of_values).chain(unchecked(state, cluster, now_ms));
+        cluster_spec::warnings(cluster, now_ms).into_iter().chain(of_values);
     Wire {
         id: cluster.id.to_string(),
         spec: Some((&cluster.spec).into()),
-        running_version: cluster_version::observed(state, cluster).map(|it| it.to_string()).unwrap_or_default(),
+        running_version: cluster_version::observed(cluster).map(|it| it.to_string()).unwrap_or_default(),
         revision: cluster.revision,
         origin: cluster.origin.to_string(),
         ca_pins: ca.map(|ca| ca.pins.clone()).unwrap_or_default(),
         ca_certificate_pem: ca.map(|ca| ca.pem.clone()).unwrap_or_default(),
         certificates: expiry.collect(),
         created: timestamp(cluster.created_ms),
-        mode: if cluster.spec.is_linked() { LINKED } else { DETACHED }.into(),
-        custodian: custodian(state, &cluster.id).map(|node| node.id.to_string()).unwrap_or_default(),
+        conditions: super::condition::of_cluster(state, cluster, now_ms),
+        api_server_versions: cluster.health.api_server_versions.clone(),
         initialised: cluster.initialised,
         control_planes_ready: nodes(state, cluster, Role::ControlPlane, Node::counts_as_ready),
         control_planes_away: nodes(state, cluster, Role::ControlPlane, |node| node.away().is_some()),
@@ -78,44 +72,29 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
         workers_away: nodes(state, cluster, Role::Worker, |node| node.away().is_some()),
         workers_wanted: wanted(&cluster.spec, Role::Worker),
         warnings: warnings
-            .chain(cluster_version::lag(state, cluster))
+            .chain(cluster_version::lag(cluster))
             .chain(super::maintenance::skipped(state, cluster))
             .collect(),
-        link: cluster.link.as_ref().map_or(Link::Unspecified, |link| condition(link.condition)).into(),
-        link_message: cluster.link.as_ref().map(|link| link.message.clone()).unwrap_or_default(),
         cluster_info: match cluster.link.as_ref().and_then(|link| link.cluster_info_public) {
             Some(true) => "public".into(),
             Some(false) => "closed".into(),
             None => String::new(),
         },
         etcd: cluster.etcd.as_ref().map(super::etcd::render),
-        link_since: cluster.link.as_ref().and_then(|link| timestamp(link.since_ms)),
         credentials: cluster.credentials.as_ref().map(credentials),
         needs_muster_for_renewals: cluster.needs_muster_for_renewals(),
         renewals_restored: false,
         workers_only: cluster.workers_only.clone(),
-        manifests: manifests(state, cluster),
+        manifests: manifests(cluster),
         issues_certificates: cluster.issues_certificates(),
         maintenance: super::maintenance::of_cluster(state, cluster, now_ms),
         control_plane_certificates: super::certificates::render(state, cluster, now_ms),
         snapshots: super::snapshot::render_all(state, cluster),
-        lost_members: state.lost_members(cluster).into_iter().map(lost_member).collect(),
     }
 }
 
-fn lost_member(lost: LostMember) -> muster_proto::admin::v1::LostMember {
-    muster_proto::admin::v1::LostMember { id: lost.id, name: lost.name, has_node: lost.has_node }
-}
-
-/// A warning if kubeadm may have brought something back, and nobody can look. A link looks itself.
-fn unchecked(state: &State, cluster: &Cluster, now_ms: u64) -> Option<String> {
-    let due = state.settings_due(cluster, now_ms).filter(|_| cluster.initialised && !cluster.spec.is_linked())?;
-    let why = ask_custodian::choose(state, &cluster.id, JobKind::KeepCluster).err()?;
-    (due.no_approvals || due.closed).then(|| format!("nobody checks that kubeadm has brought no binding back: {why}"))
-}
-
 /// Shows the names of the manifests' files and their outcome, never their content.
-fn manifests(state: &State, cluster: &Cluster) -> Option<ManifestsStatus> {
+fn manifests(cluster: &Cluster) -> Option<ManifestsStatus> {
     let manifests = cluster.manifests()?;
     let (outcome, message) = match &manifests.outcome {
         ManifestsOutcome::Applied => (ManifestsState::Applied, String::new()),
@@ -123,41 +102,16 @@ fn manifests(state: &State, cluster: &Cluster) -> Option<ManifestsStatus> {
         ManifestsOutcome::Waiting if !cluster.initialised => {
             (ManifestsState::Waiting, "the cluster has no control plane yet".to_owned())
         }
-        ManifestsOutcome::Waiting if state.applies_through_link(cluster) => {
-            (ManifestsState::Waiting, "the link applies them".to_owned())
-        }
-        ManifestsOutcome::Waiting => {
-            let nobody = ask_custodian::choose(state, &cluster.id, JobKind::ApplyManifests).err();
-            (ManifestsState::Waiting, nobody.unwrap_or_else(|| "a custodian applies them".to_owned()))
-        }
+        ManifestsOutcome::Waiting => (ManifestsState::Waiting, "the leader applies them once it is connected".to_owned()),
     };
     let (files, objects, since) = (manifests.files.clone(), manifests.objects, timestamp(manifests.since_ms));
     Some(ManifestsStatus { files, objects, state: outcome.into(), message, since })
-}
-
-/// The control plane that acts for the cluster; while no agent of one is attached, the one that
-/// will.
-fn custodian<'a>(state: &'a State, cluster: &'a ClusterId) -> Option<&'a Node> {
-    state.custodian_among(cluster, |node| node.attached.is_some()).or_else(|| state.custodian(cluster))
 }
 
 /// Shows the credentials' server, user and expiry, never their secret.
 fn credentials(given: &Credentials) -> ClusterCredentials {
     let not_after = given.not_after_ms.and_then(timestamp);
     ClusterCredentials { server: given.server.clone(), user: given.user.clone(), not_after }
-}
-
-fn condition(condition: LinkCondition) -> Link {
-    match condition {
-        LinkCondition::Connected => Link::Connected,
-        LinkCondition::Unreachable => Link::Unreachable,
-        LinkCondition::Untrusted => Link::Untrusted,
-        LinkCondition::Unauthorized => Link::Unauthorized,
-        LinkCondition::Forbidden => Link::Forbidden,
-        LinkCondition::Throttled => Link::Throttled,
-        LinkCondition::Failing => Link::Failing,
-        LinkCondition::NoKey => Link::NoKey,
-    }
 }
 
 fn nodes(state: &State, cluster: &Cluster, role: Role, counts: fn(&Node) -> bool) -> u32 {

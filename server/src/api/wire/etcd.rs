@@ -28,7 +28,7 @@ pub fn last_seen(state: &State, cluster: &Cluster) -> Option<Wire> {
     let newest = jobs.filter(|job| !job.evidence.members.is_empty()).max_by_key(|job| job.finished_ms);
     let is_newer = |at_ms| own.is_none_or(|own| own.problem.as_ref().is_some_and(|problem| problem.since_ms < at_ms));
     let Some(job) = newest.filter(|job| is_newer(job.finished_ms)) else { return own.map(render) };
-    let members = job.evidence.members.iter().map(|member| WatchedMember { member: member.clone(), healthy: false });
+    let members = job.evidence.members.iter().map(|member| WatchedMember { member: member.clone(), healthy: false, version: String::new() });
     Some(render(&EtcdView { members: members.collect(), since_ms: job.finished_ms, ..EtcdView::default() }))
 }
 
@@ -40,6 +40,7 @@ fn member(view: &EtcdView, watched: &WatchedMember) -> EtcdMember {
         role: if watched.is_voter() { "voter" } else { "learner" }.into(),
         started: watched.is_started(),
         healthy: watched.healthy,
+        version: watched.version.clone(),
         removing: view.removal(&watched.member.id).is_some(),
     }
 }

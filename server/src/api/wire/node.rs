@@ -37,7 +37,7 @@ pub fn render(state: &State, node: &Node) -> Wire {
         pool: place.pool.to_owned(),
         role: place.role.map(|role| role.to_string()).unwrap_or_default(),
         phase: phase(node.phase).into(),
-        message: message(state, node),
+        message: message(node),
         phase_since: timestamp(node.timeline.last().map_or(node.created_ms, |entry| entry.at_ms)),
         assurance: node.placement().map(|placement| format!("{:?}", placement.assurance)).unwrap_or_default(),
         key_fingerprint: if node.is_proven() { node.identity.key.to_string() } else { String::new() },
@@ -48,6 +48,7 @@ pub fn render(state: &State, node: &Node) -> Wire {
         away: node.away().map(away),
         trouble: state.trouble(node).map_or(WireTrouble::NoTrouble, trouble).into(),
         rehearsed: node.rehearsed,
+        conditions: super::condition::of_node(state, node),
         locked: node.locked.is_some(),
         attempt: node.attempt,
         steps: node.steps.iter().map(|one| step(state, node, one)).collect(),
@@ -139,22 +140,13 @@ pub fn for_non_administrator(mut shown: Wire, node: &Node) -> Wire {
     shown
 }
 
-/// Why the node is in its phase. Whether a custodian is connected is no part of the reason that the
-/// state keeps: it is added here.
-fn message(state: &State, node: &Node) -> String {
+/// Returns why the node is in its phase.
+fn message(node: &Node) -> String {
     let day = &node.facts.wrong_clock;
     if !day.is_empty() && node.attached.is_none() && node.preflight.is_some() {
         return format!("its clock shows {day}, and its agent can't attach before that is set right; {}", node.message);
     }
-    let placement = node.placement().filter(|_| node.phase == Phase::WaitingForToken);
-    let cluster = placement.and_then(|placement| state.clusters.get(&placement.cluster));
-    let Some(cluster) = cluster.filter(|cluster| cluster.secrets_by_custodian()) else { return node.message.clone() };
-    let custodians: Vec<_> = state.joined_control_planes(&cluster.id).collect();
-    if custodians.is_empty() || custodians.iter().any(|custodian| custodian.attached.is_some()) {
-        return node.message.clone();
-    }
-    let away: Vec<_> = custodians.into_iter().map(Node::label).collect();
-    format!("{}; no agent of a control plane is connected: {}", node.message, away.join(", "))
+    node.message.clone()
 }
 
 /// Where a machine belongs or, while an operator still has to decide, where it would go. A name is

@@ -1,19 +1,12 @@
 //! Reports on jobs, and lines of output.
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
-use muster_cluster::upkeep::LostMember;
-use muster_proto::join::v1::{
-    CertificateRequest, EtcdMembers, Failure, NodeObservation, Outcome, Report as Wire, RequestsSeen as WireRequests,
-};
+use muster_proto::join::v1::{EtcdMembers, Failure, NodeObservation, Outcome, Report as Wire};
 use muster_state::{
-    JobId, NodeId, NodeName,
+    JobId, NodeId,
     command::{JobOutcome, Report},
-    csr::CsrClaim,
-    limits::{CLAIM_MAX, RESULT_MAX, clip, clip_to},
-    record::{EtcdMember, Observation, RequestsSeen, SeenRequest},
+    limits::{CLAIM_MAX, clip, clip_to},
+    record::{EtcdMember, Observation},
 };
-
-use crate::operations::kubelet_request;
 
 /// Members of one etcd cluster: nine is the most anybody runs.
 const MEMBERS_MAX: usize = 64;
@@ -23,23 +16,9 @@ pub fn parse(node: NodeId, wire: Wire) -> Result<Report, String> {
     let observation = wire.node.map(observed);
     let outcome = match Outcome::try_from(wire.outcome) {
         Ok(Outcome::Started | Outcome::Progress) => JobOutcome::Running { phase: clip(&wire.phase), observation },
-        Ok(Outcome::Succeeded) if !wire.lost_members.is_empty() => {
-            let lost = wire.lost_members.into_iter().take(MEMBERS_MAX);
-            let lost = lost.map(|it| LostMember { id: it.id, name: it.name, has_node: it.has_node }.bounded());
-            JobOutcome::LostMembers(lost.collect())
+        Ok(Outcome::Succeeded) => {
+            JobOutcome::Succeeded { members: wire.etcd_members.map(members), observation, summary: clip(&wire.summary) }
         }
-        // What is cut can't be read, and counts as a failure.
-        Ok(Outcome::Succeeded) if !wire.result_json.is_empty() => {
-            JobOutcome::Found(clip_to(&wire.result_json, RESULT_MAX))
-        }
-        Ok(Outcome::Succeeded) => match wire.requests {
-            Some(seen) => JobOutcome::Requests(requests(seen)),
-            None => JobOutcome::Succeeded {
-                members: wire.etcd_members.map(members),
-                observation,
-                summary: clip(&wire.summary),
-            },
-        },
         Ok(Outcome::Failed) => {
             let Failure { cause, message, clean } = wire.failure.unwrap_or_default();
             JobOutcome::Failed { cause: clip(&cause), message: clip(&message), clean }
@@ -53,37 +32,6 @@ pub fn parse(node: NodeId, wire: Wire) -> Result<Report, String> {
         outcome,
         elapsed_ms: wire.elapsed_ms,
     })
-}
-
-/// The state checks the number of requests.
-fn requests(wire: WireRequests) -> RequestsSeen {
-    let node = |node: muster_proto::join::v1::NodeReady| Some((NodeName::parse(&node.name).ok()?, node.ready));
-    RequestsSeen {
-        requests: wire.requests.into_iter().map(request).collect(),
-        passed_over: wire.passed_over.into_iter().collect(),
-        nodes: wire.nodes.into_iter().filter_map(node).collect(),
-        more: wire.more,
-    }
-}
-
-fn request(wire: CertificateRequest) -> SeenRequest {
-    // An unreadable request is never approved.
-    let pem = STANDARD.decode(&wire.request).unwrap_or_default();
-    let claim = CsrClaim {
-        signer: wire.signer,
-        user: wire.user,
-        groups: wire.groups.into_iter().collect(),
-        usages: wire.usages.into_iter().collect(),
-        content: kubelet_request::content(&pem),
-        node_is_ready: false,
-    };
-    SeenRequest {
-        uid: clip_to(&wire.uid, CLAIM_MAX),
-        name: clip_to(&wire.name, CLAIM_MAX),
-        version: clip_to(&wire.version, CLAIM_MAX),
-        digest: kubelet_request::digest(&pem),
-        claim: claim.bounded(),
-    }
 }
 
 fn members(wire: EtcdMembers) -> Vec<EtcdMember> {

@@ -182,7 +182,7 @@ pub fn bootstrap(state: &State, token: &BootstrapToken, now_ms: u64) -> Wire {
 
 /// The token's state in the cluster itself, as far as the link has seen it.
 fn in_cluster(cluster: Option<&Cluster>, token: &BootstrapToken, now_ms: u64) -> &'static str {
-    let link = cluster.filter(|cluster| !cluster.secrets_by_custodian()).and_then(|cluster| cluster.link.as_ref());
+    let link = cluster.and_then(|cluster| cluster.link.as_ref());
     match (token.differs, link.map(|link| link.condition)) {
         (Some(TokenDifference::Missing), _) => "missing",
         (Some(TokenDifference::Foreign), _) => "foreign",

@@ -23,7 +23,7 @@ pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Option<Planned> {
         let node = node.id.clone();
         return Some(Planned::propose(GrantPermit { cluster: cluster.id.clone(), kind: PermitKind::Init, node }));
     }
-    let steps = vec![JobKind::Init, JobKind::Custodian, JobKind::WaitReady];
+    let steps = vec![JobKind::Init, JobKind::WaitReady];
     Some(Planned::propose(Instruct { node: node.id.clone(), steps, token: None, certify_kubelet: false }))
 }
 

@@ -17,7 +17,7 @@ const ETCD_PHASE: &str = "etcd-join";
 const ETCD_PHASE_GATE: &str = "ControlPlaneKubeletLocalMode";
 
 pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Vec<Planned> {
-    let can_be_told = cluster.is_linked_from_outside() || view.state.custodian(&cluster.id).is_some();
+    let can_be_told = cluster.link.is_some();
     if !cluster.initialised || !can_be_told {
         return Vec::new();
     }

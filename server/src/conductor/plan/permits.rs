@@ -1,18 +1,15 @@
-//! Passes the `etcd-join` permit on. If a holder failed, evidence is needed first: from the
-//! leader's own view of etcd, or else from a custodian.
+//! Passes the `etcd-join` permit on. If a holder failed, evidence is needed first: a later list
+//! of etcd's members.
 
 use muster_cluster::Cause;
 use muster_state::{
-    NodeId,
     command::{DropEtcdLearner, GrantPermit},
     etcd::{comes_after, left_behind},
-    record::{Cluster, JobState, Node, Permit, PermitKind, Task},
+    record::{Cluster, JobState, Node, Permit, PermitKind},
 };
 
-use super::{Planned, View, tasks};
-
-/// Pause between two looks at etcd for the same evidence.
-const EVIDENCE_PAUSE_MS: u64 = 10_000;
+use super::{Planned, View};
+use crate::operations::link_identity;
 
 pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Option<Planned> {
     let permit = cluster.permit(PermitKind::EtcdJoin);
@@ -28,13 +25,8 @@ pub(super) fn plan(view: View<'_>, cluster: &Cluster) -> Option<Planned> {
     if !permit.evidence_wanted {
         return None;
     }
-    match cluster.etcd.as_ref().filter(|seen| cluster.spec.is_linked() && seen.is_current()) {
-        Some(seen) => {
-            let left = drop_learner(cluster, &permit).filter(|left| seen.removal(&left.member).is_none());
-            left.map(Planned::propose)
-        }
-        None => list_members(view, cluster, holder),
-    }
+    let seen = cluster.etcd.as_ref().filter(|seen| seen.is_current() && link_identity::has_etcd_key(cluster))?;
+    drop_learner(cluster, &permit).filter(|left| seen.removal(&left.member).is_none()).map(Planned::propose)
 }
 
 /// The command to remove a learner that the holder left behind and that blocks the permit.
@@ -42,17 +34,6 @@ fn drop_learner(cluster: &Cluster, permit: &Permit) -> Option<DropEtcdLearner> {
     let left = &left_behind(cluster, permit)?.member;
     let peer_url = left.peer_urls.first()?.clone();
     Some(DropEtcdLearner { cluster: cluster.id.clone(), member: left.id.clone(), peer_url })
-}
-
-/// Where the leader doesn't see etcd, a custodian looks at it.
-fn list_members(view: View<'_>, cluster: &Cluster, about: NodeId) -> Option<Planned> {
-    let task = Task::ListEtcdMembers(about);
-    let asked_ms =
-        view.state.tasks(&cluster.id).filter(|(_, other)| **other == task).map(|(job, _)| job.created_ms).max();
-    if asked_ms.is_some_and(|asked_ms| view.now_ms.saturating_sub(asked_ms) < EVIDENCE_PAUSE_MS) {
-        return None;
-    }
-    tasks::open(view, cluster, task)
 }
 
 fn grant(cluster: &Cluster, node: &Node) -> Planned {

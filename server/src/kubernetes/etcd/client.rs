@@ -1,51 +1,39 @@
-//! A client for etcd's own API: lists members, checks their health, and removes one. Every call has
-//! a timeout.
+//! A client for etcd's own API: lists the members with their status, and removes one. Every call
+//! has a timeout.
 
-use std::{
-    collections::BTreeMap,
-    sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering},
-    },
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
+use futures_util::future::join_all;
 use http::Uri;
-use muster_proto::Connector;
-use muster_proto::etcd::{
-    Member, MemberListRequest, MemberRemoveRequest, StatusRequest, StatusResponse, cluster_client::ClusterClient,
-    maintenance_client::MaintenanceClient,
+use muster_cluster::etcd::EtcdReport;
+use muster_proto::{
+    Connector,
+    etcd::{
+        Member, MemberListRequest, MemberRemoveRequest, StatusRequest, StatusResponse, cluster_client::ClusterClient,
+        maintenance_client::MaintenanceClient,
+    },
 };
-use muster_state::{
-    limits,
-    record::{EtcdMember, WatchedMember},
-};
-use muster_trust::TlsIdentity;
+use muster_state::limits;
 use parking_lot::Mutex;
-use tokio::{task::JoinSet, time::timeout};
-use tokio_rustls::TlsConnector;
+use tokio::time::timeout;
 use tonic::{
     Code, Status,
     transport::{Channel, Endpoint},
 };
 
-use crate::kubernetes::transport::{self, Target};
+use crate::kubernetes::route::{ConnectError, Destination, Dialer, Evidence, Target};
 
-/// Timeout for connecting to one member, including TLS.
-const CONNECT_WITHIN: Duration = Duration::from_secs(3);
-/// Timeout for a response. etcd itself gives up on a quorum after a few seconds.
+/// The timeout for a response. etcd itself gives up on a quorum after a few seconds.
 const ANSWER_WITHIN: Duration = Duration::from_secs(4);
-/// A failed health check is repeated after this delay, since the member may just have been busy.
-const SECOND_LOOK_AFTER: Duration = Duration::from_millis(500);
 /// A list of 64 members with long names has a tenth of this.
-const ANSWER_BYTES_MAX: usize = 256 * 1024;
-/// Client URLs of one member that are tried.
+pub(super) const ANSWER_BYTES_MAX: usize = 256 * 1024;
+/// The most client URLs of one member that are tried.
 const URLS_TRIED: usize = 2;
 
-/// Why a request to etcd failed.
+/// Why a removal failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum EtcdError {
-    /// No address gave a usable response. A retry may succeed.
+    /// No member gave a usable response. A retry may succeed.
     #[error("{0}")]
     Unreachable(String),
     /// etcd refused the request. A retry will not help.
@@ -53,56 +41,151 @@ pub(super) enum EtcdError {
     Refused(String),
 }
 
-/// A client of one cluster's etcd, for the life of one certificate.
-pub(super) struct Client(Arc<Inner>);
-
-struct Inner {
-    targets: Vec<Target>,
-    /// Which target answered last.
-    good: AtomicUsize,
-    tls: TlsConnector,
+/// A client of one cluster's etcd, for the lifetime of one certificate.
+pub(super) struct Client {
+    dialer: Dialer,
+    /// The members of the last list.
+    members: Vec<Member>,
+    /// The destination that gave the last linearizable list.
+    quorate: Option<Destination>,
     /// Open connections. Locked only for a map operation, never across an await.
-    lines: Mutex<BTreeMap<Target, Channel>>,
+    channels: Mutex<BTreeMap<Destination, Channel>>,
 }
 
+type Statuses = Vec<(Destination, Result<StatusResponse, ConnectError>)>;
+
 impl Client {
-    /// A client that trusts members certified by `authority` alone; `None` if that or the identity
-    /// can't be read. Nothing is connected yet.
-    pub(super) fn new(targets: Vec<Target>, authority: &str, identity: TlsIdentity) -> Option<Self> {
-        let tls = TlsConnector::from(Arc::new(transport::tls(authority, Some(identity), muster_trust::ALPN_H2)?));
-        Some(Self(Arc::new(Inner { targets, good: AtomicUsize::new(0), tls, lines: Mutex::default() })))
+    pub(super) fn new(dialer: Dialer) -> Self {
+        Self { dialer, members: Vec::new(), quorate: None, channels: Mutex::default() }
     }
 
-    /// Lists the members with a linearizable read, and checks the health of each.
-    pub(super) async fn look(&self) -> Result<Vec<WatchedMember>, EtcdError> {
-        let members = self.0.list().await?;
-        let mut looks = JoinSet::new();
-        for member in members {
-            let inner = Arc::clone(&self.0);
-            looks.spawn(async move {
-                let healthy = inner.is_healthy(&member).await;
-                WatchedMember { member: render(member), healthy }
-            });
+    /// Lists the members, with a linearizable read if there is a quorum, and asks each for its
+    /// status. `seeds` are asked while no known member answers; they also supply the tunnels.
+    ///
+    /// # Errors
+    /// The error of each destination, by node name, if none gives a usable list.
+    pub(super) async fn observe(&mut self, seeds: &[Destination]) -> Result<EtcdReport, Vec<(String, ConnectError)>> {
+        let mut statuses = Statuses::new();
+        self.ask_each(self.members.iter().filter_map(|it| destination(it, seeds)).collect(), &mut statuses).await;
+        // Control planes first: an endpoint is rarely a member, and may only time out.
+        for is_node in [true, false] {
+            if statuses.iter().all(|(_, status)| status.is_err()) {
+                let seeds = seeds.iter().filter(|seed| seed.node_name.is_empty() != is_node);
+                self.ask_each(seeds.cloned().collect(), &mut statuses).await;
+            }
         }
-        Ok(looks.join_all().await)
+        let Some((members, quorate)) = self.list(&mut statuses).await else {
+            return Err(statuses.into_iter().filter_map(|(it, status)| Some((it.node_name, status.err()?))).collect());
+        };
+        let new = members.iter().filter(|member| status_of(member, &statuses).is_none());
+        self.ask_each(new.filter_map(|member| destination(member, seeds)).collect(), &mut statuses).await;
+        self.channels.lock().retain(|open, _| statuses.iter().any(|(asked, _)| asked == open));
+        let reports = members.iter().map(|member| member.clone().into_report(status_of(member, &statuses))).collect();
+        (self.members, self.quorate) = (members, quorate);
+        Ok(EtcdReport { has_quorum: self.quorate.is_some(), members: reports })
     }
 
-    /// Removes a member, through the target that answered last. An unknown member counts as
-    /// removed.
+    /// Asks those of `destinations` for their status that are not in `statuses` yet.
+    async fn ask_each(&self, mut destinations: Vec<Destination>, statuses: &mut Statuses) {
+        destinations.retain(|destination| statuses.iter().all(|(asked, _)| asked != destination));
+        let asking = destinations.into_iter().map(|destination| async move {
+            let status = |channel| async move {
+                MaintenanceClient::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX).status(StatusRequest {}).await
+            };
+            // A connection that was kept may have been closed since, with its tunnel.
+            let was_open = self.channels.lock().contains_key(&destination);
+            let mut answer = self.call(&destination, status).await;
+            if was_open && matches!(answer, Ok(Err(_))) {
+                answer = self.call(&destination, status).await;
+            }
+            let answer = answer.and_then(|answer| answer.map_err(|status| failure(&destination, status.message())));
+            (destination, answer)
+        });
+        statuses.extend(join_all(asking).await);
+    }
+
+    /// Returns the members, with the destination that listed them if it did so linearizably. The
+    /// status of a member whose list is unusable is replaced by that error.
+    async fn list(&self, statuses: &mut Statuses) -> Option<(Vec<Member>, Option<Destination>)> {
+        for linearizable in [true, false] {
+            let answered = statuses.iter_mut().filter(|(_, it)| it.as_ref().is_ok_and(|it| !linearizable || it.leader != 0));
+            for (destination, status) in answered {
+                let list = |channel| async move {
+                    let mut client = ClusterClient::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX);
+                    client.member_list(MemberListRequest { linearizable }).await
+                };
+                let version = status.as_ref().map(|it| limits::clip_to(&it.version, limits::CLAIM_MAX)).unwrap_or_default();
+                let problem = match self.call(destination, list).await {
+                    Ok(Ok(_)) if !lists_by_majority(&version) => {
+                        format!("etcd {version:?} lists what one member knows, and Muster needs 3.5 or later")
+                    }
+                    // Checked before any member is dialled: each costs a connection.
+                    Ok(Ok(answer)) if answer.members.len() > limits::ETCD_MEMBERS_MAX => {
+                        format!("it lists {} members, more than {}, which no etcd has", answer.members.len(), limits::ETCD_MEMBERS_MAX)
+                    }
+                    Ok(Ok(answer)) if answer.members.is_empty() => "it lists no members".to_owned(),
+                    Ok(Ok(answer)) => return Some((answer.members, linearizable.then(|| destination.clone()))),
+                    Ok(Err(_)) | Err(_) if linearizable => continue,
+                    Ok(Err(status)) => status.message().to_owned(),
+                    Err(error) => error.message,
+                };
+                *status = Err(failure(destination, &problem));
+            }
+        }
+        None
+    }
+
+    /// Removes a member, through the one that gave the last linearizable list. An unknown member
+    /// counts as removed.
     pub(super) async fn remove(&self, id: &str) -> Result<(), EtcdError> {
-        let inner = &self.0;
         let id = u64::from_str_radix(id, 16).map_err(|_| EtcdError::Refused(format!("{id:?} is no member's id")))?;
-        let target = inner.targets.get(inner.good.load(Ordering::Relaxed));
-        let target = target.ok_or_else(|| EtcdError::Unreachable("no address of etcd is known".into()))?;
-        let outcome = inner
-            .ask(target, async |channel| ClusterClient::new(channel).member_remove(MemberRemoveRequest { id }).await)
-            .await;
-        match outcome {
-            Ok(_) => Ok(()),
-            Err(Failure::Answer(status)) => of_removal(&status),
-            Err(failure) => Err(EtcdError::Unreachable(failure.sentence(target))),
+        let destination = self.quorate.as_ref().ok_or_else(|| EtcdError::Unreachable("etcd has no quorum".into()))?;
+        let remove = |channel| async move { ClusterClient::new(channel).member_remove(MemberRemoveRequest { id }).await };
+        match self.call(destination, remove).await {
+            Ok(Ok(_)) => Ok(()),
+            Ok(Err(status)) => of_removal(&status),
+            Err(error) => Err(EtcdError::Unreachable(error.message)),
         }
     }
+
+    /// Makes one call. It connects if necessary, and drops the connection if the call fails.
+    async fn call<A, F: Future<Output = tonic::Result<tonic::Response<A>>>>(
+        &self,
+        destination: &Destination,
+        call: impl FnOnce(Channel) -> F,
+    ) -> Result<tonic::Result<A>, ConnectError> {
+        let known = self.channels.lock().remove(destination);
+        let channel = match known {
+            Some(channel) => channel,
+            None => Box::pin(connect(&self.dialer, destination)).await?,
+        };
+        let answer = timeout(ANSWER_WITHIN, Box::pin(call(channel.clone()))).await;
+        let answer = answer.map_err(|_| failure(destination, "no answer in time"))?;
+        if answer.is_ok() {
+            self.channels.lock().insert(destination.clone(), channel);
+        }
+        Ok(answer.map(tonic::Response::into_inner))
+    }
+}
+
+fn status_of<'a>(member: &Member, statuses: &'a Statuses) -> Option<&'a StatusResponse> {
+    statuses.iter().filter_map(|(_, status)| status.as_ref().ok()).find(|status| status.member_id() == Some(member.id))
+}
+
+/// Returns the routes to a member: its client URLs, and the tunnel of the control plane with its
+/// name or address. `None` if it has never started.
+fn destination(member: &Member, seeds: &[Destination]) -> Option<Destination> {
+    let direct: Vec<Target> = member.client_ur_ls.iter().take(URLS_TRIED).filter_map(|url| target(url)).collect();
+    let planes = || seeds.iter().filter(|seed| !seed.node_name.is_empty());
+    let plane = planes().find(|seed| seed.node_name == member.name);
+    let plane = plane.or_else(|| planes().find(|seed| seed.direct.iter().any(|it| direct.contains(it))));
+    let node_name = plane.map_or_else(|| muster_cluster::claim::word(&member.name), |it| it.node_name.clone());
+    (!member.client_ur_ls.is_empty()).then(|| Destination { node_name, direct, tunnel: plane.and_then(|it| it.tunnel.clone()) })
+}
+
+fn failure(destination: &Destination, why: &str) -> ConnectError {
+    let place = destination.direct.first().map_or_else(|| destination.node_name.clone(), |it| format!("{} port {}", it.host, it.port));
+    ConnectError { evidence: Evidence::None, message: limits::clip(&format!("{place}: {why}")) }
 }
 
 /// Classifies the error of a removal. etcd returns Unavailable while a voter is down, which may be
@@ -118,149 +201,11 @@ fn of_removal(status: &Status) -> Result<(), EtcdError> {
     }
 }
 
-/// A call that was not answered as it should be.
-enum Failure {
-    /// There is no connection, and why.
-    Connection(String),
-    /// Nothing came in time.
-    Silence,
-    /// Etcd itself says what is wrong.
-    Answer(Status),
-}
-
-impl Failure {
-    fn sentence(&self, target: &Target) -> String {
-        let why = match self {
-            Self::Connection(why) => why,
-            Self::Silence => "no answer in time",
-            Self::Answer(status) => status.message(),
-        };
-        limits::clip(&format!("{} port {}: {why}", target.host, target.port))
-    }
-}
-
-impl Inner {
-    /// Asks the target that answered last, then the others in their order.
-    async fn list(&self) -> Result<Vec<Member>, EtcdError> {
-        let good = self.good.load(Ordering::Relaxed);
-        let others = (0..self.targets.len()).filter(|at| *at != good);
-        let mut failures = Vec::new();
-        for at in [good].into_iter().filter(|at| *at < self.targets.len()).chain(others) {
-            let target = &self.targets[at];
-            let request = MemberListRequest { linearizable: true };
-            let asked = async |channel| {
-                let mut client = ClusterClient::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX);
-                client.member_list(request).await
-            };
-            match self.ask(target, asked).await {
-                // Check the count before dialling any member: each costs a task and a connection.
-                Ok(answer) if answer.members.len() > limits::ETCD_MEMBERS_MAX => {
-                    let (listed, max) = (answer.members.len(), limits::ETCD_MEMBERS_MAX);
-                    let why = format!("it lists {listed} members, more than {max}, which no etcd has");
-                    failures.push(Failure::Connection(why).sentence(target));
-                }
-                Ok(answer) if !answer.members.is_empty() => match self.version(target).await {
-                    Ok(version) if lists_by_majority(&version) => {
-                        self.good.store(at, Ordering::Relaxed);
-                        return Ok(answer.members);
-                    }
-                    Ok(version) => {
-                        let why =
-                            format!("etcd {version:?} lists what one member knows, and Muster needs 3.5 or later");
-                        failures.push(Failure::Connection(why).sentence(target));
-                    }
-                    Err(failure) => failures.push(failure.sentence(target)),
-                },
-                Ok(_) => failures.push(Failure::Connection("it lists no members".into()).sentence(target)),
-                Err(failure) => failures.push(failure.sentence(target)),
-            }
-        }
-        if failures.is_empty() {
-            failures.push("no address of etcd is known".into());
-        }
-        Err(EtcdError::Unreachable(failures.join("; ")))
-    }
-
-    async fn version(&self, target: &Target) -> Result<String, Failure> {
-        self.status(target).await.map(|status| limits::clip_to(&status.version, limits::CLAIM_MAX))
-    }
-
-    async fn status(&self, target: &Target) -> Result<StatusResponse, Failure> {
-        let asked = async |channel| {
-            let mut client = MaintenanceClient::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX);
-            client.status(StatusRequest {}).await
-        };
-        self.ask(target, asked).await
-    }
-
-    async fn is_healthy(&self, member: &Member) -> bool {
-        if member.client_ur_ls.is_empty() {
-            // It has never run.
-            return false;
-        }
-        if self.is_well(member).await {
-            return true;
-        }
-        tokio::time::sleep(SECOND_LOOK_AFTER).await;
-        self.is_well(member).await
-    }
-
-    async fn is_well(&self, member: &Member) -> bool {
-        for target in member.client_ur_ls.iter().take(URLS_TRIED).filter_map(|url| target(url)) {
-            if self.status(&target).await.is_ok_and(|status| is_well(&status, member.id)) {
-                return true;
-            }
-        }
-        false
-    }
-
-    /// Makes one call to a target. It connects if necessary, and drops the connection if the call
-    /// fails.
-    async fn ask<A>(
-        &self,
-        target: &Target,
-        asked: impl AsyncFnOnce(Channel) -> Result<tonic::Response<A>, Status>,
-    ) -> Result<A, Failure> {
-        let known = self.lines.lock().get(target).cloned();
-        let channel = match known {
-            Some(channel) => channel,
-            None => connect(&self.tls, target).await.map_err(Failure::Connection)?,
-        };
-        let outcome = match timeout(ANSWER_WITHIN, asked(channel.clone())).await {
-            Ok(Ok(answer)) => Ok(answer.into_inner()),
-            Ok(Err(status)) => Err(Failure::Answer(status)),
-            Err(_) => Err(Failure::Silence),
-        };
-        let mut lines = self.lines.lock();
-        match &outcome {
-            Ok(_) => lines.insert(target.clone(), channel),
-            Err(_) => lines.remove(target),
-        };
-        outcome
-    }
-}
-
 /// Whether this etcd version lists members linearizably. Before 3.5 a member returns only its own
 /// view, which proves nothing.
 fn lists_by_majority(version: &str) -> bool {
     let mut numbers = version.split('.').map(str::parse::<u32>);
     matches!((numbers.next(), numbers.next()), (Some(Ok(major)), Some(Ok(minor))) if (major, minor) >= (3, 5))
-}
-
-/// Whether the status is from the expected member (another may have taken its address), which has a
-/// leader and reports no errors.
-fn is_well(status: &StatusResponse, id: u64) -> bool {
-    let is_it = status.header.as_ref().is_some_and(|header| header.member_id == id);
-    is_it && status.leader != 0 && status.errors.is_empty()
-}
-
-fn render(member: Member) -> EtcdMember {
-    EtcdMember {
-        id: format!("{:x}", member.id),
-        name: member.name,
-        peer_urls: member.peer_ur_ls,
-        learner: member.is_learner,
-    }
 }
 
 /// The host and port of a member's https URL.
@@ -270,19 +215,16 @@ pub(super) fn target(url: &str) -> Option<Target> {
     Some(Target { host, port: url.port_u16()? })
 }
 
-/// Connects to one member, which must present a certificate from etcd's CA for that address.
-pub(super) async fn connect(tls: &TlsConnector, target: &Target) -> Result<Channel, String> {
-    let stream = transport::reach(tls, target, CONNECT_WITHIN).await.map_err(|err| err.message)?;
+/// Connects to one member, which must present a certificate from etcd's CA.
+pub(super) async fn connect(dialer: &Dialer, destination: &Destination) -> Result<Channel, ConnectError> {
+    let stream = dialer.dial(destination).await?;
     // "http": tonic must not try TLS a second time.
-    let host = if target.host.contains(':') { format!("[{}]", target.host) } else { target.host.clone() };
-    let endpoint = Endpoint::from_shared(format!("http://{host}:{}", target.port)).map_err(|err| err.to_string())?;
-    Connector::once(stream, "not connected").connect(endpoint).await.map_err(|err| err.to_string())
+    let connected = Connector::once(stream.io, "not connected").connect(Endpoint::from_static("http://etcd")).await;
+    connected.map_err(|error| failure(destination, &error.to_string()))
 }
 
 #[cfg(test)]
 mod tests {
-    use muster_proto::etcd::ResponseHeader;
-
     use super::*;
 
     #[test]
@@ -302,21 +244,6 @@ mod tests {
         {
             assert_eq!(lists_by_majority(version), counts, "{version}");
         }
-    }
-
-    #[test]
-    fn a_member_is_well_only_under_its_own_id_with_a_leader_and_without_alarms() {
-        let status = |member_id, leader, errors: &[&str]| StatusResponse {
-            header: Some(ResponseHeader { member_id, ..ResponseHeader::default() }),
-            leader,
-            errors: errors.iter().map(|text| (*text).to_owned()).collect(),
-            ..StatusResponse::default()
-        };
-        assert!(is_well(&status(7, 1, &[]), 7));
-        assert!(!is_well(&status(8, 1, &[]), 7), "another one answers there");
-        assert!(!is_well(&status(7, 0, &[]), 7));
-        assert!(!is_well(&status(7, 1, &["alarm:NOSPACE"]), 7));
-        assert!(!is_well(&StatusResponse::default(), 0), "no header");
     }
 
     #[test]

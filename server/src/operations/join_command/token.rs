@@ -47,7 +47,7 @@ pub(super) async fn known_token(
         }
         return Ok(token);
     }
-    check_way(server, cluster)?;
+    check_way(cluster)?;
     let token = mint_token::run(server, &cluster.id, purpose, ttl_ms).await?;
     let known = async {
         if is_for_control_plane {
@@ -96,28 +96,17 @@ async fn certificates(server: &Server, cluster: &Cluster) -> Result<(), Operatio
     })
 }
 
-/// Checks that the link or a custodian can create a token in the cluster now.
-fn check_way(server: &Server, cluster: &Cluster) -> Result<(), OperationError> {
+/// Checks that the link can create a token in the cluster now.
+fn check_way(cluster: &Cluster) -> Result<(), OperationError> {
     let name = &cluster.spec.name;
-    if !cluster.secrets_by_custodian() {
-        return match &cluster.link {
-            Some(link) if link.condition == LinkCondition::Connected => Ok(()),
-            link => Err(OperationError::NotNow(format!(
-                "the link to the API of cluster {name} is {}: nobody can make a token known to it",
-                link.as_ref().map_or("not up yet".to_owned(), |link| format!("{:?}: {}", link.condition, link.message))
-            ))),
-        };
-    }
-    let custodian =
-        server.ledger.read(|state| state.custodian(&cluster.id).map(|node| (node.id.clone(), node.attached.is_some())));
-    match custodian {
-        None => Err(OperationError::NotNow(format!(
-            "cluster {name} has no custodian (a joined control plane with an agent): nobody can make a token known to it"
+    match &cluster.link {
+        // A link that is about to connect is waited for.
+        None => Ok(()),
+        Some(link) if link.condition == LinkCondition::Connected => Ok(()),
+        Some(link) => Err(OperationError::NotNow(format!(
+            "the link to the API of cluster {name} is {:?}: {}: nobody can make a token known to it",
+            link.condition, link.message
         ))),
-        Some((custodian, false)) => Err(OperationError::NotNow(format!(
-            "custodian {custodian} of cluster {name} is not attached; start its agent"
-        ))),
-        Some((_, true)) => Ok(()),
     }
 }
 

@@ -15,9 +15,9 @@ use super::{File, NodeSettings, Payload, Records, open_certificate_key, open_tok
 use crate::operations::Server;
 
 const CONFIG: &str = "init.yaml";
-/// The phases skipped in a linked cluster, where the leader uploads kubeadm-certs only while it is
+/// The phases that are skipped, because the leader uploads kubeadm-certs only while it is
 /// needed. kubeadm refuses to skip the first phase without the second.
-const LINKED_SKIPS: [&str; 2] = ["upload-certs", "show-join-command"];
+const SKIPPED_PHASES: [&str; 2] = ["upload-certs", "show-join-command"];
 
 pub(super) fn render(server: &Server, records: &Records) -> anyhow::Result<Payload> {
     let (rendered, scrub) = config(server, records)?;
@@ -28,9 +28,8 @@ pub(super) fn render(server: &Server, records: &Records) -> anyhow::Result<Paylo
     Ok(Payload { files, config_path, scrub, ..Payload::default() })
 }
 
-/// `init.yaml`, and what in it must never be shown. `kubeadm init phase upload-certs` reads the
-/// same file.
-pub(super) fn config(server: &Server, records: &Records) -> anyhow::Result<(Rendered, Vec<Zeroizing<String>>)> {
+/// `init.yaml`, and what in it must never be shown.
+fn config(server: &Server, records: &Records) -> anyhow::Result<(Rendered, Vec<Zeroizing<String>>)> {
     let spec = &records.cluster.spec;
     let certificate_key = open_certificate_key(server, &records.cluster.id, &records.cluster)?;
     let mut scrub = vec![Zeroizing::new(certificate_key.expose().expose().to_owned())];
@@ -47,8 +46,7 @@ pub(super) fn config(server: &Server, records: &Records) -> anyhow::Result<(Rend
             description: Some("made by Muster with the cluster".into()),
         });
     }
-    let skipped = if records.cluster.secrets_by_custodian() { &[] } else { LINKED_SKIPS.as_slice() };
-    let skip_phases = skipped.iter().map(|phase| (*phase).to_owned()).collect();
+    let skip_phases = SKIPPED_PHASES.iter().map(|phase| (*phase).to_owned()).collect();
     let inputs =
         InitInputs { tokens, certificate_key: Some(certificate_key), skip_phases, ..inputs(&records.of_machine())? };
     Ok((render_init(&inputs)?, scrub))

@@ -1,4 +1,4 @@
-//! Takes the pieces of a snapshot from its custodian.
+//! Takes the pieces of a snapshot from its control plane.
 
 use muster_secrets::pki::CertificateRequest;
 use muster_state::{ClusterId, Digest, State, command::RecordSnapshot, record::SnapshotContent};

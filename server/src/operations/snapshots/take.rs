@@ -1,4 +1,4 @@
-//! Asks a custodian for a snapshot: each hour, or for an operator.
+//! Asks a control plane for a snapshot: each hour, or for an operator.
 
 use std::time::Duration;
 
@@ -31,8 +31,8 @@ pub async fn hourly(server: Server) {
         loop {
             sleep(LOOK_EVERY).await;
             let now_ms = server.ledger.now_ms();
-            for (cluster, custodian) in server.ledger.read(|state| due(state, now_ms)) {
-                match begin(&server, &cluster, custodian).await {
+            for (cluster, node) in server.ledger.read(|state| due(state, now_ms)) {
+                match begin(&server, &cluster, node).await {
                     // The state had moved on, or another server leads.
                     Ok(_) | Err(OperationError::Propose(_) | OperationError::NotAVoter(_)) => {}
                     Err(err) => tracing::warn!(%cluster, err = %format!("{err:#}"), "no snapshot of etcd was begun"),
@@ -43,7 +43,7 @@ pub async fn hourly(server: Server) {
     server.ledger.while_leading(|ledger| lead(Server { ledger, ..server.clone() })).await;
 }
 
-/// The clusters whose snapshots begin now, each with its custodian. Who was asked longest ago comes
+/// The clusters whose snapshots begin now, each with its control plane. Who was asked longest ago comes
 /// first.
 fn due(state: &State, now_ms: u64) -> Vec<(ClusterId, NodeId)> {
     let under_way = state.clusters.values().filter_map(|cluster| state.snapshot_under_way(cluster, now_ms)).count();
@@ -53,16 +53,16 @@ fn due(state: &State, now_ms: u64) -> Vec<(ClusterId, NodeId)> {
     able.take(AT_ONCE.saturating_sub(under_way)).collect()
 }
 
-/// Asks that custodian for a snapshot. Returns the id of the snapshot's key.
+/// Asks that node for a snapshot. Returns the id of the snapshot's key.
 ///
 /// # Errors
 /// If this server has no keys, or the command is refused.
-pub async fn begin(server: &Server, cluster: &ClusterId, custodian: NodeId) -> Result<String, OperationError> {
+pub async fn begin(server: &Server, cluster: &ClusterId, node: NodeId) -> Result<String, OperationError> {
     let private = SealingPrivateKey::generate().context("making the key of a snapshot")?;
     let id = hex::encode(private.public().as_bytes());
     let secret = Secret::SnapshotKey(cluster, &id).seal(&server.keys()?.sealer, 1, private.to_bytes().as_slice())?;
     let key = SnapshotKey { id: id.clone(), secret };
-    server.ledger.propose(BeginSnapshot { cluster: cluster.clone(), custodian, key }).await?;
+    server.ledger.propose(BeginSnapshot { cluster: cluster.clone(), node, key }).await?;
     Ok(id)
 }
 
@@ -89,7 +89,7 @@ pub async fn now(server: &Server, cluster: &ClusterId) -> Result<Snapshot, Opera
             return Some(find(cluster).ok_or_else(|| cluster.snapshots.problem.clone()));
         }
         let is_lost = state.snapshot_under_way(cluster, now_ms).is_none();
-        is_lost.then(|| Err("its custodian's agent went away, or took too long".to_owned()))
+        is_lost.then(|| Err("its control plane's agent went away, or took too long".to_owned()))
     });
     let stored = stored.await?.map_err(|why| not_now(&why))?;
     let copied = until(server, cluster, |state, cluster, _| {

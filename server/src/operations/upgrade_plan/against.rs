@@ -28,7 +28,7 @@ pub(super) fn all(inputs: &Inputs<'_>, from: &str) -> Vec<String> {
     all.extend(machines(inputs));
     match &inputs.survey {
         Some(survey) => all.extend(of_survey(inputs, survey)),
-        None => all.push("no custodian has looked at the cluster in the last 15 minutes: plan it again".to_owned()),
+        None => all.push("the cluster has not been inspected in the last 15 minutes: plan it again".to_owned()),
     }
     all
 }

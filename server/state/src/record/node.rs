@@ -361,6 +361,17 @@ impl Node {
             && self.steps.iter().all(|step| step.state == JobState::Done || step.kind == JobKind::WaitReady)
     }
 
+    /// Returns whether its agent may offer tunnels: it is a real control plane that has joined, is
+    /// proven and is not locked.
+    pub fn may_tunnel(&self) -> bool {
+        self.is_control_plane() && self.has_joined() && self.is_proven() && self.locked.is_none() && !self.rehearsed
+    }
+
+    /// Returns whether its agent may offer tunnels, and is connected.
+    pub fn offers_tunnel(&self) -> bool {
+        self.may_tunnel() && self.attached.is_some()
+    }
+
     /// Whether its attempt has stopped: it is over, or stands at a failed step.
     pub fn has_stopped(&self) -> bool {
         self.steps.is_empty() || self.current_step().is_some_and(|step| step.state == JobState::Failed)

@@ -1,0 +1,142 @@
+//! Lists the API servers of a cluster, and connects to one of them with one of three identities.
+
+use std::time::Duration;
+
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use muster_kubeadm::config::api_port;
+use muster_proto::join::v1::TunnelTarget;
+use muster_state::{
+    State,
+    record::{Cluster, LinkCondition, Node},
+};
+
+use super::{
+    call::{Readiness, readiness},
+    route::{Destination, Target},
+    simulated::{self, Simulator},
+    transport::{ApiClient, Transport},
+    trouble::Trouble,
+};
+use crate::operations::{Server, link_identity};
+
+/// Credentials that are valid for one hour are replaced after two thirds of it.
+pub(super) const RENEW_AFTER: Duration = Duration::from_millis(muster_secrets::pki::LINK_LIFETIME_MS / 3 * 2);
+/// The delay between the starts of attempts on different API servers.
+const STAGGER: Duration = Duration::from_millis(150);
+/// The most control planes that are tried.
+const CONTROL_PLANES_MAX: usize = 9;
+/// A name in every API server certificate (kubeadm `pkiutil.GetAPIServerAltNames`).
+const API_SERVER_NAME: &str = "kubernetes.default.svc";
+
+/// Whom the API server takes Muster for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Identity {
+    /// The least-privilege identity of routine work.
+    Routine,
+    /// A cluster administrator for five minutes, for the purpose that is logged.
+    Administrator(&'static str),
+    /// Nobody.
+    Anonymous,
+}
+
+/// The means to create clients of one cluster with one identity.
+#[derive(Clone)]
+pub(super) enum Access {
+    Real(Box<Transport>),
+    Simulated(Simulator),
+}
+
+/// A client of an API server that has answered.
+pub(super) struct Connected {
+    pub(super) api: ApiClient,
+    pub(super) destination: Destination,
+    /// Whether that server has passed `/readyz`.
+    pub(super) is_ready: bool,
+}
+
+impl Access {
+    /// Issues credentials. A simulated cluster needs none, and gets a new simulator.
+    ///
+    /// # Errors
+    /// If Muster has neither the cluster's CA key nor a kubeconfig, or they cannot be used.
+    pub(super) fn new(server: &Server, cluster: &Cluster, identity: Identity) -> Result<Self, Trouble> {
+        if server.ledger.read(|state| simulated::is_simulated(state, cluster)) {
+            return Ok(Self::Simulated(Simulator::new(server, &cluster.id, identity == Identity::Anonymous)));
+        }
+        let credential = match identity {
+            Identity::Anonymous => Ok(None),
+            Identity::Routine => link_identity::issue(server, cluster),
+            Identity::Administrator(purpose) => link_identity::issue_for_administrator(server, cluster, purpose),
+        };
+        let credential = credential.map_err(|err| Trouble::down(LinkCondition::Failing, format!("{err:#}")))?;
+        if credential.is_none() && identity != Identity::Anonymous {
+            let fix = format!("`muster cluster credentials {} --kubeconfig FILE`", cluster.spec.name);
+            let message = format!("Muster does not hold the CA key, so it needs a kubeconfig: {fix}");
+            return Err(Trouble::down(LinkCondition::NoKey, message));
+        }
+        let authority = link_identity::authority(cluster).unwrap_or_default();
+        Ok(Self::Real(Box::new(Transport::new(Some(server.clone()), authority, credential)?)))
+    }
+
+    /// Creates a client of one destination.
+    pub(super) fn client(&self, destination: Destination) -> Result<ApiClient, Trouble> {
+        match self {
+            Self::Real(transport) => transport.client(destination),
+            Self::Simulated(simulator) => Ok(simulator.client(destination.node_name)),
+        }
+    }
+
+    /// Connects to the first of `destinations` that is ready, or else to one that answers.
+    ///
+    /// # Errors
+    /// The most specific reason why none answers.
+    pub(super) async fn connect(&self, destinations: Vec<Destination>) -> Result<Connected, Trouble> {
+        let attempts = (0..).zip(destinations).map(|(position, destination)| async move {
+            tokio::time::sleep(STAGGER * position).await;
+            let api = self.client(destination.clone())?;
+            let is_ready = readiness(&api.client).await? == Readiness::Ready;
+            Ok::<_, Trouble>(Connected { api, destination, is_ready })
+        });
+        let mut attempts: FuturesUnordered<_> = attempts.collect();
+        let (mut fallback, mut errors) = (None, Vec::new());
+        while let Some(attempt) = attempts.next().await {
+            match attempt {
+                Ok(connected) if connected.is_ready => return Ok(connected),
+                Ok(connected) => fallback = fallback.or(Some(connected)),
+                Err(error) => errors.push(error),
+            }
+        }
+        fallback.ok_or_else(|| Trouble::combine(errors))
+    }
+}
+
+/// Connects to a cluster for a short piece of work.
+pub(super) async fn connect(server: &Server, cluster: &Cluster, identity: Identity) -> Result<kube::Client, Trouble> {
+    let access = Access::new(server, cluster, identity)?;
+    let destinations = server.ledger.read(|state| destinations(state, cluster));
+    Ok(access.connect(destinations).await?.api.client)
+}
+
+/// Lists the ways to the cluster's API by preference: the endpoint, the kubeconfig's server, then
+/// the joined control planes, those in maintenance last.
+pub(super) fn destinations(state: &State, cluster: &Cluster) -> Vec<Destination> {
+    let mut named = vec![&cluster.spec.kubernetes.endpoint];
+    named.extend(cluster.credentials.as_ref().map(|credentials| &credentials.server));
+    named.dedup();
+    named.retain(|_| !simulated::is_simulated(state, cluster));
+    let mut planes: Vec<&Node> = state.joined_control_planes(&cluster.id).collect();
+    planes.sort_by_key(|node| node.maintenance.turn.is_some() || node.maintenance_job().is_some());
+    let planes = planes.into_iter().take(CONTROL_PLANES_MAX).map(|node| api_server(cluster, node));
+    named.into_iter().filter_map(|text| Target::parse(text)).map(Destination::at).chain(planes).collect()
+}
+
+/// Returns the API server of a joined control plane.
+pub(super) fn api_server(cluster: &Cluster, node: &Node) -> Destination {
+    Destination::on(cluster, node, api_port(&cluster.spec.kubeadm), TunnelTarget::ApiServer, API_SERVER_NAME)
+}
+
+/// Returns what an [`Access`] depends on. When it changes, the access must be created again.
+pub(super) fn inputs(state: &State, cluster: &Cluster) -> (Option<u64>, String, bool) {
+    let revision = cluster.credentials.as_ref().map(|credentials| credentials.secret.revision);
+    (revision, cluster.spec.kubernetes.endpoint.clone(), simulated::is_simulated(state, cluster))
+}

@@ -1,0 +1,195 @@
+//! Observes a cluster's etcd by the best available means: with a certificate from etcd's CA if
+//! Muster holds its key, and otherwise by asking the agent of a control plane.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use muster_cluster::etcd::{EtcdReport, MemberReport};
+use muster_proto::join::v1::TunnelTarget;
+use muster_state::{
+    ClusterId, State, limits,
+    record::{Cluster, LinkCondition},
+};
+use tokio::{io::AsyncReadExt as _, time::timeout};
+use tokio_rustls::TlsConnector;
+
+use super::client::{self, ANSWER_BYTES_MAX, Client, EtcdError};
+use crate::{
+    kubernetes::{
+        access::RENEW_AFTER,
+        route::{ConnectError, Destination, Dialer, Evidence, Target, open_tunnel},
+        simulated, transport,
+        trouble::Trouble,
+    },
+    operations::{Server, link_identity},
+};
+
+/// kubeadm's port for etcd's clients.
+const CLIENT_PORT: u16 = 2379;
+/// The most destinations that are asked for a first list.
+const SEEDS_MAX: usize = 16;
+/// The timeout for an agent's report. The agent gives up after eight seconds.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The result of one observation.
+pub(in crate::kubernetes) enum Observed {
+    /// At least one member has answered.
+    Report(EtcdReport),
+    /// No member has answered. Holds the errors, each with the name of its node if that is known.
+    Failed(Vec<(String, ConnectError)>),
+    /// Muster has no access: etcd is external, or there is neither its CA key nor an agent.
+    NoAccess,
+}
+
+/// Observes the etcd of one cluster, and keeps its connections between observations.
+pub(in crate::kubernetes) struct Observer<'a> {
+    server: &'a Server,
+    id: &'a ClusterId,
+    client: Option<(Client, Instant)>,
+}
+
+impl<'a> Observer<'a> {
+    pub(in crate::kubernetes) fn new(server: &'a Server, id: &'a ClusterId) -> Self {
+        Self { server, id, client: None }
+    }
+
+    /// Reads the members afresh; none if etcd is external.
+    ///
+    /// # Errors
+    /// Unless the list comes from a quorum.
+    pub(in crate::kubernetes) async fn members_with_quorum(&mut self) -> Result<Vec<MemberReport>, Trouble> {
+        let is_external = |state: &State| state.clusters.get(self.id).is_some_and(|it| it.spec.has_external_etcd());
+        if self.server.ledger.read(is_external) {
+            return Ok(Vec::new());
+        }
+        match self.observe().await {
+            Observed::Report(report) if report.has_quorum => Ok(report.members),
+            other => Err(Trouble::down(LinkCondition::Unreachable, format!("etcd: {}", other.problem()))),
+        }
+    }
+
+    /// Makes one observation.
+    pub(super) async fn observe(&mut self) -> Observed {
+        let found = self.server.ledger.read(|state| {
+            let cluster = state.clusters.get(self.id).filter(|cluster| !cluster.spec.has_external_etcd())?;
+            let simulated = simulated::is_simulated(state, cluster).then(|| simulated::etcd_report(state, cluster));
+            Some((simulated, seeds(state, cluster), link_identity::has_etcd_key(cluster)))
+        });
+        let (seeds, has_key) = match found {
+            Some((Some(simulated), ..)) => return Observed::Report(simulated),
+            Some((None, seeds, has_key)) => (seeds, has_key),
+            None => return Observed::NoAccess,
+        };
+        let own = match has_key.then(|| self.client()) {
+            Some(Ok(client)) => Box::pin(client.observe(&seeds)).await,
+            Some(Err(err)) => Err(vec![(String::new(), ConnectError { evidence: Evidence::None, message: format!("{err:#}") })]),
+            None if seeds.iter().all(|seed| seed.node_name.is_empty()) => return Observed::NoAccess,
+            None => Err(Vec::new()),
+        };
+        Box::pin(self.complete(own, &seeds)).await
+    }
+
+    /// Fills the gaps of the leader's own observation with an agent's. A member that the leader has
+    /// no route to may be healthy.
+    async fn complete(&self, own: Result<EtcdReport, Vec<(String, ConnectError)>>, seeds: &[Destination]) -> Observed {
+        let is_missing = |member: &MemberReport| member.status.is_none() && !member.name.is_empty();
+        let mut agents = seeds.iter().filter(|seed| seed.tunnel.is_some());
+        match own {
+            Ok(mut report) => {
+                let has_answered = |seed: &&Destination| report.members.iter().any(|it| it.name == seed.node_name && it.status.is_some());
+                let witness = agents.find(has_answered).filter(|_| report.members.iter().any(is_missing));
+                if let Some(witness) = witness
+                    && let Ok(other) = self.ask_agent(witness).await
+                {
+                    for member in report.members.iter_mut().filter(|member| member.status.is_none()) {
+                        member.status = other.members.iter().find(|it| it.id == member.id).and_then(|it| it.status.clone());
+                    }
+                }
+                Observed::Report(report)
+            }
+            Err(mut errors) => {
+                let mut local_view = None;
+                for agent in agents {
+                    if errors.iter().any(|(node, error)| *node == agent.node_name && error.evidence == Evidence::Down) {
+                        continue;
+                    }
+                    match self.ask_agent(agent).await {
+                        Ok(report) if report.has_quorum => return Observed::Report(report),
+                        Ok(report) => local_view = Some(report),
+                        Err(error) => errors.push((agent.node_name.clone(), error)),
+                    }
+                }
+                local_view.map_or(Observed::Failed(errors), Observed::Report)
+            }
+        }
+    }
+
+    async fn ask_agent(&self, agent: &Destination) -> Result<EtcdReport, ConnectError> {
+        let name = &agent.node_name;
+        let invalid = || ConnectError { evidence: Evidence::None, message: format!("the agent of {name} gave no etcd report") };
+        let node = &agent.tunnel.as_ref().ok_or_else(invalid)?.node;
+        let (io, mut json) = (open_tunnel(self.server, node, name, TunnelTarget::EtcdReport).await?, Vec::new());
+        let read = timeout(REPORT_TIMEOUT, io.take(ANSWER_BYTES_MAX as u64).read_to_end(&mut json)).await;
+        let report = read.ok().and_then(|_| serde_json::from_slice::<EtcdReport>(&json).ok());
+        report.filter(|it| (1..=limits::ETCD_MEMBERS_MAX).contains(&it.members.len())).ok_or_else(invalid)
+    }
+
+    /// Removes a member. Call it right after an observation with a quorum.
+    pub(super) async fn remove(&self, member: &str) -> Result<(), EtcdError> {
+        match &self.client {
+            Some((client, _)) => client.remove(member).await,
+            None => Err(EtcdError::Refused("Muster has no access to etcd's API; use etcdctl".into())),
+        }
+    }
+
+    /// Returns the client, which is replaced before its certificate expires.
+    fn client(&mut self) -> anyhow::Result<&mut Client> {
+        let client = match self.client.take().filter(|(_, since)| since.elapsed() < RENEW_AFTER) {
+            Some(client) => client,
+            None => {
+                let cluster = self.server.ledger.read(|state| state.cluster(self.id).cloned())?;
+                let identity = link_identity::issue_for_etcd(self.server, &cluster)?;
+                let tls = transport::tls(link_identity::etcd_authority(&cluster).unwrap_or_default(), identity, &[muster_trust::ALPN_H2]);
+                let tls = tls.ok_or_else(|| anyhow::anyhow!("etcd's authority or the certificate can't be used"))?;
+                (Client::new(Dialer { tls: TlsConnector::from(Arc::new(tls)), server: Some(self.server.clone()) }), Instant::now())
+            }
+        };
+        Ok(&mut self.client.insert(client).0)
+    }
+}
+
+impl Observed {
+    /// Describes why there is no list from a quorum.
+    pub(in crate::kubernetes) fn problem(&self) -> String {
+        match self {
+            Self::Report(_) => "it has no quorum".to_owned(),
+            Self::Failed(errors) => {
+                let mut errors: Vec<ConnectError> = errors.iter().map(|(_, error)| error.clone()).collect();
+                errors.sort_by(|a, b| a.message.cmp(&b.message));
+                errors.dedup_by(|a, b| a.message == b.message);
+                ConnectError::combine(&errors).message
+            }
+            Self::NoAccess => "Muster has neither its CA key nor an agent on a control plane".to_owned(),
+        }
+    }
+}
+
+/// Lists where etcd may be: on the joined control planes, at the last seen members, at the
+/// kubeconfig's server and at the endpoint.
+fn seeds(state: &State, cluster: &Cluster) -> Vec<Destination> {
+    // kubeadm puts localhost into every member's certificate.
+    let on_node = |node| Destination::on(cluster, node, CLIENT_PORT, TunnelTarget::Etcd, "localhost");
+    let mut seeds: Vec<Destination> = state.joined_control_planes(&cluster.id).map(on_node).collect();
+    let urls = cluster.etcd.iter().flat_map(|view| &view.members).flat_map(|watched| &watched.member.peer_urls);
+    let named = cluster.credentials.iter().map(|given| &given.server).chain([&cluster.spec.kubernetes.endpoint]);
+    for Target { host, .. } in urls.filter_map(|url| client::target(url)).chain(named.filter_map(|it| Target::parse(it))) {
+        let target = Target { host, port: CLIENT_PORT };
+        if !seeds.iter().any(|seed| seed.direct.contains(&target)) {
+            seeds.push(Destination::at(target));
+        }
+    }
+    seeds.truncate(SEEDS_MAX);
+    seeds
+}

@@ -1,0 +1,173 @@
+//! Probes a cluster's components, and records the transitions of its conditions.
+//!
+//! `api_servers` asks every API server and the endpoint, `components` reads the rest through the
+//! link, and `etcd` judges the observations of the etcd task. A healthy cluster causes no log entry.
+
+mod api_servers;
+mod components;
+mod etcd;
+
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
+
+use muster_cluster::condition::{
+    ClusterCondition,
+    ConditionStatus::{False, True, Unknown},
+};
+use muster_state::{
+    command::RecordHealth,
+    record::{ClusterHealth, Condition},
+};
+use tokio::time::sleep;
+
+use self::{api_servers::ApiServers, components::Components};
+use super::{etcd::Observed, of_cluster, task::Shared};
+use crate::{ledger::Watch, operations::cluster_version};
+
+/// The least time between two probes, however often the cluster's record changes.
+const MIN_INTERVAL: Duration = Duration::from_secs(1);
+/// A condition must be unhealthy for this long before that is recorded. A single failure may be a
+/// restart or an election.
+const DEBOUNCE: Duration = Duration::from_secs(4);
+/// The most names or details in one message.
+const NAMED_MAX: usize = 3;
+
+type Conditions = BTreeMap<ClusterCondition, Condition>;
+
+/// Returns the time between two probes.
+pub(super) const fn interval(is_healthy: bool) -> Duration {
+    Duration::from_secs(if is_healthy { 10 } else { 4 })
+}
+
+/// Waits until `interval` has passed or the cluster's record has changed.
+pub(super) async fn rest(interval: Duration, watch: &mut Watch) {
+    sleep(MIN_INTERVAL).await;
+    tokio::select! {
+        () = sleep(interval.saturating_sub(MIN_INTERVAL)) => {}
+        // A closed watch means that the server is stopping, which ends this task too.
+        Ok(()) = watch.changed() => {}
+    }
+}
+
+/// Probes one cluster for as long as it is polled.
+pub(super) async fn keep(shared: &Shared) {
+    let ledger = &shared.server.ledger;
+    let (mut servers, mut components) = (ApiServers::default(), Components::default());
+    let mut watch = ledger.watch(of_cluster(&shared.id));
+    // The link usually connects within this time, so that the first probe can use it.
+    let _ = tokio::time::timeout(MIN_INTERVAL, async {
+        while shared.nodes.lock().current().is_none() {
+            sleep(MIN_INTERVAL / 50).await;
+        }
+    })
+    .await;
+    loop {
+        let pods = components.static_pods.clone();
+        let (mut health, others) = tokio::join!(Box::pin(servers.probe(shared, &pods)), Box::pin(components.probe(shared)));
+        health.conditions.extend(others);
+        let is_healthy = record(shared, health.conditions, Some(health.api_server_versions)).await;
+        follow_version(shared).await;
+        rest(interval(is_healthy), &mut watch).await;
+    }
+}
+
+/// Records the conditions that follow from an observation of etcd. Returns whether all are healthy.
+pub(super) async fn record_etcd(shared: &Shared, observed: &Observed) -> bool {
+    let conditions = {
+        let (quotas, nodes) = (shared.etcd_quotas.lock(), shared.nodes.lock());
+        shared.server.ledger.read(|state| {
+            let cluster = state.clusters.get(&shared.id)?;
+            Some(etcd::conditions(state, cluster, observed, &quotas, nodes.current()))
+        })
+    };
+    record(shared, conditions.unwrap_or_default(), None).await
+}
+
+/// Marks the recorded conditions as Unknown, because no leader has observed the cluster for a while.
+pub(super) async fn expire(shared: &Shared) {
+    let ledger = &shared.server.ledger;
+    let known = ledger.read(|state| Some(state.clusters.get(&shared.id)?.health.conditions.clone()));
+    let observed = known.into_iter().flatten().filter(|(_, condition)| condition.status == True);
+    let stale = || Condition::new(Unknown, "Stale", "Muster had no leader, and has not observed it since");
+    let conditions = observed.map(|(kind, _)| (kind, stale())).collect();
+    propose(shared, ClusterHealth { conditions, api_server_versions: BTreeMap::new() }).await;
+}
+
+/// Debounces unhealthy conditions.
+#[derive(Default)]
+pub(super) struct Recorder {
+    /// For each condition that was last observed unhealthy: that observation, and since when.
+    unhealthy: BTreeMap<ClusterCondition, (Condition, Instant)>,
+}
+
+impl Recorder {
+    /// Returns whether an observation may be recorded over `recorded`.
+    fn admits(&mut self, kind: ClusterCondition, new: &Condition, recorded: Option<&Condition>, now: Instant) -> bool {
+        let last = self.unhealthy.remove(&kind);
+        if new.status.is_healthy() {
+            return true;
+        }
+        self.unhealthy.insert(kind, (new.clone(), last.as_ref().map_or(now, |(_, since)| *since)));
+        last.is_some_and(|(last, since)| {
+            // A crash loop shows another reason at each probe, which must not fill the log.
+            let is_settled = last.is_equivalent(new) || recorded.is_none_or(|it| it.status != new.status);
+            is_settled && now.duration_since(since) >= DEBOUNCE
+        })
+    }
+}
+
+/// Records transitions, and returns whether all of `observed` is healthy. Without `versions` the
+/// recorded ones stay.
+async fn record(shared: &Shared, observed: Conditions, versions: Option<BTreeMap<String, String>>) -> bool {
+    // Held until the commit, so that the two probing tasks do not overwrite each other's versions.
+    let mut recorder = shared.recorder.lock().await;
+    let is_healthy = observed.values().all(|condition| condition.status.is_healthy());
+    let known = shared.server.ledger.read(|state| Some(state.clusters.get(&shared.id)?.health.clone())).unwrap_or_default();
+    let now = Instant::now();
+    let admitted = observed.into_iter().filter(|(kind, new)| recorder.admits(*kind, new, known.conditions.get(kind), now));
+    let conditions = admitted.collect();
+    propose(shared, ClusterHealth { conditions, api_server_versions: versions.unwrap_or(known.api_server_versions) }).await;
+    is_healthy
+}
+
+async fn propose(shared: &Shared, health: ClusterHealth) {
+    let (ledger, command) = (&shared.server.ledger, RecordHealth { cluster: shared.id.clone(), health });
+    if ledger.read(|state| command.is_news(state))
+        && let Err(err) = ledger.propose(command).await
+    {
+        tracing::debug!(cluster = %shared.id, %err, "the conditions of a cluster were not recorded");
+    }
+}
+
+/// Has the version in the spec follow the oldest API server.
+async fn follow_version(shared: &Shared) {
+    let kubelets: Option<BTreeMap<String, String>> = shared.nodes.lock().current().map(|nodes| {
+        let planes = nodes.iter().filter(|(_, node)| node.is_control_plane);
+        planes.map(|(name, node)| (name.clone(), node.status.kubelet_version.clone())).collect()
+    });
+    let ledger = &shared.server.ledger;
+    let due = ledger.read(|state| cluster_version::follow(state, state.clusters.get(&shared.id)?, &kubelets?));
+    if let Some(command) = due
+        && let Err(err) = ledger.propose(command).await
+    {
+        tracing::debug!(cluster = %shared.id, %err, "the version of a cluster was not recorded");
+    }
+}
+
+/// Creates a False condition from a description for each node that causes it.
+fn caused_by(reason: &str, details: &[(String, String)]) -> Condition {
+    let texts: Vec<&str> = details.iter().map(|(_, text)| text.as_str()).collect();
+    let nodes = details.iter().map(|(node, _)| node).filter(|node| !node.is_empty());
+    Condition::new(False, reason, some_of(&texts, "; ")).on_nodes(nodes)
+}
+
+/// Joins the first few texts, and counts the rest.
+fn some_of(texts: &[&str], separator: &str) -> String {
+    let shown = texts[..texts.len().min(NAMED_MAX)].join(separator);
+    if texts.len() > NAMED_MAX { format!("{shown} and {} more", texts.len() - NAMED_MAX) } else { shown }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,204 @@
+//! Probes every API server of a cluster, and its endpoint.
+
+use std::{collections::BTreeMap, time::Instant};
+
+use futures_util::future::join_all;
+use kube::Client;
+use muster_cluster::{
+    claim::word,
+    condition::{
+        ClusterCondition::{ApiServersReady, EndpointReady},
+        ConditionStatus::{False, NotApplicable, True, Unknown},
+    },
+};
+use muster_kubeadm::config::api_port;
+use muster_proto::join::v1::TunnelTarget;
+use muster_state::{
+    State, limits,
+    record::{Cluster, ClusterHealth, Condition, LinkCondition},
+};
+
+use super::{caused_by, components::StaticPod};
+use crate::kubernetes::{
+    access::{self, Access, Identity, RENEW_AFTER},
+    call::{Readiness, find, readiness, text},
+    route::{Destination, Target},
+    task::Shared,
+    trouble::Trouble,
+};
+
+const COMPONENT: &str = "kube-apiserver";
+/// The name under which a version is recorded if no API server can be asked by itself.
+const ANY_SERVER: &str = "endpoint";
+/// The most API servers that are probed.
+const SERVERS_MAX: usize = limits::CONDITION_NODES_MAX;
+
+/// What the probes keep between rounds.
+#[derive(Default)]
+pub(super) struct ApiServers {
+    access: Option<(Access, Instant)>,
+    inputs: (Option<u64>, String, bool),
+    clients: BTreeMap<Destination, Client>,
+    /// Selects the agent that probes the endpoint. It advances unless that agent has seen a failure.
+    turn: usize,
+}
+
+/// The answer of one API server.
+struct Probe {
+    node: String,
+    readiness: Result<Readiness, Trouble>,
+    version: String,
+}
+
+impl ApiServers {
+    /// Probes the API servers of Muster's control planes, and those that only `pods` shows.
+    pub(super) async fn probe(&mut self, shared: &Shared, pods: &[StaticPod]) -> ClusterHealth {
+        let found = shared.server.ledger.read(|state| {
+            let cluster = state.clusters.get(&shared.id)?;
+            let routes = (servers(state, cluster, pods), endpoints(state, cluster));
+            Some((Box::new(cluster.clone()), access::inputs(state, cluster), routes))
+        });
+        let Some((cluster, inputs, (servers, endpoints))) = found else { return ClusterHealth::default() };
+        let access = match self.access(shared, &cluster, inputs) {
+            Ok(access) => access,
+            Err(trouble) => {
+                let unknown = Condition::new(Unknown, "Unreachable", trouble.to_string());
+                return ClusterHealth { conditions: [(ApiServersReady, unknown.clone()), (EndpointReady, unknown)].into(), ..Default::default() };
+            }
+        };
+        let mut kept = std::mem::take(&mut self.clients);
+        let asking = servers.into_iter().map(|it| ask(&access, kept.remove(&it), it));
+        let (answers, endpoint) = tokio::join!(join_all(asking), Box::pin(self.probe_endpoint(&access, &cluster, endpoints)));
+        let mut probes = Vec::new();
+        for (probe, client) in answers {
+            self.clients.extend(client);
+            probes.push(probe);
+        }
+        let link = shared.client.lock().clone().filter(|_| probes.iter().all(|probe| probe.version.is_empty()));
+        let mut versions: BTreeMap<_, _> = probes.iter().map(|it| (it.node.clone(), it.version.clone())).collect();
+        if let Some(link) = link.filter(|_| cluster.credentials.is_some()) {
+            let probe = ask_with(&link, ANY_SERVER.to_owned()).await;
+            versions.insert(probe.node.clone(), probe.version.clone());
+            probes.extend(probes.is_empty().then_some(probe));
+        }
+        let conditions = [(ApiServersReady, judge(&probes, pods)), (EndpointReady, endpoint)].into();
+        ClusterHealth { conditions, api_server_versions: versions }
+    }
+
+    /// Returns the access, which is replaced before its certificate expires. Without credentials
+    /// the probes are anonymous, which Kubernetes allows by default.
+    fn access(&mut self, shared: &Shared, cluster: &Cluster, inputs: (Option<u64>, String, bool)) -> Result<Access, Trouble> {
+        if let Some((access, _)) = self.access.as_ref().filter(|(_, at)| at.elapsed() < RENEW_AFTER && inputs == self.inputs) {
+            return Ok(access.clone());
+        }
+        let new = |identity| Access::new(&shared.server, cluster, identity);
+        let access = new(Identity::Routine).or_else(|_| new(Identity::Anonymous))?;
+        *self = Self { access: Some((access.clone(), Instant::now())), inputs, ..Self::default() };
+        Ok(access)
+    }
+
+    /// Opens a new connection to the endpoint, as a kubelet would. The agents take turns.
+    async fn probe_endpoint(&mut self, access: &Access, cluster: &Cluster, mut routes: Vec<Destination>) -> Condition {
+        let endpoint = &cluster.spec.kubernetes.endpoint;
+        let agents = routes.len().saturating_sub(1);
+        routes[..agents].rotate_left(self.turn.checked_rem(agents).unwrap_or_default());
+        let mut last = String::new();
+        for route in routes {
+            let answer = async { readiness(&access.client(route)?.client).await };
+            match answer.await {
+                Ok(Readiness::Ready) => {
+                    self.turn = self.turn.wrapping_add(1);
+                    return Condition::new(True, "Ready", format!("{endpoint} leads to a ready API server"));
+                }
+                Ok(Readiness::NotReady(checks)) => {
+                    let message = format!("the API server behind {endpoint} fails its readiness checks: {checks}");
+                    return Condition::new(False, "EndpointNotReady", message);
+                }
+                Err(Trouble::NotServing(why) | Trouble::Down { condition: LinkCondition::Untrusted, message: why, .. }) => {
+                    return Condition::new(False, "EndpointUnreachable", format!("{endpoint} does not work: {why}"));
+                }
+                Err(trouble) => last = trouble.to_link().1,
+            }
+        }
+        let message = format!("{endpoint} cannot be probed: {last}");
+        match cluster.condition(EndpointReady).status {
+            _ if agents > 0 || !cluster.is_connected() || cluster.credentials.is_none() => Condition::new(Unknown, "Unreachable", message),
+            True | False => Condition::new(False, "EndpointUnreachable", format!("{endpoint} does not work: {last}")),
+            // The kubeconfig names another server, and no agent can probe from inside.
+            Unknown | NotApplicable => Condition::new(NotApplicable, "NoAccess", message),
+        }
+    }
+}
+
+/// Lists the API servers: those of joined control planes, then those on Nodes without an agent.
+fn servers(state: &State, cluster: &Cluster, pods: &[StaticPod]) -> Vec<Destination> {
+    let mut all: Vec<_> = state.joined_control_planes(&cluster.id).map(|node| access::api_server(cluster, node)).collect();
+    let is_joining = |name: &str| state.control_planes(&cluster.id).any(|node| !node.has_joined() && !node.has_stopped() && node.label() == name);
+    for pod in pods.iter().filter(|pod| pod.component == COMPONENT && !is_joining(&pod.node)) {
+        if all.iter().all(|known| known.node_name != pod.node) {
+            let port = pod.flag("secure-port").and_then(|it| it.parse().ok()).unwrap_or_else(|| api_port(&cluster.spec.kubeadm));
+            let direct = pod.address.iter().map(|address| Target { host: address.to_string(), port }).collect();
+            all.push(Destination { node_name: pod.node.clone(), direct, tunnel: None });
+        }
+    }
+    all.truncate(SERVERS_MAX);
+    all
+}
+
+/// Lists the routes to the endpoint: through each connected agent, and last the direct one.
+fn endpoints(state: &State, cluster: &Cluster) -> Vec<Destination> {
+    let through = |node| {
+        let destination = Destination::on(cluster, node, 0, TunnelTarget::Endpoint, cluster.spec.endpoint_host());
+        Some(Destination { direct: Vec::new(), ..destination }).filter(|it| it.tunnel.is_some())
+    };
+    let direct = Target::parse(&cluster.spec.kubernetes.endpoint).map(Destination::at).unwrap_or_default();
+    state.joined_control_planes(&cluster.id).filter_map(through).chain([direct]).collect()
+}
+
+/// Probes one API server, and returns its client if that should be kept.
+async fn ask(access: &Access, kept: Option<Client>, destination: Destination) -> (Probe, Option<(Destination, Client)>) {
+    let node = destination.node_name.clone();
+    match kept.map_or_else(|| access.client(destination.clone()).map(|api| api.client), Ok) {
+        Ok(client) => {
+            let probe = ask_with(&client, node).await;
+            let kept = probe.readiness.is_ok().then_some((destination, client));
+            (probe, kept)
+        }
+        Err(trouble) => (Probe { node, readiness: Err(trouble), version: String::new() }, None),
+    }
+}
+
+async fn ask_with(client: &Client, node: String) -> Probe {
+    let readiness = readiness(client).await;
+    let info = if readiness.is_ok() { find(client, "/version").await.ok().flatten() } else { None };
+    Probe { node, readiness, version: info.map(|info| word(text(&info["gitVersion"]))).unwrap_or_default() }
+}
+
+/// Combines the probes. The reason is that of the worst one.
+fn judge(probes: &[Probe], pods: &[StaticPod]) -> Condition {
+    let (mut failed, mut unknown) = (Vec::new(), Vec::new());
+    for Probe { node, readiness, .. } in probes {
+        let pod = pods.iter().find(|pod| pod.component == COMPONENT && pod.node == *node && pod.is_current);
+        let mut fail = |reason, text: String| failed.push((reason, (node.clone(), text)));
+        match (readiness, pod) {
+            (Ok(Readiness::Ready), _) => {}
+            (Err(Trouble::NotServing(why)), _) if why.contains("is crash-looping") => fail("CrashLoop", why.clone()),
+            (Err(_), Some(pod)) if pod.is_crash_looping => fail("CrashLoop", format!("{COMPONENT} on {node} is crash-looping")),
+            (Err(Trouble::NotServing(why)), _) => fail("NotRunning", why.clone()),
+            (Ok(Readiness::NotReady(checks)), _) => {
+                fail("NotReady", format!("{COMPONENT} on {node} fails its readiness checks: {checks}"));
+            }
+            // Muster has no route to it, and its kubelet probes the same path.
+            (Err(_), Some(pod)) if pod.is_ready => {}
+            (Err(_), Some(_)) => fail("NotReady", format!("the Pod of {COMPONENT} on {node} is not ready")),
+            (Err(trouble), None) => unknown.push((node.clone(), format!("{COMPONENT} on {node}: {}", trouble.to_link().1))),
+        }
+    }
+    failed.sort_by_key(|(reason, _)| ["CrashLoop", "NotRunning", "NotReady"].iter().position(|it| it == reason));
+    match failed.first().map(|(reason, _)| *reason) {
+        Some(reason) => caused_by(reason, &failed.into_iter().map(|(_, it)| it).chain(unknown).collect::<Vec<_>>()),
+        None if probes.is_empty() => Condition::new(Unknown, "APIUnavailable", "no API server is known"),
+        None if unknown.is_empty() => Condition::new(True, "Ready", "every API server is ready"),
+        None => Condition { status: Unknown, ..caused_by("Unreachable", &unknown) },
+    }
+}

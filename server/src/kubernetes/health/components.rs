@@ -1,0 +1,250 @@
+//! Probes through the link what the API shows of the cluster: the Leases of the controller manager
+//! and the scheduler, the Nodes, and DNS.
+
+use std::{
+    collections::BTreeMap,
+    net::IpAddr,
+    sync::atomic::Ordering,
+    time::{Duration, Instant},
+};
+
+use jiff::Timestamp;
+use kube::Client;
+use muster_cluster::{
+    claim::{clip_to, word},
+    condition::{
+        ClusterCondition::{self, ControllerManagerReady, DnsReady, NodesReady, SchedulerReady},
+        ConditionStatus::{False, NotApplicable, True, Unknown},
+    },
+    upkeep::Addon,
+};
+use muster_state::{
+    State, limits,
+    record::{Cluster, Condition, Origin},
+};
+use serde_json::Value;
+use tokio::time::timeout;
+
+use super::{Conditions, caused_by, some_of};
+use crate::kubernetes::{
+    call::{endpoint_slices, find, items, list, text},
+    nodes::Nodes,
+    task::Shared,
+    trouble::Trouble,
+};
+
+/// The timeout of all requests of one probe.
+const TIMEOUT: Duration = Duration::from_secs(8);
+/// How long after its own duration an unchanged Lease counts as expired: the time of an election.
+const ELECTION: Duration = Duration::from_secs(5);
+/// From the API server's cache, because etcd would have to read all Pods of the namespace.
+const STATIC_PODS: &str = "/api/v1/namespaces/kube-system/pods?labelSelector=tier%3Dcontrol-plane&resourceVersion=0";
+/// The flags that are kept of a static Pod.
+const FLAGS: [&str; 4] = ["secure-port", "quota-backend-bytes", "leader-elect", "leader-elect-resource-name"];
+const STATIC_PODS_MAX: usize = 64;
+const ELECTED: [(ClusterCondition, &str); 2] =
+    [(ControllerManagerReady, "kube-controller-manager"), (SchedulerReady, "kube-scheduler")];
+
+/// The mirror Pod of one of kubeadm's static Pods.
+#[derive(Clone)]
+pub(super) struct StaticPod {
+    pub(super) node: String,
+    /// Such as `kube-apiserver`.
+    pub(super) component: String,
+    pub(super) address: Option<IpAddr>,
+    pub(super) is_ready: bool,
+    pub(super) is_crash_looping: bool,
+    /// Whether the latest probe has read it. Otherwise its status is no evidence.
+    pub(super) is_current: bool,
+    flags: BTreeMap<&'static str, String>,
+}
+
+impl StaticPod {
+    fn from_object(pod: &Value) -> Self {
+        let container = &pod["spec"]["containers"][0];
+        let arguments = || items(&container["command"]).iter().chain(items(&container["args"])).map(text);
+        let flag = |name| arguments().filter_map(|it| it.strip_prefix("--")?.strip_prefix(name)?.strip_prefix('=')).next_back();
+        Self {
+            node: clip_to(text(&pod["spec"]["nodeName"]), limits::CLAIM_MAX),
+            component: word(text(&pod["metadata"]["labels"]["component"])),
+            address: text(&pod["status"]["podIP"]).parse().ok(),
+            is_ready: items(&pod["status"]["conditions"]).iter().any(|it| it["type"] == "Ready" && it["status"] == "True"),
+            is_crash_looping: pod["status"]["containerStatuses"][0]["state"]["waiting"]["reason"] == "CrashLoopBackOff",
+            is_current: true,
+            flags: FLAGS.into_iter().filter_map(|name| Some((name, word(flag(name)?)))).collect(),
+        }
+    }
+
+    /// Returns the value of one of [`FLAGS`].
+    pub(super) fn flag(&self, name: &str) -> Option<&str> {
+        self.flags.get(name).map(String::as_str)
+    }
+}
+
+/// What the probes keep between rounds.
+#[derive(Default)]
+pub(super) struct Components {
+    /// As they were last seen.
+    pub(super) static_pods: Vec<StaticPod>,
+    renewals: BTreeMap<ClusterCondition, Renewal>,
+}
+
+/// The last seen `renewTime` of a Lease. It is timed by this server's monotonic clock, so the
+/// cluster's clock does not matter.
+struct Renewal {
+    time: String,
+    first_seen: Instant,
+    /// Whether it is known to have been recent when it was first seen.
+    was_fresh: bool,
+}
+
+type Leases = [Result<Option<Value>, Trouble>; 2];
+
+impl Components {
+    /// Returns the conditions of the controller manager, the scheduler, the Nodes and DNS.
+    pub(super) async fn probe(&mut self, shared: &Shared) -> Conditions {
+        self.static_pods.iter_mut().for_each(|pod| pod.is_current = false);
+        let client = shared.client.lock().clone();
+        let read = async { timeout(TIMEOUT, Box::pin(self.read(shared, client.as_ref()?))).await.ok() };
+        let Some((leases, dns)) = read.await else {
+            let unknown = Condition::new(Unknown, "APIUnavailable", "the cluster's API is not available");
+            return [ControllerManagerReady, SchedulerReady, NodesReady, DnsReady].map(|kind| (kind, unknown.clone())).into();
+        };
+        let errors = || leases.iter().filter_map(|lease| lease.as_ref().err());
+        if errors().chain(dns.as_ref().err()).any(Trouble::is_forbidden) {
+            shared.lacks_rights.store(true, Ordering::Relaxed);
+        }
+        // Watches and cached lists go on working while etcd is down, and then show the past.
+        let outage = errors().find(|trouble| !trouble.is_forbidden());
+        self.static_pods.iter_mut().for_each(|pod| pod.is_current &= outage.is_none());
+        let (cache, now_ms) = (shared.nodes.lock(), shared.server.ledger.clock_ms());
+        let judged = shared.server.ledger.read(|state| {
+            let cluster = state.clusters.get(&shared.id)?;
+            let not_watching = || Condition::new(Unknown, "APIUnavailable", "the watch of Nodes is down");
+            let mut all = Conditions::from([
+                (NodesReady, cache.current().map_or_else(not_watching, |nodes| of_nodes(state, cluster, nodes))),
+                (DnsReady, dns.as_ref().map_or_else(unreadable, |slices| of_dns(cluster, slices))),
+            ]);
+            outage.iter().for_each(|trouble| all.values_mut().for_each(|condition| *condition = unreadable(trouble)));
+            for (elected, lease) in ELECTED.into_iter().zip(&leases) {
+                let judge = |lease: &Option<Value>| self.of_lease(state, cluster, elected, lease.as_ref(), now_ms);
+                all.insert(elected.0, lease.as_ref().map_or_else(unreadable, judge));
+            }
+            Some(all)
+        });
+        judged.unwrap_or_default()
+    }
+
+    async fn read(&mut self, shared: &Shared, client: &Client) -> (Leases, Result<Vec<Value>, Trouble>) {
+        let [manager, scheduler] = ELECTED.map(|(_, component)| {
+            let mut pods = self.static_pods.iter().filter(|pod| pod.component == component);
+            let name = pods.find_map(|pod| pod.flag("leader-elect-resource-name")).unwrap_or(component);
+            format!("/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/{name}")
+        });
+        let (manager, scheduler, dns, pods) = tokio::join!(
+            find(client, &manager),
+            find(client, &scheduler),
+            endpoint_slices(client, "kube-system", "kube-dns"),
+            list(client, STATIC_PODS),
+        );
+        if let Ok(pods) = pods {
+            self.static_pods = pods.iter().take(STATIC_PODS_MAX).map(StaticPod::from_object).collect();
+            let quota = |pod: &StaticPod| Some((pod.node.clone(), pod.flag("quota-backend-bytes")?.parse().ok()?));
+            *shared.etcd_quotas.lock() = self.static_pods.iter().filter_map(quota).collect();
+        }
+        ([manager, scheduler], dns)
+    }
+
+    fn of_lease(
+        &mut self,
+        state: &State,
+        cluster: &Cluster,
+        (kind, component): (ClusterCondition, &str),
+        lease: Option<&Value>,
+        now_ms: u64,
+    ) -> Condition {
+        let pods = || self.static_pods.iter().filter(|pod| pod.component == component);
+        let stopped = state.joined_control_planes(&cluster.id).filter(|node| {
+            node.preflight.as_ref().is_some_and(|report| report.stopped_pods.iter().any(|pod| pod == component))
+        });
+        let failed = |reason, message: String| Condition::new(False, reason, message).on_nodes(stopped.map(|it| it.label()));
+        if pods().any(|pod| pod.flag("leader-elect") == Some("false")) {
+            return match pods().any(|pod| pod.is_ready) {
+                true => Condition::new(True, "Running", format!("{component} runs without leader election")),
+                false => failed("NotRunning", format!("no Pod of {component} is ready")),
+            };
+        }
+        let Some(spec) = lease.map(|lease| &lease["spec"]) else {
+            let phase = format!("control-plane/{}", component.trim_start_matches("kube-"));
+            let is_skipped = items(&cluster.spec.kubeadm.init["skipPhases"]).iter().any(|it| *it == *phase);
+            return match pods().next().is_none() && (is_skipped || cluster.origin == Origin::Imported) {
+                true => Condition::new(NotApplicable, "Disabled", format!("the cluster has no {component}")),
+                false => failed("NotRunning", format!("no {component} has acquired its Lease")),
+            };
+        };
+        let duration = Duration::from_secs(spec["leaseDurationSeconds"].as_u64().unwrap_or(15).clamp(15, 3600)) + ELECTION;
+        let time = word(text(&spec["renewTime"]));
+        let renewal = match self.renewals.remove(&kind) {
+            Some(known) if known.time == time => known,
+            known => {
+                let renewed_ms = time.parse::<Timestamp>().ok().and_then(|at| u64::try_from(at.as_millisecond()).ok());
+                let is_recent = renewed_ms.is_some_and(|at_ms| Duration::from_millis(at_ms.abs_diff(now_ms)) < duration);
+                Renewal { time, first_seen: Instant::now(), was_fresh: is_recent || known.is_some() }
+            }
+        };
+        let condition = if renewal.first_seen.elapsed() >= duration {
+            failed("LeaseExpired", format!("no {component} has renewed its Lease since {}", renewal.time))
+        } else if renewal.was_fresh {
+            Condition::new(True, "LeaseRenewed", format!("{component} renews its Lease"))
+        } else {
+            // A new leader keeps a failure that the previous one has recorded.
+            Some(cluster.condition(kind)).filter(|it| it.status == False).unwrap_or_else(|| {
+                Condition::new(Unknown, "NotObserved", format!("no renewal by {component} has been observed yet"))
+            })
+        };
+        self.renewals.insert(kind, renewal);
+        condition
+    }
+}
+
+fn unreadable(trouble: &Trouble) -> Condition {
+    let reason = if trouble.is_forbidden() { "Forbidden" } else { "APIUnavailable" };
+    Condition::new(Unknown, reason, trouble.to_link().1)
+}
+
+/// Judges all Nodes, except those of machines that are still joining.
+fn of_nodes(state: &State, cluster: &Cluster, nodes: &Nodes) -> Condition {
+    let (mut missing, mut joining) = (Vec::new(), std::collections::BTreeSet::new());
+    for (node, name) in state.nodes_of(&cluster.id).filter_map(|node| Some((node, node.placement()?.name.as_str()))) {
+        if node.current_step().is_some() {
+            joining.insert(name);
+        } else if node.has_joined() && !nodes.contains_key(name) && (node.api.is_some() || !node.rehearsed) {
+            missing.push((name.to_owned(), format!("the Node of {name} was deleted")));
+        }
+    }
+    let not_ready = nodes.iter().filter(|(name, node)| !node.status.ready && !joining.contains(name.as_str()));
+    let not_ready: Vec<&str> = not_ready.map(|(name, _)| name.as_str()).collect();
+    missing.sort();
+    match (missing.is_empty(), not_ready.is_empty()) {
+        (false, _) => caused_by("NodeMissing", &missing),
+        (true, false) => Condition::new(False, "NodeNotReady", format!("not Ready: {}", some_of(&not_ready, ", "))).on_nodes(not_ready),
+        (true, true) => Condition::new(True, "Ready", "every Node is Ready"),
+    }
+}
+
+fn of_dns(cluster: &Cluster, slices: &[Value]) -> Condition {
+    let endpoints = || slices.iter().flat_map(|slice| items(&slice["endpoints"]));
+    if endpoints().any(|endpoint| endpoint["conditions"]["ready"] != false) {
+        return Condition::new(True, "Ready", "Service kube-dns has a ready endpoint");
+    }
+    let known = cluster.health.conditions.get(&DnsReady);
+    let was_present = known.is_some_and(|it| matches!(it.status, True | False));
+    let is_optional = cluster.spec.left_out().contains(&Addon::Dns) || cluster.origin == Origin::Imported;
+    if slices.is_empty() && is_optional && !was_present {
+        return Condition::new(NotApplicable, "Disabled", "the cluster has no Service kube-dns");
+    }
+    let is_starting = cluster.origin == Origin::Created && known.is_none_or(|it| it.reason == "Starting");
+    let reason = if is_starting { "Starting" } else { "NoEndpoints" };
+    let hosts = endpoints().filter_map(|endpoint| endpoint["nodeName"].as_str());
+    Condition::new(False, reason, "Service kube-dns in kube-system has no ready endpoint").on_nodes(hosts)
+}

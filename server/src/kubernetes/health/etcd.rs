@@ -1,0 +1,154 @@
+//! Derives the conditions of etcd from one observation. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use muster_cluster::{
+    claim::word,
+    condition::{
+        ClusterCondition::{ApiServersReady, EtcdMembersReady, EtcdQuorum, EtcdSpaceAvailable, EtcdWritable},
+        ConditionStatus::{False, NotApplicable, True, Unknown},
+    },
+    etcd::{EtcdReport, MemberReport},
+};
+use muster_state::{
+    State,
+    etcd::quorum,
+    record::{Cluster, Condition},
+};
+
+use super::{Conditions, caused_by};
+use crate::kubernetes::{etcd::Observed, nodes::Nodes, route::Evidence};
+
+/// etcd's quota without `--quota-backend-bytes`.
+const DEFAULT_QUOTA_BYTES: u64 = 2 * 1024 * 1024 * 1024;
+/// The share of the quota from which a database is too large, in percent.
+const NEAR_QUOTA_PERCENT: u64 = 80;
+
+/// Returns the four conditions. `quotas` has the flags of the members' Pods by node name, and `nodes`
+/// the cluster's Nodes if they are known.
+pub(super) fn conditions(
+    state: &State,
+    cluster: &Cluster,
+    observed: &Observed,
+    quotas: &BTreeMap<String, u64>,
+    nodes: Option<&Nodes>,
+) -> Conditions {
+    let (has_quorum, rest) = match observed {
+        Observed::Report(report) => {
+            let has_node = |member: &MemberReport| has_node(state, cluster, member, nodes);
+            let all = [
+                (EtcdQuorum, of_quorum(report)),
+                (EtcdWritable, of_alarms(report)),
+                (EtcdMembersReady, of_members(report, has_node)),
+                (EtcdSpaceAvailable, of_space(report, quotas)),
+            ];
+            return all.into();
+        }
+        Observed::Failed(errors) => {
+            let down: BTreeSet<_> = errors.iter().filter(|(_, it)| it.evidence == Evidence::Down).map(|(node, _)| node).collect();
+            let listed = cluster.etcd.iter().flat_map(|view| &view.members).filter(|it| it.is_voter()).count();
+            let voters = listed.max(state.joined_control_planes(&cluster.id).count()).max(1);
+            let unknown = Condition::new(Unknown, "Unreachable", observed.problem());
+            if voters.saturating_sub(down.len()) >= quorum(voters) {
+                (unknown.clone(), unknown)
+            } else {
+                let lost = Condition::new(False, "QuorumLost", format!("no member answers: {}", observed.problem()));
+                (lost.on_nodes(down), no_quorum())
+            }
+        }
+        Observed::NoAccess => {
+            let rest = match cluster.spec.has_external_etcd() {
+                true => Condition::new(NotApplicable, "ExternalEtcd", "etcd is external"),
+                false => Condition::new(NotApplicable, "NoAccess", observed.problem()),
+            };
+            // An API server is ready only while it can read from etcd.
+            let servers = cluster.condition(ApiServersReady);
+            let has_quorum = match servers.status {
+                True => Condition::new(True, "QuorumAvailable", "the API servers can read from etcd"),
+                False if servers.message.contains("checks: etcd") => {
+                    Condition::new(False, "QuorumLost", format!("an API server cannot read from etcd: {}", servers.message))
+                }
+                False | Unknown | NotApplicable => Condition::new(Unknown, "APIUnavailable", "only the API servers show it"),
+            };
+            (has_quorum, rest)
+        }
+    };
+    let rest = [EtcdWritable, EtcdMembersReady, EtcdSpaceAvailable].map(|kind| (kind, rest.clone()));
+    rest.into_iter().chain([(EtcdQuorum, has_quorum)]).collect()
+}
+
+fn no_quorum() -> Condition {
+    Condition::new(Unknown, "NoQuorum", "etcd has no quorum")
+}
+
+fn label(member: &MemberReport) -> String {
+    word(if member.name.is_empty() { &member.id } else { &member.name })
+}
+
+/// Checks whether a member has a Node, or may have one: Nodes that are not known prove nothing.
+fn has_node(state: &State, cluster: &Cluster, member: &MemberReport, nodes: Option<&Nodes>) -> bool {
+    let Some(nodes) = nodes else { return true };
+    let is_joining = state.control_planes(&cluster.id).any(|node| !node.has_joined() && node.label() == member.name);
+    // A member may have another name than its Node, which is then one of the spare control planes.
+    let members = || cluster.etcd.iter().flat_map(|view| &view.members);
+    let has_spare = nodes.iter().any(|(name, it)| it.is_control_plane && members().all(|it| it.member.name != *name));
+    is_joining || nodes.contains_key(&member.name) || has_spare
+}
+
+fn of_quorum(report: &EtcdReport) -> Condition {
+    if report.has_quorum {
+        return Condition::new(True, "QuorumAvailable", "etcd serves linearizable reads");
+    }
+    let voters = || report.members.iter().filter(|member| !member.learner);
+    let down: Vec<String> = voters().filter(|member| member.status.is_none()).map(label).collect();
+    let (all, needed) = (voters().count(), quorum(voters().count()));
+    let message = match all - down.len() {
+        up if up >= needed => format!("{up} of {all} voters answer, but cannot commit: check the network and the disks"),
+        up => format!("{up} of {all} voters answer, and {needed} are needed; down: {}", down.join(", ")),
+    };
+    Condition::new(False, "QuorumLost", message).on_nodes(down)
+}
+
+fn of_alarms(report: &EtcdReport) -> Condition {
+    let statuses = || report.members.iter().flat_map(|member| &member.status);
+    let alarms: BTreeSet<String> = statuses().flat_map(|status| &status.alarms).map(|alarm| word(alarm)).collect();
+    match alarms.first() {
+        _ if alarms.contains("CORRUPT") => Condition::new(False, "Corrupt", "etcd has raised the CORRUPT alarm"),
+        _ if alarms.contains("NOSPACE") => {
+            Condition::new(False, "NoSpace", "etcd has raised the NOSPACE alarm, and refuses all writes")
+        }
+        Some(alarm) => Condition::new(False, "Alarm", format!("etcd has raised the {alarm} alarm")),
+        None if report.has_quorum && statuses().next().is_some() => Condition::new(True, "NoAlarms", "etcd has no alarm"),
+        None => no_quorum(),
+    }
+}
+
+fn of_members(report: &EtcdReport, has_node: impl Fn(&MemberReport) -> bool) -> Condition {
+    let find = |reason, text: &str, matches: &dyn Fn(&MemberReport) -> bool| {
+        let found = report.members.iter().filter(|member| matches(member));
+        let details: Vec<_> = found.map(|it| (label(it), format!("member {} {text}", label(it)))).collect();
+        (!details.is_empty()).then(|| caused_by(reason, &details))
+    };
+    let is_isolated = |member: &MemberReport| report.has_quorum && member.status.as_ref().is_some_and(|it| !it.has_leader);
+    find("MemberDown", "does not answer", &|it| !it.learner && it.status.is_none())
+        .or_else(|| find("MemberDown", "has no leader", &|it| !it.learner && is_isolated(it)))
+        .or_else(|| (!report.has_quorum).then(no_quorum))
+        .or_else(|| find("LearnerNotPromoted", "is a learner", &|it| it.learner))
+        .or_else(|| find("MemberWithoutNode", "has no Node", &|it| !has_node(it)))
+        .unwrap_or_else(|| Condition::new(True, "Ready", "every member answers"))
+}
+
+fn of_space(report: &EtcdReport, quotas: &BTreeMap<String, u64>) -> Condition {
+    let near_quota = |member: &MemberReport| {
+        let status = member.status.as_ref()?;
+        let known = [status.quota_bytes].into_iter().chain(quotas.get(&member.name).copied());
+        let quota = known.into_iter().find(|bytes| *bytes > 0).unwrap_or(DEFAULT_QUOTA_BYTES);
+        let text = format!("the database of {} has {} of {} MiB", label(member), status.db_bytes >> 20, quota >> 20);
+        (status.db_bytes >= quota / 100 * NEAR_QUOTA_PERCENT).then(|| (label(member), text))
+    };
+    match &report.members.iter().filter_map(near_quota).collect::<Vec<_>>()[..] {
+        [] if report.members.iter().all(|member| member.status.is_none()) => no_quorum(),
+        [] => Condition::new(True, "BelowQuota", format!("every database is below {NEAR_QUOTA_PERCENT}% of its quota")),
+        details => caused_by("NearQuota", details),
+    }
+}

@@ -1,0 +1,49 @@
+//! Makes the drain rounds and surveys that a cluster's maintenance asks for, and records their
+//! results. A failure is recorded and does not end the link.
+
+use std::{convert::Infallible, time::Duration};
+
+use kube::Client;
+use muster_state::{
+    ClusterId,
+    command::{RecordDrain, RecordSurvey},
+};
+use tokio::time::{sleep, timeout};
+
+use super::{drain, etcd::Observer, of_cluster, preflight, trouble::Trouble};
+use crate::operations::Server;
+
+/// The polling interval during maintenance. Planning reads every node, so it is not done per change.
+const BUSY_INTERVAL: Duration = Duration::from_millis(100);
+/// The polling interval otherwise, for a machine that starts to need a reboot.
+const IDLE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Serves the cluster's maintenance until a result cannot be committed.
+pub(super) async fn keep(client: &Client, server: &Server, id: &ClusterId) -> Result<Infallible, Trouble> {
+    let ledger = &server.ledger;
+    let (mut watch, mut etcd) = (ledger.watch(of_cluster(id)), Observer::new(server, id));
+    loop {
+        let started_ms = ledger.now_ms();
+        let due = ledger.read(|state| {
+            let cluster = state.clusters.get(id)?;
+            let plan = state.outlook(cluster, started_ms)?.plan;
+            Some((plan.round.then(|| state.drain_round(cluster, started_ms)), plan.survey))
+        });
+        let Some((round, surveys)) = due else {
+            etcd = Observer::new(server, id);
+            let _ = timeout(IDLE_INTERVAL, watch.changed()).await;
+            sleep(BUSY_INTERVAL).await;
+            continue;
+        };
+        if let Some(round) = round {
+            let result = Box::pin(drain::round(client, &round)).await.map_err(|trouble| trouble.to_string());
+            ledger.propose(RecordDrain { cluster: id.clone(), round, started_ms, result }).await?;
+        }
+        if surveys {
+            let started_ms = ledger.now_ms();
+            let result = Box::pin(preflight::survey(client, &mut etcd)).await.map_err(|trouble| trouble.to_string());
+            ledger.propose(RecordSurvey { cluster: id.clone(), started_ms, result }).await?;
+        }
+        sleep(BUSY_INTERVAL).await;
+    }
+}

@@ -1,0 +1,274 @@
+//! Opens a TLS connection to an API server or an etcd member, directly or through a tunnel.
+//!
+//! The route is chosen for each connection: the direct addresses get a head start, and the first
+//! handshake to succeed wins. No address is trusted. The peer must present a certificate from the
+//! cluster's CA either way, so neither an agent nor a forwarding server can read the traffic.
+
+use std::time::Duration;
+
+use futures_util::{FutureExt as _, StreamExt as _, future::select_ok, stream::FuturesUnordered};
+use muster_cluster::claim;
+use muster_common::errors::causes;
+use muster_kubeadm::endpoint::Endpoint;
+use muster_proto::{
+    join::v1::TunnelTarget,
+    tunnel::{OpenError, Tunnel},
+};
+use muster_state::{
+    NodeId,
+    record::{Cluster, Node},
+};
+use rustls_pki_types::ServerName;
+use tokio::{
+    io::{AsyncRead, AsyncWrite, DuplexStream},
+    time::{sleep, timeout},
+};
+use tokio_rustls::{TlsConnector, client::TlsStream};
+
+use crate::operations::Server;
+
+/// The timeout of a direct connection, including TLS.
+const DIRECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// The timeout of claiming and opening a tunnel, and again of the TLS handshake through it.
+const TUNNEL_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long the direct addresses are tried alone.
+const HEAD_START: Duration = Duration::from_millis(300);
+/// The buffer between TLS and a tunnel, in each direction.
+const BUFFER_BYTES: usize = 32 * 1024;
+/// The most addresses tried per machine. It may report hundreds, and its advertised one is among
+/// the first.
+const ADDRESSES_MAX: usize = 3;
+
+/// An address of an API server or an etcd member.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Target {
+    /// The DNS name or IP address, without brackets. The certificate must name it.
+    pub(super) host: String,
+    pub(super) port: u16,
+}
+
+impl Target {
+    /// Returns the address of an endpoint.
+    pub(super) fn of(endpoint: &Endpoint) -> Self {
+        Self { host: endpoint.host(), port: endpoint.port() }
+    }
+
+    /// Parses `HOST:PORT`.
+    pub(super) fn parse(text: &str) -> Option<Self> {
+        text.parse().ok().as_ref().map(Self::of)
+    }
+
+    /// Formats it as `HOST:PORT`.
+    pub(super) fn authority(&self) -> String {
+        muster_dial::authority(&self.host, self.port)
+    }
+}
+
+/// One API server, etcd member or endpoint, with all routes to it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Destination {
+    /// The name of its node; empty if that is not known.
+    pub(super) node_name: String,
+    pub(super) direct: Vec<Target>,
+    pub(super) tunnel: Option<TunnelRoute>,
+}
+
+/// The route through one agent.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct TunnelRoute {
+    pub(super) node: NodeId,
+    pub(super) target: TunnelTarget,
+    /// The name that the certificate must have.
+    pub(super) server_name: String,
+}
+
+impl Destination {
+    /// Creates a destination that only has a direct route.
+    pub(super) fn at(target: Target) -> Self {
+        Self { direct: vec![target], ..Self::default() }
+    }
+
+    /// Creates the destination of a service on a joined control plane. `server_name` is verified on
+    /// the tunnel route.
+    pub(super) fn on(cluster: &Cluster, node: &Node, port: u16, target: TunnelTarget, server_name: &str) -> Self {
+        let declared = node.placement().and_then(|place| cluster.spec.named_node(&place.name));
+        let declared = declared.into_iter().flat_map(|(_, named)| named.addresses());
+        let mut direct = Vec::new();
+        for address in declared.chain(node.facts.addresses.iter().filter_map(|address| address.parse().ok())) {
+            let target = Target { host: address.to_string(), port };
+            if !direct.contains(&target) && direct.len() < ADDRESSES_MAX {
+                direct.push(target);
+            }
+        }
+        let route = || TunnelRoute { node: node.id.clone(), target, server_name: server_name.to_owned() };
+        Self { node_name: node.label(), direct, tunnel: node.offers_tunnel().then(route) }
+    }
+}
+
+/// What a failed connection shows, from the least to the most informative.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Evidence {
+    /// Nothing: the route may be at fault.
+    None,
+    /// The peer presented a certificate that was rejected.
+    Untrusted,
+    /// The agent on the machine could not connect either.
+    Down,
+}
+
+/// Why no connection was made.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{message}")]
+pub(super) struct ConnectError {
+    pub(super) evidence: Evidence,
+    pub(super) message: String,
+}
+
+impl ConnectError {
+    fn unreachable(message: String) -> Self {
+        Self { evidence: Evidence::None, message }
+    }
+
+    fn from_tls(place: &str, error: &(dyn std::error::Error + 'static)) -> Self {
+        let is_rejected = causes(error).any(|it| matches!(it.downcast_ref(), Some(rustls::Error::InvalidCertificate(_))));
+        Self { evidence: if is_rejected { Evidence::Untrusted } else { Evidence::None }, message: format!("{place}: {error}") }
+    }
+
+    /// Combines the errors that have the best evidence.
+    pub(super) fn combine(errors: &[Self]) -> Self {
+        let Some(evidence) = errors.iter().map(|error| error.evidence).max() else {
+            return Self::unreachable("no address is known, and no agent is connected".to_owned());
+        };
+        let best = errors.iter().filter(|error| error.evidence == evidence).map(|error| error.message.as_str());
+        Self { evidence, message: best.collect::<Vec<_>>().join("; ") }
+    }
+}
+
+/// A bidirectional byte stream.
+pub(super) trait Io: AsyncRead + AsyncWrite + Send + Unpin {}
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Io for T {}
+
+/// An established TLS connection.
+pub(super) struct Stream {
+    pub(super) io: Box<dyn Io>,
+    pub(super) is_http2: bool,
+    /// `directly to HOST:PORT` or `through the agent of NODE`.
+    pub(super) route: String,
+}
+
+impl Stream {
+    fn new(tls: TlsStream<impl Io + 'static>, route: String) -> Self {
+        Self { is_http2: tls.get_ref().1.alpn_protocol() == Some(muster_trust::ALPN_H2), io: Box::new(tls), route }
+    }
+}
+
+/// Connects to destinations with one TLS configuration.
+#[derive(Clone)]
+pub(super) struct Dialer {
+    pub(super) tls: TlsConnector,
+    /// `None` before a cluster is imported, when there are only direct routes.
+    pub(super) server: Option<Server>,
+}
+
+impl Dialer {
+    /// Connects by the first route that works.
+    pub(super) async fn dial(&self, destination: &Destination) -> Result<Stream, ConnectError> {
+        let mut attempts: FuturesUnordered<_> = destination.direct.iter().map(|it| self.directly(it).boxed()).collect();
+        let mut tunnel = destination.tunnel.as_ref().zip(self.server.as_ref());
+        let (mut head_start, mut errors) = (std::pin::pin!(sleep(HEAD_START)), Vec::new());
+        loop {
+            if let Some((route, server)) = tunnel.take_if(|_| attempts.is_empty() || head_start.is_elapsed()) {
+                attempts.push(self.through(server, route, &destination.node_name).boxed());
+            }
+            tokio::select! {
+                attempt = attempts.next() => match attempt {
+                    Some(Ok(stream)) => return Ok(stream),
+                    Some(Err(error)) if error.evidence == Evidence::Down => return Err(error),
+                    Some(Err(error)) => errors.push(error),
+                    None => return Err(ConnectError::combine(&errors)),
+                },
+                () = &mut head_start, if tunnel.is_some() => {}
+            }
+        }
+    }
+
+    async fn directly(&self, target: &Target) -> Result<Stream, ConnectError> {
+        let (place, address) = (format!("{} port {}", target.host, target.port), target.authority());
+        let name = ServerName::try_from(target.host.clone()).map_err(|error| ConnectError::from_tls(&place, &error))?;
+        let tls = muster_dial::tls(&address, name, &self.tls, DIRECT_TIMEOUT).await;
+        Ok(Stream::new(tls.map_err(|error| ConnectError::from_tls(&place, &error))?, format!("directly to {address}")))
+    }
+
+    async fn through(&self, server: &Server, route: &TunnelRoute, node_name: &str) -> Result<Stream, ConnectError> {
+        let place = format!("through the agent of {node_name}");
+        let name = ServerName::try_from(route.server_name.clone()).map_err(|it| ConnectError::from_tls(&place, &it))?;
+        let io = open_tunnel(server, &route.node, node_name, route.target).await?;
+        match timeout(TUNNEL_TIMEOUT, self.tls.connect(name, io)).await {
+            Ok(Ok(tls)) => Ok(Stream::new(tls, place)),
+            Ok(Err(error)) => Err(ConnectError::from_tls(&place, &error)),
+            Err(_) => Err(ConnectError::unreachable(format!("{place}: the TLS handshake timed out"))),
+        }
+    }
+}
+
+/// Opens a tunnel through the agent of `node`. It closes when the returned stream is dropped.
+pub(super) async fn open_tunnel(
+    server: &Server,
+    node: &NodeId,
+    node_name: &str,
+    target: TunnelTarget,
+) -> Result<DuplexStream, ConnectError> {
+    let open = async {
+        loop {
+            let Some(mut tunnel) = claim_tunnel(server, node).await else { return Err(OpenError::Closed) };
+            match tunnel.open(target).await {
+                // The agent has replaced this call.
+                Err(OpenError::Closed) => {}
+                opened => return opened.map(|()| tunnel),
+            }
+        }
+    };
+    let mut tunnel = match timeout(TUNNEL_TIMEOUT, open).await {
+        Ok(Ok(tunnel)) => tunnel,
+        Ok(Err(OpenError::Target(error))) => {
+            let evidence = if error.starts_with("the etcd tunnel is disabled") { Evidence::None } else { Evidence::Down };
+            return Err(ConnectError { evidence, message: claim::quote(&format!("on {node_name}"), &error) });
+        }
+        Ok(Err(OpenError::Closed)) | Err(_) => {
+            return Err(ConnectError::unreachable(format!("the agent of {node_name} offers no tunnel")));
+        }
+    };
+    // Probes open the other kinds every few seconds.
+    if matches!(target, TunnelTarget::ApiServer | TunnelTarget::Etcd) {
+        tracing::info!(%node, to = target.as_str_name(), "opened a tunnel");
+    }
+    let (near, far) = tokio::io::duplex(BUFFER_BYTES);
+    tokio::spawn(async move { tunnel.copy(far).await });
+    Ok(near)
+}
+
+/// Claims the node's idle tunnel from whichever voter holds it. That is usually the one that the
+/// agent is attached to, but a TCP proxy may send each connection to another.
+async fn claim_tunnel(server: &Server, node: &NodeId) -> Option<Tunnel> {
+    let attached = server.ledger.read(|state| state.nodes.get(node)?.attached).map(|at| at.server);
+    let voters = server.ledger.status().members.into_iter().filter(|(_, member)| member.voter);
+    let claims = voters.map(|(id, member)| {
+        async move {
+            if attached != Some(id) {
+                sleep(HEAD_START).await;
+            }
+            if id == server.id {
+                return server.sessions.claim_tunnel(node).await.ok_or(());
+            }
+            server.peers.claim_tunnel(id, &member.peer, node).await.map_err(|error| {
+                tracing::debug!(server = id, %node, %error, "a server has forwarded no tunnel");
+            })
+        }
+        .boxed()
+    });
+    let claims: Vec<_> = claims.collect();
+    if claims.is_empty() {
+        return None;
+    }
+    select_ok(claims).await.ok().map(|(tunnel, _)| tunnel)
+}

@@ -1,0 +1,232 @@
+//! Reconciles the settings that `kubeadm upgrade` undoes: bindings that Muster has deleted, and
+//! add-ons that the cluster file leaves out.
+
+use std::{convert::Infallible, time::Duration};
+
+use http::Method;
+use jiff::Timestamp;
+use kube::Client;
+use muster_cluster::{
+    claim,
+    upkeep::{Addon, ClusterSettings},
+};
+use muster_kubeadm::rbac::{KUBEADMS_APPROVALS, renewals_binding};
+use muster_state::{
+    ClusterId,
+    command::{RecordKept, RecordSettings, RecordSurvey},
+    record::{Cluster, LinkCondition},
+};
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep, sleep_until};
+use zeroize::Zeroizing;
+
+use super::{
+    access::{Identity, connect},
+    call::{find, items, raw, text},
+    cluster_info, manifests, of_cluster,
+    trouble::Trouble,
+};
+use crate::{clock::now_ms, ledger::Ledger, operations::Server};
+
+/// The interval of the check for kubeadm's bindings that approve certificates.
+const INTERVAL: Duration = Duration::from_secs(30);
+/// The delay after a failed check.
+const RETRY_DELAY: Duration = Duration::from_secs(10);
+const KUBEADM_CONFIG: &str = "/api/v1/namespaces/kube-system/configmaps/kubeadm-config";
+/// Marks the binding that is restored right before its cluster is deleted from Muster.
+const RESTORED: &str = "muster/restored";
+/// The versions of kubeadm's configuration in which an add-on cannot be disabled.
+const WITHOUT_DISABLED: [&str; 2] = ["kubeadm.k8s.io/v1beta2", "kubeadm.k8s.io/v1beta3"];
+/// An add-on that is older than this many milliseconds is never deleted. The cluster may rely on it
+/// by now, and a person may have installed it with `kubeadm init phase addon`.
+const JUST_MADE_MS: u64 = 3600 * 1000;
+
+/// Reconciles all settings whenever that is due, and the approval bindings every half minute.
+pub(super) async fn keep(client: &Client, server: &Server, id: &ClusterId) -> Result<Infallible, Trouble> {
+    let (ledger, mut next_check) = (&server.ledger, Instant::now() + INTERVAL);
+    let mut watch = ledger.watch(of_cluster(id));
+    loop {
+        let started_ms = ledger.now_ms();
+        let due = ledger.read(|state| {
+            let cluster = state.clusters.get(id)?;
+            Some((state.settings_due(cluster, started_ms)?, Box::new(cluster.clone())))
+        });
+        if let Some((settings, cluster)) = due {
+            reconcile(client, server, &cluster, &settings, started_ms).await?;
+            continue;
+        }
+        tokio::select! {
+            () = sleep_until(next_check) => {
+                next_check = Instant::now() + INTERVAL;
+                check_approvals(client, ledger, id).await?;
+            }
+            changed = watch.changed() => changed.map_err(|stopped| Trouble::Undecided(stopped.to_string()))?,
+        }
+    }
+}
+
+async fn reconcile(
+    client: &Client,
+    server: &Server,
+    cluster: &Cluster,
+    settings: &ClusterSettings,
+    started_ms: u64,
+) -> Result<(), Trouble> {
+    let (id, mut corrected) = (cluster.id.clone(), Vec::new());
+    let work = async {
+        delete_bindings(client, settings, &mut corrected).await?;
+        if !settings.left_out.is_empty() {
+            let client = connect(server, cluster, Identity::Administrator("checking add-ons")).await?;
+            for addon in &settings.left_out {
+                keep_out(&client, *addon, settings.upgraded, &mut corrected).await?;
+            }
+        }
+        Ok::<_, Trouble>(())
+    };
+    let Err(trouble) = Box::pin(work).await else {
+        return Ok(server.ledger.propose(RecordSettings { cluster: id, started_ms, corrected: corrected.join(", ") }).await?);
+    };
+    tracing::warn!(cluster = %id, err = %trouble, "reconciling the settings of a cluster failed");
+    tell(&server.ledger, &id, corrected.join(", ")).await?;
+    // An upgrade waits for this, and must show why.
+    if cluster.maintenance.running().is_some() {
+        server.ledger.propose(RecordSurvey { cluster: id, started_ms, result: Err(trouble.to_string()) }).await?;
+    }
+    sleep(RETRY_DELAY).await;
+    Ok(())
+}
+
+async fn check_approvals(client: &Client, ledger: &Ledger, id: &ClusterId) -> Result<(), Trouble> {
+    let applies = |cluster: &Cluster| cluster.needs_muster_for_renewals() && cluster.safety_pause().is_none();
+    let no_approvals = ledger.read(|state| state.clusters.get(id).is_some_and(applies));
+    let mut corrected = Vec::new();
+    let outcome = delete_bindings(client, &ClusterSettings { no_approvals, ..Default::default() }, &mut corrected).await;
+    tell(ledger, id, corrected.join(", ")).await.and(outcome)
+}
+
+/// Deletes those of kubeadm's bindings that `settings` excludes, and describes each in `corrected`.
+pub(super) async fn delete_bindings(
+    client: &Client,
+    settings: &ClusterSettings,
+    corrected: &mut Vec<String>,
+) -> Result<(), Trouble> {
+    for name in KUBEADMS_APPROVALS.into_iter().filter(|_| settings.no_approvals) {
+        let path = format!("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/{name}");
+        let is_restored = |it: &Value| it["metadata"]["annotations"][RESTORED].is_string() && is_just_made(it, now_ms());
+        if let Some(found) = find(client, &path).await?.filter(|found| !is_restored(found)) {
+            corrected.push(delete(client, &path, "ClusterRoleBinding", &found).await?);
+        }
+    }
+    if settings.closed && cluster_info::close(client).await? {
+        corrected.push("cluster-info was public again".to_owned());
+    }
+    Ok(())
+}
+
+/// Deletes an object, and returns a description of that.
+async fn delete(client: &Client, path: &str, kind: &str, found: &Value) -> Result<String, Trouble> {
+    match raw(client, Method::DELETE, path, None).await {
+        Ok(_) | Err(Trouble::Absent) => {}
+        Err(other) => return Err(other),
+    }
+    let name = path.rsplit('/').next().unwrap_or_default();
+    Ok(format!("deleted {kind} {name} (back since {})", claim::word(created(found))))
+}
+
+/// Disables the add-on in `kubeadm-config`, so that no upgrade installs it. If one has just done
+/// that, the add-on is deleted. If a person has installed it, nothing changes.
+async fn keep_out(client: &Client, addon: Addon, upgraded: bool, corrected: &mut Vec<String>) -> Result<(), Trouble> {
+    let unreadable = || Trouble::down(LinkCondition::Failing, "ConfigMap kubeadm-config cannot be parsed");
+    let Some(mut map) = find(client, KUBEADM_CONFIG).await? else { return Ok(()) };
+    let config = serde_saphyr::from_str(text(&map["data"]["ClusterConfiguration"])).ok().filter(Value::is_object);
+    let mut config: Value = config.ok_or_else(unreadable)?;
+    // With the earlier versions kubeadm skips an add-on that is not there.
+    if config[addon.field()]["disabled"] == true || WITHOUT_DISABLED.iter().any(|api| config["apiVersion"] == *api) {
+        return Ok(());
+    }
+    let (kind, plural) = if addon == Addon::Proxy { ("DaemonSet", "daemonsets") } else { ("Deployment", "deployments") };
+    let path = format!("/apis/apps/v1/namespaces/kube-system/{plural}/{}", addon.name());
+    if let Some(found) = find(client, &path).await? {
+        if !upgraded || !is_just_made(&found, now_ms()) || !is_of_upgrade(&found, &map) {
+            return Ok(());
+        }
+        corrected.push(delete(client, &path, kind, &found).await?);
+    }
+    let mut fields = config[addon.field()].as_object().cloned().unwrap_or_default();
+    fields.insert("disabled".to_owned(), json!(true));
+    config[addon.field()] = fields.into();
+    map["data"]["ClusterConfiguration"] = serde_saphyr::to_string(&config).map_err(|_| unreadable())?.into();
+    // It has the resourceVersion that was read, so a concurrent change is not overwritten.
+    let body = ("application/json", Zeroizing::new(map.to_string().into_bytes()));
+    raw(client, Method::PUT, &format!("{KUBEADM_CONFIG}?fieldManager=muster"), Some(body)).await?;
+    corrected.push(format!("disabled {} in kubeadm-config", addon.name()));
+    Ok(())
+}
+
+/// Restores the binding by which a cluster approves its kubelets' renewals itself.
+///
+/// # Errors
+/// A sentence on why it could not be applied.
+pub async fn restore_renewals(server: &Server, cluster: &Cluster) -> Result<(), String> {
+    let identity = Identity::Administrator("restoring the approval of renewals");
+    let client = connect(server, cluster, identity).await.map_err(|trouble| trouble.to_string())?;
+    let mut binding = renewals_binding();
+    binding["metadata"]["annotations"] = json!({ RESTORED: "true" });
+    manifests::apply(&client, &[binding]).await
+}
+
+/// Adds the event about corrected drift, unless `set_again` is empty.
+pub(super) async fn tell(ledger: &Ledger, id: &ClusterId, set_again: String) -> Result<(), Trouble> {
+    if !set_again.is_empty() {
+        ledger.propose(RecordKept { cluster: id.clone(), nodes: Vec::new(), set_again }).await?;
+    }
+    Ok(())
+}
+
+fn created(object: &Value) -> &str {
+    text(&object["metadata"]["creationTimestamp"])
+}
+
+fn is_just_made(object: &Value, now_ms: u64) -> bool {
+    let made_ms = created(object).parse::<Timestamp>().ok().and_then(|at| u64::try_from(at.as_millisecond()).ok());
+    made_ms.is_some_and(|made_ms| now_ms.saturating_sub(made_ms) <= JUST_MADE_MS)
+}
+
+/// Whether an upgrade has made this add-on: kubeadm made it after it had written the new version
+/// into `kubeadm-config`, and nobody has changed it.
+fn is_of_upgrade(addon: &Value, config: &Value) -> bool {
+    let is_by = |field: &Value, manager: &str| field["manager"] == manager;
+    let (of_addon, of_config) = (items(&addon["metadata"]["managedFields"]), items(&config["metadata"]["managedFields"]));
+    let upgraded = of_config.iter().find(|field| is_by(field, "kubeadm")).and_then(|field| field["time"].as_str());
+    of_addon.iter().any(|field| is_by(field, "kubeadm"))
+        && of_addon.iter().all(|field| is_by(field, "kubeadm") || is_by(field, "kube-controller-manager"))
+        && upgraded.is_some_and(|upgraded| created(addon) >= upgraded)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_add_on_counts_as_just_made_for_an_hour() {
+        let addon = json!({ "metadata": { "creationTimestamp": "1970-01-02T03:04:05Z" } });
+        let made_ms: u64 = (27 * 3600 + 4 * 60 + 5) * 1000;
+        assert!(is_just_made(&addon, made_ms + JUST_MADE_MS));
+        assert!(!is_just_made(&addon, made_ms + JUST_MADE_MS + 1000));
+        assert!(!is_just_made(&json!({}), made_ms));
+    }
+
+    #[test]
+    fn an_add_on_is_an_upgrades_only_if_kubeadm_alone_made_it_after_the_new_configuration() {
+        let written = json!({ "manager": "kubeadm", "time": "2026-12-01T10:05:00Z" });
+        let config = json!({ "metadata": { "managedFields": [written] } });
+        let is_its = |created: &str, managers: &[&str]| {
+            let fields: Vec<Value> = managers.iter().map(|manager| json!({ "manager": manager })).collect();
+            is_of_upgrade(&json!({ "metadata": { "creationTimestamp": created, "managedFields": fields } }), &config)
+        };
+        assert!(is_its("2026-12-01T10:06:00Z", &["kubeadm", "kube-controller-manager"]));
+        assert!(!is_its("2026-12-01T10:04:00Z", &["kubeadm"]), "it was there before");
+        assert!(!is_its("2026-12-01T10:06:00Z", &["helm"]) && !is_its("2026-12-01T10:06:00Z", &[]));
+        assert!(!is_its("2026-12-01T10:06:00Z", &["kubeadm", "kubectl-edit"]));
+    }
+}

@@ -1,0 +1,285 @@
+//! Simulates the API servers and etcd of a cluster whose control planes are all simulated, as in
+//! `muster demo`. The real clients and controllers run against it.
+//!
+//! It derives its objects from the replicated state, and shows the faults that the control planes
+//! report in `Preflight::simulated_faults`: `ApiServerDown`, `EtcdNoQuorum`, `DnsDown`, `Approves`
+//! (kubeadm's approval binding is back), `Blocks=NODE` (a Pod that cannot be evicted),
+//! `Unavailable=NODE`, `NoNode=NAME` (an etcd member without a Node), `OldEtcd=…` and `Etcd=VERSION`.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    convert::Infallible,
+    sync::Arc,
+    time::Duration,
+};
+
+use axum::body::Body;
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use http::{Method, Request, Response};
+use http_body_util::BodyExt as _;
+use kube::Client;
+use muster_cluster::etcd::{EtcdReport, MemberReport, MemberStatus};
+use muster_kubeadm::{jws, link_rbac, operator_rbac, token::BootstrapToken};
+use muster_state::{
+    ClusterId, NodeName, State,
+    record::{BootstrapTokenState, Cluster, Node},
+};
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
+
+use super::{call::text, is_of_cluster_or_node, transport::ApiClient, trouble::Trouble};
+use crate::operations::{Server, manifests};
+
+/// The content of the simulated `cluster-info`.
+const KUBECONFIG: &str = "simulated";
+/// The least time between two batches of a watch. Each reads all nodes.
+const WATCH_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Checks whether Muster has no kubeconfig for the cluster, and only simulated control planes have
+/// joined it.
+pub(super) fn is_simulated(state: &State, cluster: &Cluster) -> bool {
+    let mut planes = planes(state, cluster).peekable();
+    cluster.credentials.is_none() && planes.peek().is_some() && planes.all(|node| node.rehearsed)
+}
+
+fn planes<'a>(state: &'a State, cluster: &'a Cluster) -> impl Iterator<Item = &'a Node> {
+    state.control_planes(&cluster.id).filter(|node| node.has_joined())
+}
+
+/// Returns what follows `key` in each of the faults of these control planes.
+fn faults<'a>(planes: impl IntoIterator<Item = &'a Node>, key: &'a str) -> impl Iterator<Item = &'a str> {
+    let reports = planes.into_iter().flat_map(|node| &node.preflight);
+    reports.flat_map(|report| report.simulated_faults.split(' ')).filter_map(move |fault| fault.strip_prefix(key))
+}
+
+/// Returns an etcd with one member on each control plane.
+pub(super) fn etcd_report(state: &State, cluster: &Cluster) -> EtcdReport {
+    let member = |name: &str, version: &str| MemberReport {
+        id: hex::encode(&Sha256::digest(name)[..8]),
+        name: name.to_owned(),
+        peer_urls: vec![format!("https://{name}:2380")],
+        learner: false,
+        status: Some(MemberStatus { version: version.to_owned(), has_leader: true, ..MemberStatus::default() }),
+    };
+    let own = planes(state, cluster).map(|node| {
+        let old = faults([node], "OldEtcd=").next().map(|_| "3.5.21");
+        member(&node.label(), old.or_else(|| faults([node], "Etcd=").next()).unwrap_or("3.6.5"))
+    });
+    let others = faults(planes(state, cluster), "NoNode=").map(|name| member(name, "3.6.5"));
+    let members: BTreeMap<String, MemberReport> = own.chain(others).map(|it| (it.name.clone(), it)).collect();
+    let has_quorum = faults(planes(state, cluster), "EtcdNoQuorum").next().is_none();
+    EtcdReport { has_quorum, members: members.into_values().collect() }
+}
+
+/// The simulated API of one cluster. Clones share what was written to it.
+#[derive(Clone)]
+pub(super) struct Simulator(Arc<Inner>);
+
+struct Inner {
+    server: Server,
+    id: ClusterId,
+    is_anonymous: bool,
+    /// The Nodes that were patched, by name.
+    patched: Mutex<BTreeMap<String, Value>>,
+    /// The signatures in `cluster-info`, by token ID.
+    signatures: Mutex<BTreeMap<String, String>>,
+    /// The paths of deleted objects that would otherwise exist.
+    deleted: Mutex<BTreeSet<String>>,
+}
+
+/// A status code and a JSON body.
+type Answer = (u16, Value);
+
+fn status(code: u16, message: &str) -> Answer {
+    let causes = [json!({ "reason": if code == 429 { "DisruptionBudget" } else { "" }, "message": message })];
+    (code, json!({ "kind": "Status", "code": code, "message": message, "details": { "causes": causes } }))
+}
+
+fn list(items: impl IntoIterator<Item = Value>) -> Answer {
+    (200, json!({ "metadata": { "resourceVersion": "1" }, "items": Vec::from_iter(items) }))
+}
+
+impl Simulator {
+    pub(super) fn new(server: &Server, id: &ClusterId, is_anonymous: bool) -> Self {
+        let (patched, signatures, deleted) = Default::default();
+        Self(Arc::new(Inner { server: server.clone(), id: id.clone(), is_anonymous, patched, signatures, deleted }))
+    }
+
+    /// Creates a client of the API server on the named control plane, or of the endpoint.
+    pub(super) fn client(&self, node_name: String) -> ApiClient {
+        let (simulator, node_name) = (self.clone(), Arc::new(node_name));
+        let service = tower::service_fn(move |request: Request<kube::client::Body>| {
+            let (simulator, node_name) = (simulator.clone(), Arc::clone(&node_name));
+            async move {
+                let (head, body) = request.into_parts();
+                let body = serde_json::from_slice(&body.collect().await?.to_bytes()).unwrap_or_default();
+                simulator.serve(&node_name, &Request::from_parts(head, body))
+            }
+        });
+        ApiClient { client: Client::new(service, ""), route: Arc::new(Mutex::new("to a simulated API server".to_owned())) }
+    }
+
+    fn serve(&self, node_name: &str, request: &Request<Value>) -> Result<Response<Body>, Trouble> {
+        let (path, query) = (request.uri().path(), request.uri().query().unwrap_or_default());
+        if query.contains("watch=true") {
+            let nothing = || Body::from_stream(futures_util::stream::pending::<Result<String, Infallible>>());
+            return Ok(Response::new(if path == "/api/v1/nodes" { self.watch_nodes() } else { nothing() }));
+        }
+        let (code, body) = match path.split('/').collect::<Vec<_>>()[1..] {
+            ["api", _] | ["apis", _, _] => self.discovery(),
+            _ => self.0.server.ledger.read(|state| {
+                let cluster = state.clusters.get(&self.0.id).ok_or(Trouble::Absent)?;
+                let is_up = |node: &&Node| faults([*node], "ApiServerDown").next().is_none();
+                let mut up = planes(state, cluster).filter(is_up);
+                let own = up.find(|node| node_name.is_empty() || node.label() == node_name);
+                let own = own.ok_or_else(|| Trouble::NotServing(format!("on {node_name}: kube-apiserver is not running")))?;
+                Ok::<_, Trouble>(self.answer(state, cluster, own, request))
+            })?,
+        };
+        let mut response = Response::new(Body::from(body.to_string()));
+        *response.status_mut() = code.try_into().unwrap_or_default();
+        Ok(response)
+    }
+
+    fn answer(&self, state: &State, cluster: &Cluster, own: &Node, request: &Request<Value>) -> Answer {
+        let (path, query) = (request.uri().path(), request.uri().query().unwrap_or_default());
+        let (parent, name) = path.rsplit_once('/').unwrap_or_default();
+        let fault = |key| faults(planes(state, cluster), key);
+        match (request.method(), parent.rsplit('/').next().unwrap_or_default(), name) {
+            (_, _, "readyz" | "metrics") => (200, json!("ok")),
+            (_, _, "version") => {
+                let reported = own.preflight.iter().map(|it| &it.api_server_version).find(|it| !it.is_empty());
+                (200, json!({ "gitVersion": reported.unwrap_or(&cluster.spec.kubernetes.version) }))
+            }
+            (_, "v1", "nodes") => self.list_nodes(state, cluster, query),
+            (method, "nodes", _) => self.serve_node(state, cluster, name, (method == Method::PATCH).then(|| request.body())),
+            (_, _, "secrets") | (_, "secrets", _) => self.serve_secret(state, name, request),
+            (_, _, "cluster-info") if self.0.is_anonymous && cluster.spec.has_closed_cluster_info() => status(403, "closed"),
+            (_, _, "cluster-info") => {
+                let mut data: BTreeMap<_, _> = self.0.signatures.lock().iter().map(|(id, it)| (jws::data_key(id), it.clone())).collect();
+                data.insert("kubeconfig".to_owned(), KUBECONFIG.to_owned());
+                (200, json!({ "data": data }))
+            }
+            (&Method::PATCH, ..) => (200, request.body().clone()),
+            (_, "leases", _) => {
+                let now = jiff::Timestamp::from_millisecond(self.0.server.ledger.clock_ms().try_into().unwrap_or_default());
+                (200, json!({ "spec": { "renewTime": now.unwrap_or_default().to_string() } }))
+            }
+            (_, "kube-system", "endpointslices") => {
+                list([json!({ "endpoints": [{ "conditions": { "ready": fault("DnsDown").next().is_none() } }] })])
+            }
+            (_, "v1", "pods") => {
+                let owners = [json!({ "kind": "StatefulSet", "controller": true })];
+                let blocked = fault("Blocks=").find(|node| query.contains(&format!("%3D{node},")));
+                list(blocked.map(|_| json!({ "metadata": { "namespace": "simulated", "name": "db-0", "ownerReferences": owners } })))
+            }
+            (_, _, "eviction") => status(429, "budget simulated/db allows no eviction"),
+            (_, _, "poddisruptionbudgets") => list(fault("Blocks=").next().map(|_| {
+                json!({ "metadata": { "namespace": "simulated", "name": "db" }, "status": { "disruptionsAllowed": 0 } })
+            })),
+            (_, _, "certificatesigningrequests") => list([]),
+            (method, "clusterrolebindings", _) if fault("Approves").next().is_some() && !self.0.deleted.lock().contains(path) => {
+                self.0.deleted.lock().extend((method == Method::DELETE).then(|| path.to_owned()));
+                (200, json!({}))
+            }
+            _ => status(404, "not found"),
+        }
+    }
+
+    /// Lists every kind that Muster applies, whatever its group.
+    fn discovery(&self) -> Answer {
+        let cluster = self.0.server.ledger.read(|state| state.clusters.get(&self.0.id).cloned());
+        let manifests = cluster.and_then(|cluster| manifests::open(&self.0.server, &cluster).ok()).unwrap_or_default();
+        let own = [link_rbac::objects("simulated", true).unwrap_or_default(), operator_rbac::bindings()].concat();
+        let kinds: BTreeSet<&str> = own.iter().chain(manifests.expose()).map(|object| text(&object["kind"])).collect();
+        (200, json!({ "resources": kinds.iter().map(|kind| json!({ "kind": kind, "name": "objects" })).collect::<Vec<_>>() }))
+    }
+
+    fn serve_secret(&self, state: &State, name: &str, request: &Request<Value>) -> Answer {
+        if request.method() == Method::DELETE {
+            let token = name.strip_prefix("bootstrap-token-").and_then(|id| state.bootstrap_tokens.get(&id.into()));
+            let token = token.filter(|token| token.state != BootstrapTokenState::Deleted);
+            if let Some(token) = token.filter(|token| token.state == BootstrapTokenState::Ending) {
+                self.0.signatures.lock().remove(token.id.as_str());
+            }
+            return token.map_or_else(|| status(404, "not found"), |_| (200, json!({})));
+        }
+        let field = |key| String::from_utf8(STANDARD.decode(text(&request.body()["data"][key])).ok()?).ok();
+        let whole = field("token-id").zip(field("token-secret")).map(|(id, secret)| format!("{id}.{secret}"));
+        if let Some(token) = whole.and_then(|whole| BootstrapToken::parse(&whole).ok()) {
+            self.0.signatures.lock().insert(token.id().to_owned(), jws::sign_detached(KUBECONFIG, &token));
+        }
+        (200, json!({ "metadata": { "uid": "simulated" } }))
+    }
+
+    /// Returns the readiness of each Node by name.
+    fn nodes(state: &State, cluster: &Cluster) -> BTreeMap<String, bool> {
+        let joined = state.nodes_of(&cluster.id).filter(|node| node.has_joined());
+        let mut nodes: BTreeMap<String, bool> = joined.map(|node| (node.label(), true)).collect();
+        for name in faults(planes(state, cluster), "Unavailable=") {
+            nodes.entry(name.to_owned()).and_modify(|is_ready| *is_ready = false);
+        }
+        nodes.retain(|name, _| faults(planes(state, cluster), "NoNode=").all(|gone| gone != name));
+        nodes
+    }
+
+    fn node(&self, name: &str, is_ready: bool) -> Value {
+        let mut node = self.0.patched.lock().get(name).cloned().unwrap_or_default();
+        let conditions = [json!({ "type": "Ready", "status": if is_ready { "True" } else { "False" } })];
+        let metadata = json!({ "name": name, "resourceVersion": "1" });
+        json_patch::merge(&mut node, &json!({ "metadata": metadata, "status": { "conditions": conditions } }));
+        node
+    }
+
+    fn list_nodes(&self, state: &State, cluster: &Cluster, query: &str) -> Answer {
+        if !query.contains("includeObject") {
+            // No Node has a foreign cordon.
+            let nodes = if query.contains("fieldSelector") { BTreeMap::new() } else { Self::nodes(state, cluster) };
+            return list(nodes.iter().map(|(name, is_ready)| self.node(name, *is_ready)));
+        }
+        let row = |(name, is_ready): (String, bool)| {
+            let node = state.node_named(&cluster.id, &NodeName::parse(&name).ok()?)?;
+            let role = if node.is_control_plane() { "control-plane" } else { "" };
+            let version = &node.preflight.as_ref()?.kubelet_version;
+            Some(json!({ "cells": [name, if is_ready { "Ready" } else { "NotReady" }, role, version] }))
+        };
+        let columns = ["Name", "Status", "Roles", "Version"].map(|name| json!({ "name": name }));
+        let rows: Vec<Value> = Self::nodes(state, cluster).into_iter().filter_map(row).collect();
+        (200, json!({ "columnDefinitions": columns, "rows": rows }))
+    }
+
+    fn serve_node(&self, state: &State, cluster: &Cluster, name: &str, patch: Option<&Value>) -> Answer {
+        let found = NodeName::parse(name).ok().and_then(|name| state.node_named(&cluster.id, &name));
+        let Some(record) = found.filter(|node| node.has_joined()) else { return status(404, "not found") };
+        // The labels and taints of its pool are there from the start.
+        let mut node = self.node(name, true);
+        let initial = record.labelling.restoring().and_then(|relabel| relabel.patch(&node));
+        for patch in initial.iter().chain(patch) {
+            json_patch::merge(&mut node, patch);
+        }
+        self.0.patched.lock().extend(patch.map(|_| (name.to_owned(), node.clone())));
+        (200, node)
+    }
+
+    fn watch_nodes(&self) -> Body {
+        let start = (self.clone(), self.0.server.ledger.watch(is_of_cluster_or_node), BTreeMap::new());
+        Body::from_stream(futures_util::stream::unfold(start, |(simulator, mut watch, sent)| async move {
+            loop {
+                let Inner { server, id, .. } = &*simulator.0;
+                let nodes = server.ledger.read(|state| Some(Self::nodes(state, state.clusters.get(id)?)))?;
+                let changed = nodes.iter().filter(|(name, is_ready)| sent.get(*name) != Some(*is_ready)).map(|it| ("MODIFIED", it));
+                let deleted = sent.iter().filter(|(name, _)| !nodes.contains_key(*name)).map(|it| ("DELETED", it));
+                let event = |(kind, (name, is_ready)): (&str, (&String, &bool))| {
+                    format!("{}\n", json!({ "type": kind, "object": simulator.node(name, *is_ready) }))
+                };
+                let lines: String = changed.chain(deleted).map(event).collect();
+                if !lines.is_empty() {
+                    return Some((Ok::<_, Infallible>(lines), (simulator, watch, nodes)));
+                }
+                watch.changed().await.ok()?;
+                tokio::time::sleep(WATCH_INTERVAL).await;
+            }
+        }))
+    }
+}

@@ -1,0 +1,151 @@
+//! Wraps kube-runtime's watcher with the bounds that it lacks: the size and duration of a list, and
+//! a backoff between watches that end at once.
+
+use std::{
+    fmt::Debug,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use futures_util::{StreamExt as _, stream::BoxStream};
+use http::{Request, Response};
+use http_body_util::BodyExt as _;
+pub(super) use kube::runtime::watcher::Event;
+use kube::{
+    Api, Client, Resource,
+    client::Body,
+    runtime::watcher::{self, Config, Error},
+};
+use muster_state::record::LinkCondition;
+use serde::de::DeserializeOwned;
+use tokio::{sync::Mutex, time::timeout};
+use tower::service_fn;
+
+use super::{call::answer, pace::Pace, trouble::Trouble};
+
+/// Objects per page. A Node has about 10 KiB in JSON, and ten times that while it is parsed.
+const PAGE: u32 = 100;
+/// The most objects of one kind: four times the Nodes that Kubernetes supports.
+pub(super) const LISTED_MAX: usize = 20_000;
+/// The most bytes of a list: enough for that many Nodes of normal size.
+const LISTED_BYTES_MAX: usize = 200 * 1024 * 1024;
+/// The timeout for the body of one page.
+const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The events of all objects of one kind. After an error it resumes at its last resourceVersion.
+pub(super) struct Watcher<K> {
+    events: BoxStream<'static, watcher::Result<Event<K>>>,
+    is_watching: Arc<AtomicBool>,
+    listed: usize,
+}
+
+impl<K> Watcher<K>
+where
+    K: Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug + Send + 'static,
+{
+    pub(super) fn new(client: Client) -> Self {
+        let is_watching = Arc::<AtomicBool>::default();
+        let guard = Guard { client, is_watching: Arc::clone(&is_watching), pace: Pace::new(), last: None, pages: 0, bytes: 0 };
+        let guard = Arc::new(Mutex::new(guard));
+        let service = service_fn(move |request| {
+            let guard = Arc::clone(&guard);
+            async move { guard.lock().await.send(request).await }
+        });
+        let events = watcher::watcher(Api::all(Client::new(service, "")), Config::default().page_size(PAGE));
+        Self { events: events.boxed(), is_watching, listed: 0 }
+    }
+
+    /// Returns a flag that is set while a watch is open, so that no change is missed.
+    pub(super) fn is_watching(&self) -> Arc<AtomicBool> {
+        Arc::clone(&self.is_watching)
+    }
+
+    /// Returns the next event. An expired watch leads to a new list. It is cancel safe.
+    pub(super) async fn next(&mut self) -> Result<Event<K>, Trouble> {
+        loop {
+            let trouble = match self.events.next().await {
+                Some(Ok(event)) => {
+                    self.listed = if matches!(event, Event::InitApply(_)) { self.listed + 1 } else { 0 };
+                    return if self.listed > LISTED_MAX { Err(too_many(&K::url_path(&(), None))) } else { Ok(event) };
+                }
+                Some(Err(Error::InitialListFailed(err) | Error::WatchStartFailed(err) | Error::WatchFailed(err))) => err.into(),
+                Some(Err(Error::WatchError(status))) => kube::Error::Api(status).into(),
+                Some(Err(Error::NoResourceVersion)) | None => {
+                    Trouble::down(LinkCondition::Failing, "a response has no resourceVersion")
+                }
+            };
+            self.is_watching.store(false, Ordering::Relaxed);
+            if trouble != Trouble::Expired {
+                return Err(trouble);
+            }
+        }
+    }
+
+    /// Collects the rest of a list, up to [`Event::InitDone`].
+    pub(super) async fn list(&mut self) -> Result<Vec<K>, Trouble> {
+        let mut all = Vec::new();
+        loop {
+            match self.next().await? {
+                Event::Init => all.clear(),
+                Event::InitApply(object) => all.push(object),
+                Event::InitDone => return Ok(all),
+                Event::Apply(_) | Event::Delete(_) => {}
+            }
+        }
+    }
+}
+
+/// Returns the error for a collection that exceeds the limits.
+pub(super) fn too_many(path: &str) -> Trouble {
+    let mib = LISTED_BYTES_MAX / (1024 * 1024);
+    let message = format!("{path} has more than {LISTED_MAX} objects, or more than {mib} MiB, which is more than Muster follows");
+    Trouble::down(LinkCondition::Failing, message)
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Step {
+    List,
+    Watch,
+}
+
+/// Sits between the watcher and the client, where it sees every request.
+struct Guard {
+    client: Client,
+    is_watching: Arc<AtomicBool>,
+    pace: Pace,
+    last: Option<Step>,
+    pages: usize,
+    bytes: usize,
+}
+
+impl Guard {
+    async fn send(&mut self, request: Request<Body>) -> Result<Response<Body>, Trouble> {
+        let has = |start| request.uri().query().unwrap_or_default().split('&').any(|pair| pair.starts_with(start));
+        let (step, continues) = (if has("watch=true") { Step::Watch } else { Step::List }, has("continue="));
+        match self.last.replace(step) {
+            Some(Step::List) if continues || step == Step::Watch => {}
+            Some(_) => self.pace.wait(None).await,
+            None => {}
+        }
+        if step == Step::Watch {
+            let response = answer("watch", self.client.send(request)).await?;
+            self.is_watching.store(response.status().is_success(), Ordering::Relaxed);
+            return Ok(response);
+        }
+        if !continues {
+            (self.pages, self.bytes) = (0, 0);
+        }
+        let path = request.uri().path().to_owned();
+        let (head, body) = answer("list", self.client.send(request)).await?.into_parts();
+        let body = timeout(PAGE_TIMEOUT, body.collect()).await.map_err(|_| Trouble::silence("list"))??.to_bytes();
+        // Pages count too, because a server could send empty ones forever.
+        (self.pages, self.bytes) = (self.pages + 1, self.bytes + body.len());
+        if self.pages > LISTED_MAX || self.bytes > LISTED_BYTES_MAX {
+            return Err(too_many(&path));
+        }
+        Ok(Response::from_parts(head, body.into()))
+    }
+}
