@@ -160,29 +160,33 @@ impl Words<'_> {
                 }
                 Some(EtcdVerdict::Fit) | None => {
                     let problem = cluster.survey_since(cluster.maintenance.moved_ms).and_then(|it| it.etcd_problem());
-                    problem.unwrap_or_else(|| self.through_custodian("the members of etcd are asked"))
+                    problem.unwrap_or_else(|| self.through_link("the members of etcd are asked"))
                 }
             },
             Wait::Snapshot => match state.snapshot_taker(cluster).err().unwrap_or(&cluster.snapshots.problem) {
                 "" => "a snapshot of etcd is taken".to_owned(),
                 why => format!("no snapshot of etcd yet: {why}"),
             },
-            Wait::Settings => {
-                let last = state.tasks(&cluster.id).map(|(job, _)| job).filter(|job| job.kind == JobKind::KeepCluster);
-                match last.max_by_key(|job| job.created_ms).filter(|job| job.state == JobState::Failed) {
-                    Some(job) => format!("what kubeadm has undone could not be set again: {}", job.evidence.message),
-                    None => self.through_custodian("what kubeadm has undone is set again"),
-                }
-            }
-            Wait::Round => self.through_custodian("the cluster is asked which Nodes are not available"),
+            Wait::Settings => self.through_link("the API servers must report the version, and settings are reconciled"),
+            Wait::Unhealthy(at) => self.unhealthy(at),
+            Wait::Round => self.through_link("the cluster is asked which Nodes are not available"),
         }
     }
 
-    fn through_custodian(&self, what: &str) -> String {
-        match crate::operations::ask_custodian::choose(self.state, &self.cluster.id, JobKind::DrainNodes) {
-            Ok(_) => what.to_owned(),
-            Err(why) => format!("{what}, but {why}"),
+    fn through_link(&self, what: &str) -> String {
+        match self.cluster.link.as_ref().filter(|_| !self.cluster.is_connected()) {
+            None => what.to_owned(),
+            Some(link) => format!("{what}, but the leader cannot use the cluster's API: {}", link.message),
         }
+    }
+
+    fn unhealthy(&self, at: usize) -> String {
+        let name = self.outlook.nodes[at].label();
+        let why = self.cluster.condition_against(&name, true).map(|kind| {
+            let condition = self.cluster.condition(kind);
+            format!(": {kind} is {}: {}", condition.status, condition.message)
+        });
+        format!("{name} waits until the cluster is healthy{}", why.unwrap_or_default())
     }
 
     /// Names those that are down for another reason than their turn: they may not come back.
