@@ -26,7 +26,19 @@ impl ConditionStatus {
 
 /// The types of a cluster's conditions. Causes come before their effects.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Display, EnumString, IntoStaticStr, VariantArray,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Serialize,
+    Deserialize,
+    Display,
+    EnumString,
+    IntoStaticStr,
+    VariantArray,
 )]
 pub enum ClusterCondition {
     /// No certificate of a control plane has expired or needs a user's attention.

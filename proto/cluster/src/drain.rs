@@ -33,7 +33,7 @@ pub struct DrainedNode {
 
 /// The result of a round.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
+#[serde(deny_unknown_fields, default)]
 pub struct Drained {
     /// One for each Node of [`Drain::drain`].
     pub nodes: Vec<PodsLeft>,
@@ -49,7 +49,7 @@ pub struct Drained {
 
 /// What keeps a Node from being empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
+#[serde(deny_unknown_fields, default)]
 pub struct PodsLeft {
     /// The Node's name.
     pub node: String,

@@ -46,7 +46,7 @@ pub struct NamedFile {
 
 /// The state of a cluster that matters before and during an upgrade.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
+#[serde(deny_unknown_fields, default)]
 pub struct Survey {
     /// Each member of etcd, as it answered itself. Empty with an external etcd that can't be asked.
     pub etcd: Vec<EtcdStatus>,
@@ -68,7 +68,7 @@ pub struct Survey {
 
 /// One member of etcd.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
+#[serde(deny_unknown_fields, default)]
 pub struct EtcdStatus {
     /// Its name, which kubeadm makes that of its Node.
     pub name: String,
@@ -80,7 +80,7 @@ pub struct EtcdStatus {
 
 /// A line of the API server's metric `apiserver_requested_deprecated_apis`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
+#[serde(deny_unknown_fields, default)]
 pub struct DeprecatedApi {
     /// Such as `flowcontrol.apiserver.k8s.io/v1beta3 flowschemas`.
     pub api: String,
@@ -94,7 +94,7 @@ pub struct DeprecatedApi {
 
 /// An admission webhook that is away while one Node is drained.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
+#[serde(deny_unknown_fields, default)]
 pub struct Webhook {
     /// Its name in its configuration.
     pub name: String,
@@ -104,7 +104,7 @@ pub struct Webhook {
 
 /// The Nodes whose kubelet has one version.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
+#[serde(deny_unknown_fields, default)]
 pub struct Kubelets {
     /// Such as `v1.33.4`.
     pub version: String,

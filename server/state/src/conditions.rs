@@ -9,6 +9,7 @@ use muster_cluster::{
         NodeCondition,
     },
 };
+use strum::VariantArray as _;
 
 use crate::{
     State,
@@ -36,10 +37,14 @@ impl Cluster {
     /// Maintenance of a node that causes an unhealthy condition may be its repair, and is not held
     /// back. Neither is work without `evicts` by DNS, since an upgrade also replaces CoreDNS.
     pub fn condition_against(&self, name: &str, evicts: bool) -> Option<ClusterCondition> {
-        let counts = |kind: ClusterCondition| kind.is_of_control_plane() || (evicts && kind == ClusterCondition::DnsReady);
-        let bad = || self.health.conditions.iter().filter(|(kind, it)| counts(**kind) && !it.status.is_healthy());
-        let may_repair = bad().any(|(_, condition)| condition.nodes.contains(name));
-        bad().min_by_key(|(_, condition)| condition.status != False).map(|(kind, _)| *kind).filter(|_| !may_repair)
+        let counts =
+            |kind: ClusterCondition| kind.is_of_control_plane() || (evicts && kind == ClusterCondition::DnsReady);
+        let kinds = ClusterCondition::VARIANTS.iter().copied().filter(|kind| counts(*kind));
+        let recorded = |kind: &ClusterCondition| self.health.conditions.get(kind);
+        let status = |kind: &ClusterCondition| recorded(kind).map_or(Unknown, |it| it.status);
+        let bad = kinds.filter(|kind| !status(kind).is_healthy());
+        let may_repair = bad.clone().any(|kind| recorded(&kind).is_some_and(|it| it.nodes.contains(name)));
+        bad.min_by_key(|kind| status(kind) != False).filter(|_| !may_repair)
     }
 }
 
@@ -52,7 +57,8 @@ impl State {
     pub fn node_conditions(&self, node: &Node) -> Vec<(NodeCondition, Condition)> {
         let cluster = node.placement().filter(|_| node.has_joined()).and_then(|it| self.clusters.get(&it.cluster));
         let Some(cluster) = cluster else { return Vec::new() };
-        let mut all = vec![(NodeCondition::AgentConnected, agent(node)), (NodeCondition::NodeReady, ready(cluster, node))];
+        let mut all =
+            vec![(NodeCondition::AgentConnected, agent(node)), (NodeCondition::NodeReady, ready(cluster, node))];
         if node.is_control_plane() {
             let name = node.label();
             let is_observed = cluster.health.api_server_versions.contains_key(&name);

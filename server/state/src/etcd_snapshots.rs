@@ -89,7 +89,8 @@ impl State {
         if cluster.spec.has_external_etcd() {
             return Err("its etcd is external: whoever runs that etcd backs it up");
         }
-        let mut able: Vec<&Node> = self.joined_control_planes(&cluster.id).filter(|node| node.attached.is_some()).collect();
+        let mut able: Vec<&Node> =
+            self.joined_control_planes(&cluster.id).filter(|node| node.attached.is_some()).collect();
         // Made-up snapshots must not take the place of real ones.
         if self.joined_control_planes(&cluster.id).any(|node| !node.rehearsed) {
             able.retain(|node| !node.rehearsed);

@@ -153,7 +153,8 @@ impl State {
     /// Checks whether at least half of the connected control planes agree with the servers' clock.
     /// `None` if none is connected. Workers are less trusted, and have no say.
     fn clocks_agree(&self, cluster: &ClusterId) -> Option<bool> {
-        let reports = self.joined_control_planes(cluster).filter(|node| node.attached.is_some()).flat_map(|node| &node.preflight);
+        let reports =
+            self.joined_control_planes(cluster).filter(|node| node.attached.is_some()).flat_map(|node| &node.preflight);
         let (agree, differ): (Vec<_>, Vec<_>) =
             reports.partition(|report| report.clock_offset_ms.unsigned_abs() <= CLOCK_TOLERANCE_MS);
         (agree.len() + differ.len() > 0).then_some(agree.len() >= differ.len())

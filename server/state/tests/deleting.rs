@@ -95,9 +95,9 @@ fn nodes_that_wait_hear_of_a_new_control_plane_once_it_begins_to_join() {
         Some(instruct @ Command::Instruct(_)) => Some(instruct),
         own => {
             let others = friendly::next(&world.state).into_iter();
-            let tasks = others.filter(world::friendly::is_of_task);
+            let background = others.filter(world::friendly::is_background);
             own.into_iter()
-                .chain(tasks)
+                .chain(background)
                 .for_each(|command| drop(world.command(CommandEnvelope { request: None, command })));
             None
         }

@@ -1,18 +1,16 @@
-//! Where a linked cluster's own store of bootstrap tokens differs from the records.
+//! Where a cluster's own store of bootstrap tokens differs from the records.
 
 use muster_state::{
     CommandEnvelope, NodeId, TokenId,
-    command::Report,
     command::{CompareTokens, MintBootstrapToken, MoveTokens, RevokeToken, Sweep, TokenStep},
     record::{BootstrapTokenState, JobKind, Purpose, Role, TokenDifference},
 };
 
-use crate::world::friendly::done;
 use crate::world::{HOUR_MS, World, friendly, secret};
 
 /// A worker that waits to be told to join, and its token, in the cluster.
 fn mk_waiting() -> (World, NodeId, TokenId) {
-    let mut world = World::linked();
+    let mut world = World::with_approval();
     let first = world.control_plane(1, "cp1");
     world.advance_to(&first, JobKind::WaitReady);
     let id = world.worker(2);
@@ -22,12 +20,8 @@ fn mk_waiting() -> (World, NodeId, TokenId) {
             return (world, id, token);
         }
         let next = friendly::next_for(&world.state, world.node(&id)).into_iter();
-        for command in next.chain(friendly::task_for(&world.state, &"c1".into()).map(Into::into)).collect::<Vec<_>>() {
+        for command in next.chain(friendly::api_work(&world.state, &"c1".into())).collect::<Vec<_>>() {
             let _ = world.command(CommandEnvelope { request: None, command });
-        }
-        for task in world.node(&first).open_jobs().cloned().collect::<Vec<_>>() {
-            let outcome = done(None);
-            world.done(Report::new(first.clone(), task.id, outcome));
         }
     }
     panic!("it gets no token");
@@ -118,11 +112,4 @@ fn a_token_that_runs_out_differs_no_more_and_when_is_remembered() {
     world.done(Sweep {});
     let record = &world.state.bootstrap_tokens[&token];
     assert_eq!((record.state, record.differs, record.deleted_ms), (BootstrapTokenState::Deleted, None, world.now_ms));
-}
-
-#[test]
-fn a_detached_clusters_store_is_not_known() {
-    let mut world = World::new();
-    let compare = CompareTokens { cluster: "c1".into(), tokens: [("first-c1".into(), None)].into() };
-    assert_eq!(world.apply(compare).unwrap_err().word(), "Invalid");
 }

@@ -23,7 +23,7 @@ fn c1() -> ClusterId {
 fn watched(id: &str, machine: u8, started: bool, learner: bool, healthy: bool) -> WatchedMember {
     let name = if started { format!("cp{machine}") } else { String::new() };
     let peer_urls = vec![format!("https://192.0.2.{machine}:2380")];
-    WatchedMember { member: EtcdMember { id: id.into(), name, peer_urls, learner }, healthy }
+    WatchedMember { member: EtcdMember { id: id.into(), name, peer_urls, learner }, healthy, version: String::new() }
 }
 
 fn voter(id: &str, machine: u8) -> WatchedMember {
@@ -80,10 +80,10 @@ fn machine(world: &mut World, number: u8) -> NodeId {
     id
 }
 
-/// A linked cluster with its first control plane, and a second that holds the permit at its etcd
+/// A cluster with its first control plane, and a second that holds the permit at its etcd
 /// step.
 fn one_at_etcd() -> (World, NodeId) {
-    let mut world = World::linked();
+    let mut world = World::with_approval();
     let first = machine(&mut world, 1);
     world.advance_to(&first, JobKind::WaitReady);
     let holder = machine(&mut world, 2);
@@ -196,7 +196,7 @@ proptest! {
 }
 
 #[test]
-fn the_same_look_again_changes_nothing_and_a_cluster_without_a_link_has_none() {
+fn the_same_look_again_changes_nothing() {
     let (mut world, _) = one_at_etcd();
     observe(&mut world, &[voter("b", 2), voter("a", 1)]);
     let ids: Vec<String> = view(&world).members.into_iter().map(|watched| watched.member.id).collect();
@@ -210,10 +210,17 @@ fn the_same_look_again_changes_nothing_and_a_cluster_without_a_link_has_none() {
     assert_eq!(word(world.apply(again(Vec::new()))), "Invalid");
     let many = (0..=64).map(|n| voter(&format!("{n:x}"), n)).collect();
     assert_eq!(word(world.apply(again(many))), "QueueFull");
-    let mut detached = World::new();
-    assert_eq!(word(detached.apply(again(vec![voter("a", 1)]))), "Invalid");
-    assert_eq!(word(detached.apply(remove("a"))), "Invalid");
-    assert_eq!(word(detached.apply(drop_learner("a", 1))), "Invalid");
+}
+
+#[test]
+fn no_member_is_removed_without_the_etcd_ca_key() {
+    let (mut world, _) = failed(false);
+    observe(&mut world, &[voter("a", 1), unstarted("b", 2)]);
+    let keys = &mut world.state.clusters.get_mut(&c1()).unwrap().keys;
+    let (name, key) = keys.remove_entry("etcd/ca.key").unwrap();
+    assert!(world.apply(remove("b")).unwrap_err().to_string().contains("etcdctl"));
+    world.state.clusters.get_mut(&c1()).unwrap().keys.insert(name, key);
+    world.done(remove("b"));
 }
 
 #[test]

@@ -1,13 +1,11 @@
-//! Clusters that exist already: what links them, what may be added to them, and how their
+//! Clusters that exist already: what may be added to them, and how their
 //! credentials change.
-
-use std::collections::BTreeMap;
 
 use muster_state::{
     ClusterId,
     command::{CreateCluster, SetCredentials, UpdateCluster},
     limits,
-    record::{Access, ClusterSpec, Credentials, CsrApproval, Origin},
+    record::{ClusterSpec, Credentials, Origin},
 };
 
 use crate::world::{self, World};
@@ -21,25 +19,14 @@ fn refused(world: &mut World, create: CreateCluster) -> String {
     world.apply(create).unwrap_err().to_string()
 }
 
-fn detached(mut spec: ClusterSpec) -> ClusterSpec {
-    spec.kubernetes.access = Some(Access::Detached);
-    spec
-}
-
 #[test]
-fn a_cluster_that_is_brought_in_is_linked_by_a_kubeconfig_and_no_other_is() {
+fn only_an_imported_cluster_has_a_kubeconfig() {
     let mut world = World::new();
-    let without = CreateCluster { credentials: None, ..world::brought("c7") };
-    assert!(refused(&mut world, without).contains("by a kubeconfig"));
-    let detached = detached(world::brought("c7").spec);
-    let detached = CreateCluster { spec: detached, ..world::brought("c7") };
-    assert!(refused(&mut world, detached).contains("only a cluster that is brought in"));
     let made = CreateCluster { origin: Origin::Created, ..world::brought("c7") };
-    assert!(refused(&mut world, made).contains("only a cluster that is brought in"));
+    assert!(refused(&mut world, made).contains("only an imported cluster"));
     world.done(world::brought("c7"));
     let cluster = &world.state.clusters[&id()];
-    assert!(cluster.initialised && cluster.is_linked_from_outside());
-    assert!(!world.state.clusters[&"c1".into()].is_linked_from_outside());
+    assert!(cluster.initialised && cluster.credentials.is_some());
 }
 
 #[test]
@@ -85,15 +72,10 @@ fn credentials_are_replaced_one_after_the_other() {
 }
 
 #[test]
-fn a_detached_cluster_that_was_brought_in_is_linked_by_its_first_credentials() {
+fn a_cluster_imported_with_its_ca_key_can_get_a_kubeconfig_without_a_new_spec() {
     let mut world = World::new();
-    let spec = detached(world::brought("c7").spec);
-    world.done(CreateCluster { spec, credentials: None, keys: BTreeMap::new(), ..world::brought("c7") });
-    assert!(!world.state.clusters[&id()].is_linked_from_outside());
+    world.done(CreateCluster { credentials: None, keys: world::create("c7").keys, ..world::brought("c7") });
     world.done(SetCredentials { cluster: id(), credentials: world::credentials(1) });
     let cluster = &world.state.clusters[&id()];
-    assert_eq!(
-        (cluster.spec.is_linked(), cluster.spec.csr_approval(), cluster.revision),
-        (true, CsrApproval::Muster, 2)
-    );
+    assert_eq!((&cluster.credentials, cluster.revision), (&Some(world::credentials(1)), 1));
 }

@@ -3,16 +3,18 @@
 use muster_state::{
     ClusterId, Command, JobId, NodeId, State,
     command::{
-        CancelJob, FreePermit, JobOutcome, LockNode, OpenTask, OrderJob, RecordDetached, RecordHello, Report, Sweep,
-        UpdateCluster,
+        BeginSnapshot, CancelJob, CertificatesStep, FreePermit, JobOutcome, LockNode, MoveCertificates, MoveTokens,
+        OrderJob, RecordDetached, RecordHealth, RecordHello, RecordLabels, Report, Sweep, TokenStep, UpdateCluster,
     },
     limits,
-    record::{Attachment, JobKind, JobState, Labelling, PermitKind, Relabel, StreamEnd, Task},
+    record::{Attachment, JobKind, JobState, Labelling, PermitKind, Relabel, StreamEnd},
 };
 
 use crate::world::friendly::{done, failed};
 use crate::{
-    properties::{node, pick},
+    conditions,
+    properties::pick,
+    snapshots,
     world::{self, World, friendly},
 };
 
@@ -33,24 +35,30 @@ pub(crate) fn mk_relabel() -> Relabel {
     Relabel { nodes: vec![world::name("cp1")], from: Labelling::default(), to }
 }
 
-/// For random histories: a task or an order is opened, or something happens to one.
+/// For random histories: the leader records a result, a job is opened, or something happens to one.
 pub(crate) fn random(state: &State, (cluster, id): (ClusterId, NodeId), opens: bool, [a, b, c]: [u8; 3]) -> Command {
     let job = pick(state.nodes.values().flat_map(|node| &node.jobs), b);
     let (of, job) = job.map_or((id.clone(), JobId::numbered(0)), |job| (job.node.clone(), job.id.clone()));
     if opens {
-        let token = pick(state.bootstrap_tokens.keys().cloned(), b).into_iter().collect();
-        let task = match c % 8 {
-            0 => Task::ApplyTokens(token),
-            1 => Task::DeleteTokens(token),
-            2 => Task::UploadCertificates,
-            3 => Task::ListEtcdMembers(node(state, b)),
-            4 | 5 => return inspect(&id).into(),
-            _ => return OrderJob { after: Some(job), ..inspect(&of) }.into(),
+        let tokens = pick(state.bootstrap_tokens.keys().cloned(), b).into_iter().collect();
+        return match c % 10 {
+            0 | 1 => {
+                let to = [TokenStep::Offered, TokenStep::Present, TokenStep::Deleted][usize::from(a % 3)];
+                MoveTokens { cluster, tokens, to }.into()
+            }
+            2 => MoveCertificates { cluster, to: CertificatesStep::Uploaded }.into(),
+            3 => {
+                let members = vec![friendly::member("old", false), friendly::member("x", b % 2 == 0)];
+                friendly::observe_etcd(state, &cluster, members).into()
+            }
+            4 | 5 => inspect(&id).into(),
+            6 => BeginSnapshot { cluster, node: id, ..snapshots::begin(state.last_job) }.into(),
+            7 => RecordHealth { cluster, ..conditions::random(a, b) }.into(),
+            _ => OrderJob { after: Some(job), ..inspect(&of) }.into(),
         };
-        return OpenTask { cluster, task, custodian: id }.into();
     }
     let outcome = match c % 6 {
-        0 => failed("kubectl: connection refused"),
+        0 => failed("connection refused"),
         1 => done(None),
         2 => done(Some(vec![friendly::member("x", true)])),
         3 => done(Some(Vec::new())),
@@ -111,7 +119,7 @@ fn an_order_needs_a_joined_node_a_kind_for_operators_and_the_right_role() {
     for (word, order) in [
         ("WrongPhase", inspect(&"06node".into())),
         ("Invalid", OrderJob { kind: JobKind::Reset, ..inspect(&worker) }),
-        ("Invalid", OrderJob { kind: JobKind::UploadCertificates, ..inspect(&"01node".into()) }),
+        ("Invalid", OrderJob { kind: JobKind::TakeSnapshot, ..inspect(&"01node".into()) }),
         ("Invalid", OrderJob { argument: "x".into(), ..inspect(&worker) }),
         ("Invalid", OrderJob { after: Some("join".into()), ..inspect(&worker) }),
         ("NeedsAdministrator", by_approver("01node")),
@@ -122,8 +130,8 @@ fn an_order_needs_a_joined_node_a_kind_for_operators_and_the_right_role() {
     let number = world.done(inspect(&"01node".into()));
     let refusal = world.apply(CancelJob { by_administrator: false, ..cancel(number) }).unwrap_err();
     assert_eq!(refusal.word(), "NeedsAdministrator");
-    let task = world.done(OpenTask { cluster: "c1".into(), task: Task::RestoreRenewals, custodian: "01node".into() });
-    assert_eq!(world.apply(cancel(task)).unwrap_err().word(), "Invalid");
+    world.done(snapshots::begin(1));
+    assert_eq!(world.apply(cancel(world.state.last_job)).unwrap_err().word(), "Invalid");
 }
 
 #[test]
@@ -197,8 +205,7 @@ fn an_agent_gets_no_kind_that_it_does_not_know_and_a_locked_node_nothing() {
     world.done(RecordHello { job_kinds, ..world::hello(&plane, world.node(&plane).facts.clone()) });
     assert_eq!(world.job(number).state, JobState::Cancelled);
     assert!(world.apply(inspect(&plane)).unwrap_err().to_string().contains("does not know jobs of kind inspect"));
-    let task = OpenTask { cluster: "c1".into(), task: Task::RestoreRenewals, custodian: plane };
-    assert_eq!(world.apply(task).unwrap_err().word(), "WrongPhase");
+    assert_eq!(world.apply(snapshots::begin(1)).unwrap_err().word(), "WrongPhase");
     let number = world.done(inspect(&worker));
     world.done(LockNode { node: worker.clone(), reason: String::new() });
     assert_eq!(world.job(number).state, JobState::Cancelled);
@@ -230,9 +237,7 @@ fn a_new_node_lacks_only_the_labels_that_its_kubelet_may_not_set() {
     world.settle();
     let relabel = due(&world).expect("the workers lack a label");
     assert_eq!((relabel.nodes.len(), relabel.from.labels.len(), relabel.to.labels.len()), (2, 1, 2));
-    let number =
-        world.done(OpenTask { cluster: "c1".into(), task: Task::LabelNodes(relabel), custodian: "01node".into() });
-    report(&mut world, number, done(None));
+    world.done(RecordLabels { cluster: "c1".into(), relabel });
     assert_eq!(due(&world), None);
 }
 

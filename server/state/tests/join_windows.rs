@@ -30,9 +30,9 @@ fn replace() -> ReplaceCertificateKey {
     ReplaceCertificateKey { cluster: "c1".into(), certificate_key: world::secret(9) }
 }
 
-/// A linked cluster whose first control plane has joined.
-fn mk_linked() -> World {
-    let mut world = World::linked();
+/// A cluster whose first control plane has joined.
+fn mk_initialised() -> World {
+    let mut world = World::with_approval();
     let first = world.control_plane(1, "cp1");
     world.advance_to(&first, JobKind::WaitReady);
     world
@@ -40,7 +40,7 @@ fn mk_linked() -> World {
 
 #[test]
 fn a_window_is_open_while_a_control_plane_joins_and_its_key_stays_until_then() {
-    let mut world = mk_linked();
+    let mut world = mk_initialised();
     assert!(!is_open(&world), "the first one reads nothing, and kubeadm has uploaded nothing");
     assert_eq!(uploaded_ms(&world.state), 0);
     let second = world.control_plane(2, "cp2");
@@ -64,7 +64,7 @@ fn a_window_is_open_while_a_control_plane_joins_and_its_key_stays_until_then() {
 
 #[test]
 fn workers_and_control_planes_that_get_their_files_directly_open_no_window() {
-    let mut world = mk_linked();
+    let mut world = mk_initialised();
     let worker = world.worker(3);
     world.advance_to(&worker, JobKind::JoinWorker);
     assert!(!is_open(&world));
@@ -76,7 +76,7 @@ fn workers_and_control_planes_that_get_their_files_directly_open_no_window() {
 
 #[test]
 fn a_control_planes_line_keeps_the_window_open_while_it_works_and_its_token_follows_the_certificates() {
-    let mut world = mk_linked();
+    let mut world = mk_initialised();
     let to_make = |world: &World| {
         let cluster = &world.state.clusters[&"c1".into()];
         world.state.tokens_to_make(cluster, world.now_ms).cloned().collect::<Vec<TokenId>>()
@@ -101,7 +101,7 @@ fn a_control_planes_line_keeps_the_window_open_while_it_works_and_its_token_foll
 
 #[test]
 fn a_node_whose_name_a_ready_node_has_is_not_told_to_join_until_that_is_gone() {
-    let mut world = mk_linked();
+    let mut world = mk_initialised();
     let id = world.worker(3);
     let node = world.node(&id).placement().unwrap().name.clone();
     let see = |world: &mut World, ready: Option<bool>| {
@@ -133,9 +133,9 @@ fn a_node_whose_name_a_ready_node_has_is_not_told_to_join_until_that_is_gone() {
 
 #[test]
 fn cluster_info_is_closed_on_request_and_what_needs_it_is_refused() {
-    let mut world = World::linked();
+    let mut world = World::with_approval();
     let revision = world.state.clusters[&"c1".into()].revision;
-    let open = world::linked(world::spec("c1"), CsrApproval::Muster);
+    let open = world::approved_by(world::spec("c1"), CsrApproval::Muster);
     let closed = world::closed(open.clone());
     let mut by_token = closed.clone();
     by_token.pools[1].discovery = Discovery::Token;

@@ -1,23 +1,22 @@
-//! Permits, evidence, reports, tasks and bootstrap tokens.
+//! Permits, evidence, reports and bootstrap tokens.
 
 mod resuming;
 
 use muster_state::{
-    ClusterId, JobId, NodeId, Phase, Reason, Refusal,
+    ClusterId, NodeId, Phase, Reason, Refusal,
     command::{
-        FreePermit, GrantPermit, Instruct, JobOutcome, JudgePreflight, LockNode, MintBootstrapToken, OpenTask,
-        RemoveNode, ReplaceCertificateKey, Report, RetryNode, RevokeToken,
+        FreePermit, GrantPermit, Instruct, JobOutcome, JudgePreflight, LockNode, MintBootstrapToken, MoveTokens,
+        RemoveNode, Report, RetryNode, RevokeToken, TokenStep,
     },
     failure::Rule,
     limits,
-    record::{BootstrapTokenState, EtcdMember, JobKind, JobState, Permit, PermitKind, Purpose, Task},
+    record::{BootstrapTokenState, EtcdMember, JobKind, JobState, Permit, PermitKind, Purpose},
 };
 
 use crate::world::friendly::done;
-use crate::world::friendly::failed;
 use crate::world::{
     HOUR_MS, World,
-    friendly::{failure, member},
+    friendly::{failure, member, observe_etcd},
     hello, secret,
 };
 
@@ -51,11 +50,8 @@ fn two_at_etcd() -> (World, NodeId, NodeId) {
     (world, holder, waiting)
 }
 
-fn list(world: &mut World, about: &NodeId, members: Vec<EtcdMember>) {
-    let kind = Task::ListEtcdMembers(about.clone());
-    let number = world.done(OpenTask { cluster: c1(), task: kind, custodian: "01node".into() });
-    let outcome = done(Some(members));
-    world.done(Report::new("01node".into(), JobId::numbered(number), outcome));
+fn list(world: &mut World, members: Vec<EtcdMember>) {
+    world.done(observe_etcd(&world.state, &c1(), members));
 }
 
 #[test]
@@ -90,14 +86,14 @@ fn success_without_evidence_and_failure_keep_the_permit_until_etcd_shows_no_lear
         world.report(&holder, outcome);
         assert!(permit(&world, PermitKind::EtcdJoin).evidence_wanted);
         assert_eq!(world.apply(grant(PermitKind::EtcdJoin, &waiting)).unwrap_err().word(), "PermitHeld");
-        list(&mut world, &holder, vec![member("cp1", false), member("", true)]);
-        list(&mut world, &holder, Vec::new());
+        list(&mut world, vec![member("cp1", false), member("", true)]);
+        assert!(world.apply(observe_etcd(&world.state, &c1(), Vec::new())).is_err());
         assert_eq!(
             permit(&world, PermitKind::EtcdJoin).holder.as_ref(),
             Some(&holder),
             "a learner is left, or no list"
         );
-        list(&mut world, &holder, vec![member("cp1", false)]);
+        list(&mut world, vec![member("cp1", false)]);
         world.done(grant(PermitKind::EtcdJoin, &waiting));
     }
 }
@@ -108,7 +104,7 @@ fn the_permit_of_a_removed_holder_waits_for_evidence_about_it() {
     world.done(RemoveNode { node: holder.clone(), reason: String::new(), force: false });
     assert!(world.node(&waiting).message.contains(holder.as_str()));
     assert_eq!(world.apply(grant(PermitKind::EtcdJoin, &waiting)).unwrap_err().word(), "PermitHeld");
-    list(&mut world, &holder, vec![member("cp1", false)]);
+    list(&mut world, vec![member("cp1", false)]);
     world.done(grant(PermitKind::EtcdJoin, &waiting));
     world.settle();
     assert_eq!(world.node(&waiting).phase, Phase::Ready);
@@ -117,11 +113,9 @@ fn the_permit_of_a_removed_holder_waits_for_evidence_about_it() {
 #[test]
 fn a_list_that_was_asked_for_before_the_end_is_no_evidence() {
     let (mut world, holder, _) = two_at_etcd();
-    let kind = Task::ListEtcdMembers(holder.clone());
-    let early = world.done(OpenTask { cluster: c1(), task: kind, custodian: "01node".into() });
+    let early = observe_etcd(&world.state, &c1(), vec![member("cp1", false)]);
     world.report(&holder, failure("Timeout", false));
-    let outcome = done(Some(vec![member("cp1", false)]));
-    world.done(Report::new("01node".into(), JobId::numbered(early), outcome));
+    world.done(early);
     assert_eq!(permit(&world, PermitKind::EtcdJoin).holder, Some(holder));
 }
 
@@ -212,23 +206,22 @@ fn a_failed_join_is_retried_after_its_pause_and_not_for_ever() {
 
 #[test]
 fn a_failure_after_the_join_undoes_nothing() {
-    for (step, kind) in [("custodian", JobKind::Custodian), ("ready", JobKind::WaitReady)] {
-        let mut world = World::new();
-        let node = world.control_plane(1, "cp1");
-        world.advance_to(&node, kind);
-        world.report(&node, failure("Unknown", true));
-        let noted = world.node(&node).failure.clone().unwrap();
-        assert_eq!((noted.rule, noted.step.as_str()), (Rule::RetryAsIs, step));
-        assert_eq!(world.node(&node).phase, Phase::Failed);
-        assert_eq!(world.node(&node).steps[0].state, JobState::Done);
-        assert_eq!(world.state.custodian(&c1()).is_some(), kind == JobKind::WaitReady);
-        assert!(permit(&world, PermitKind::Init).holder.is_some(), "init never moves once it has succeeded");
-        world.now_ms = noted.retry_at_ms;
-        world.done(RetryNode { node: node.clone(), automatic: true });
-        assert_eq!((world.node(&node).attempt, world.node(&node).current_step().unwrap().kind), (2, kind));
-        world.settle();
-        assert_eq!(world.node(&node).phase, Phase::Ready);
-    }
+    let (step, kind) = ("ready", JobKind::WaitReady);
+    let mut world = World::new();
+    let node = world.control_plane(1, "cp1");
+    world.advance_to(&node, kind);
+    world.report(&node, failure("Unknown", true));
+    let noted = world.node(&node).failure.clone().unwrap();
+    assert_eq!((noted.rule, noted.step.as_str()), (Rule::RetryAsIs, step));
+    assert_eq!(world.node(&node).phase, Phase::Failed);
+    assert_eq!(world.node(&node).steps[0].state, JobState::Done);
+    assert_eq!(world.state.joined_control_planes(&c1()).count(), 1);
+    assert!(permit(&world, PermitKind::Init).holder.is_some(), "init never moves once it has succeeded");
+    world.now_ms = noted.retry_at_ms;
+    world.done(RetryNode { node: node.clone(), automatic: true });
+    assert_eq!((world.node(&node).attempt, world.node(&node).current_step().unwrap().kind), (2, kind));
+    world.settle();
+    assert_eq!(world.node(&node).phase, Phase::Ready);
 }
 
 #[test]
@@ -288,14 +281,10 @@ fn a_token_that_ends_while_it_is_applied_is_deleted_after() {
     world.settle();
     let purpose = Purpose::JoinCommand(muster_state::record::Role::Worker);
     world.done(MintBootstrapToken { id: "b".into(), cluster: c1(), purpose, secret: secret(1), ttl_ms: HOUR_MS });
-    let task = |kind| OpenTask { cluster: c1(), task: kind, custodian: "01node".into() };
-    let unknown = world.apply(task(Task::ApplyTokens(vec!["x".into()]))).unwrap_err();
-    assert_eq!(unknown.word(), "Invalid");
-    let number = world.done(task(Task::ApplyTokens(vec!["b".into()])));
+    let step = |to| MoveTokens { cluster: c1(), tokens: vec!["b".into()], to };
+    world.done(step(TokenStep::Offered));
     world.done(RevokeToken { id: "b".into() });
-    let overtakes = world.apply(task(Task::DeleteTokens(vec!["b".into()]))).unwrap_err();
-    assert_eq!(overtakes.word(), "Exists");
-    world.done(Report::new("01node".into(), JobId::numbered(number), done(None)));
+    world.done(step(TokenStep::Present));
     assert_eq!(world.state.bootstrap_tokens[&"b".into()].state, BootstrapTokenState::Ending);
     world.settle();
     assert_eq!(world.state.bootstrap_tokens[&"b".into()].state, BootstrapTokenState::Deleted);
@@ -309,51 +298,6 @@ fn three() -> World {
     }
     world.settle();
     world
-}
-
-#[test]
-fn a_task_that_fails_pauses_and_goes_to_another() {
-    let mut world = three();
-    let upload =
-        |custodian: &str| OpenTask { cluster: c1(), task: Task::UploadCertificates, custodian: custodian.into() };
-    let number = world.done(upload("01node"));
-    assert_eq!(world.apply(upload("02node")).unwrap_err().word(), "Exists");
-    let outcome = failed("connection refused");
-    world.done(Report::new("01node".into(), JobId::numbered(number), outcome));
-    assert_eq!(world.job(number).state, JobState::Failed);
-    assert_eq!(world.apply(upload("02node")).unwrap_err().word(), "Exists", "not before its pause is over");
-    assert_eq!(world.state.custodian(&c1()).unwrap().id, "02node".into());
-    world.now_ms = world.job(number).retry_at_ms();
-    let next = world.done(upload("02node"));
-    assert_eq!(world.job(next).failures, 1);
-}
-
-#[test]
-fn a_task_of_a_silent_or_locked_custodian_is_taken_over() {
-    let mut world = three();
-    let upload =
-        |custodian: &str| OpenTask { cluster: c1(), task: Task::UploadCertificates, custodian: custodian.into() };
-    let uploaded_ms = world.state.clusters[&c1()].certificates_uploaded_ms;
-    let silent = world.done(upload("01node"));
-    world.now_ms += limits::TASK_PATIENCE_MS;
-    assert_eq!(world.apply(upload("01node")).unwrap_err().word(), "Exists");
-    let taken = world.done(upload("02node"));
-    world.done(Report::new("01node".into(), JobId::numbered(silent), done(None)));
-    assert_eq!(world.state.clusters[&c1()].certificates_uploaded_ms, uploaded_ms, "a late report says nothing");
-    world.done(LockNode { node: "02node".into(), reason: String::new() });
-    assert!(world.state.job(&JobId::numbered(taken)).is_none());
-    assert_eq!(world.apply(upload("02node")).unwrap_err().word(), "WrongPhase");
-    world.done(upload("03node"));
-}
-
-#[test]
-fn an_upload_under_the_old_certificate_key_does_not_count_for_the_new_one() {
-    let mut world = three();
-    let kind = Task::UploadCertificates;
-    let number = world.done(OpenTask { cluster: c1(), task: kind, custodian: "01node".into() });
-    world.done(ReplaceCertificateKey { cluster: c1(), certificate_key: secret(9) });
-    world.done(Report::new("01node".into(), JobId::numbered(number), done(None)));
-    assert_eq!(world.state.clusters[&c1()].certificates_uploaded_ms, 0);
 }
 
 #[test]

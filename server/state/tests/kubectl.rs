@@ -1,12 +1,12 @@
 //! Manifests, and the certificates with which operators use a cluster's API.
 
 use muster_state::{
-    ClusterId, JobId, Refusal,
-    command::{AddOperator, JobOutcome, OpenTask, ReleaseClusterCertificate, Report, RevokeOperator, SetManifests},
-    record::{Cluster, ManifestsOutcome, OperatorRole, SealedSecret, Task},
+    ClusterId, Reason, Refusal,
+    command::{AddOperator, Applied, RecordApplied, ReleaseClusterCertificate, RevokeOperator, SetManifests},
+    record::{Cluster, ManifestsOutcome, OperatorRole, SealedSecret},
 };
 
-use crate::world::{self, World, digest, friendly};
+use crate::world::{self, World, digest};
 
 pub(crate) fn manifests(revision: u64) -> SetManifests {
     let secret = SealedSecret { revision, ..world::secret(9) };
@@ -30,8 +30,8 @@ pub(crate) fn certificate(not_after_ms: u64) -> ReleaseClusterCertificate {
     }
 }
 
-pub(crate) fn open(task: Task) -> OpenTask {
-    OpenTask { cluster: "c1".into(), task, custodian: "01node".into() }
+pub(crate) fn applied(applied: Applied) -> RecordApplied {
+    RecordApplied { cluster: "c1".into(), applied }
 }
 
 fn formed() -> World {
@@ -44,8 +44,8 @@ fn cluster(world: &World) -> &Cluster {
     &world.state.clusters[&ClusterId::from("c1")]
 }
 
-fn ends(world: &mut World, job: u64, outcome: JobOutcome) -> ManifestsOutcome {
-    world.done(Report::new("01node".into(), JobId::numbered(job), outcome));
+fn apply(world: &mut World, revision: u64, problem: Option<&str>) -> ManifestsOutcome {
+    world.done(applied(Applied::Manifests { revision, problem: problem.map(Into::into) }));
     cluster(world).manifests().unwrap().outcome.clone()
 }
 
@@ -54,17 +54,13 @@ fn manifests_are_due_until_their_present_revision_is_applied() {
     let mut world = formed();
     world.done(manifests(1));
     assert!(matches!(world.apply(manifests(1)), Err(Refusal::Changed { now: 1, .. })));
-    let first = world.done(open(Task::ApplyManifests(1)));
     world.done(manifests(2));
-    assert!(world.apply(open(Task::ApplyManifests(2))).is_err(), "the older ones could be applied last");
-    assert_eq!(ends(&mut world, first, friendly::done(None)), ManifestsOutcome::Waiting);
-    let second = world.done(open(Task::ApplyManifests(2)));
-    let failed = ends(&mut world, second, friendly::failed("no such kind"));
-    assert!(matches!(failed, ManifestsOutcome::Failed(why) if why.ends_with("The machine says: no such kind")));
-    assert!(world.apply(open(Task::ApplyManifests(2))).is_err(), "there is a pause after a failure");
+    assert_eq!(apply(&mut world, 1, None), ManifestsOutcome::Waiting);
+    assert_eq!(apply(&mut world, 2, Some("no such kind")), ManifestsOutcome::Failed("no such kind".into()));
+    assert_eq!(cluster(&world).manifests_due(), Some(2));
     world.done(manifests(3));
-    let third = world.done(open(Task::ApplyManifests(3)));
-    assert_eq!(ends(&mut world, third, friendly::done(None)), ManifestsOutcome::Applied);
+    assert_eq!(apply(&mut world, 3, None), ManifestsOutcome::Applied);
+    assert_eq!(apply(&mut world, 3, Some("a late failure")), ManifestsOutcome::Applied);
     assert_eq!(cluster(&world).manifests_due(), None);
     world.done(SetManifests { files: Vec::new(), objects: 0, ..manifests(4) });
     assert_eq!((cluster(&world).manifests(), cluster(&world).manifests_due()), (None, None));
@@ -76,8 +72,7 @@ fn manifests_that_fail_again_for_another_reason_have_failed_since_the_first_try(
     world.done(manifests(1));
     let mut fail = |why: &str| {
         world.now_ms += 10 * 60 * 1000;
-        let job = world.done(open(Task::ApplyManifests(1)));
-        (ends(&mut world, job, friendly::failed(why)), cluster(&world).manifests().unwrap().since_ms)
+        (apply(&mut world, 1, Some(why)), cluster(&world).manifests().unwrap().since_ms)
     };
     let (first, second) = (fail("no webhook at 10.244.1.7"), fail("no webhook at 10.244.2.9"));
     assert_ne!(first.0, second.0);
@@ -108,13 +103,15 @@ fn a_certificate_is_released_only_for_the_key_and_role_that_an_operator_has_at_t
 }
 
 #[test]
-fn a_cluster_without_operator_bindings_gets_them_from_a_task() {
+fn rbac_and_operator_bindings_are_recorded_separately_and_each_use_of_admin_rights_for_rbac_is_an_event() {
     let mut world = formed();
-    assert!(cluster(&world).operators_bound);
-    world.state.clusters.get_mut(&"c1".into()).unwrap().operators_bound = false;
-    for (outcome, is_bound) in [(friendly::failed("no answer"), false), (friendly::done(None), true)] {
-        let job = world.done(open(Task::BindOperators));
-        world.done(Report::new("01node".into(), JobId::numbered(job), outcome));
-        assert_eq!(cluster(&world).operators_bound, is_bound);
-    }
+    let flags = |world: &World| (cluster(world).rbac_installed, cluster(world).operators_bound);
+    assert_eq!(flags(&world), (false, false));
+    world.done(applied(Applied::Rbac));
+    assert_eq!(flags(&world), (true, false));
+    world.done(applied(Applied::OperatorBindings));
+    assert_eq!(flags(&world), (true, true));
+    world.done(applied(Applied::Rbac));
+    let events = world.state.events.iter().filter(|event| event.reason == Reason::RbacInstalled);
+    assert_eq!(events.map(|event| event.message.contains("again")).collect::<Vec<_>>(), [false, true]);
 }

@@ -65,7 +65,7 @@ fn allow_firmware(world: &mut World, is_allowed: bool) {
     let (mut spec, revision) = (cluster.spec.clone(), cluster.revision);
     spec.pools[1].firmware_keys = is_allowed;
     let (id, tokens) = ("c1".into(), Default::default());
-    world.done(UpdateCluster { id, revision, spec, custodian_secrets: false, tokens, endpoint_confirmed: false });
+    world.done(UpdateCluster { id, revision, spec, tokens, endpoint_confirmed: false });
 }
 
 fn renewal(world: &World, id: &NodeId, lasting_key: Option<ProvedKey>) -> RenewIdentity {
@@ -198,7 +198,7 @@ fn a_clone_with_hardware_of_its_own_is_another_machine_and_gets_no_lasting_key()
 
 #[test]
 fn a_node_that_its_cluster_shows_as_ready_is_not_gone() {
-    let (mut world, id) = with_worker(World::linked(), Some(TPM));
+    let (mut world, id) = with_worker(World::with_approval(), Some(TPM));
     let (cluster, name) = (muster_state::ClusterId::from("c1"), world.node(&id).placement().unwrap().name.clone());
     let (condition, message) = (LinkCondition::Connected, String::new());
     world.done(RecordLink { cluster: cluster.clone(), condition, message, cluster_info_public: None });
@@ -237,8 +237,8 @@ fn nobody_comes_back_by_itself_as_a_node_that_is_locked_removed_restored_or_cann
     restored.done(ApproveNode { replace: true, ..restored.approval(&machine.node) });
     assert_eq!(restored.state.lasting_key_of(restored.node(&machine.node)), Some(TPM.key));
 
-    // Its cluster is linked, and the link is not up.
-    let (mut world, id) = with_worker(World::linked(), Some(TPM));
+    // The link to its cluster's API is down.
+    let (mut world, id) = with_worker(World::with_approval(), Some(TPM));
     leave(&mut world, &id, StreamEnd::Finished, world::HOUR_MS);
     let machine = world.done(boot(20, Some(TPM))).node;
     assert_eq!(claim(&world, &machine), Some(Claim::NobodyToAsk));

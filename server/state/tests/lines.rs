@@ -23,7 +23,7 @@ fn mint(id: &str, role: Role, node: &str) -> MintBootstrapToken {
 
 /// A cluster that is up, and a line for worker `w9` that has been printed.
 fn mk_printed() -> World {
-    let mut world = World::linked();
+    let mut world = World::with_approval();
     let first = world.control_plane(1, "cp1");
     world.advance_to(&first, JobKind::WaitReady);
     world.done(mint("line", Role::Worker, "w9"));
@@ -63,7 +63,7 @@ fn events(world: &World, reason: &str) -> usize {
 
 #[test]
 fn a_line_is_printed_before_the_cluster_has_a_control_plane_and_its_life_begins_with_that() {
-    let mut world = World::linked();
+    let mut world = World::with_approval();
     world.done(mint("line", Role::Worker, "w9"));
     world.now_ms += 30 * HOUR_MS;
     world.done(ReleaseJoinCommand { token: "line".into(), role: Role::Worker, caller: "anna".into() });

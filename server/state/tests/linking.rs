@@ -5,13 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use muster_state::{
     NodeId, Phase, Reason, TokenId,
-    command::{DecideCsr, Instruct, LockNode, MoveTokens, ObserveNodes, RecordLink, TokenStep, UpdateCluster},
+    command::{
+        DecideCsr, Instruct, LockNode, MoveTokens, ObserveNodes, RecordLink, RemoveNode, RevokeToken, TokenStep,
+    },
     csr::{CLIENT_SIGNER, CsrClaim, CsrContent, CsrDecision, SERVING_SIGNER},
+    limits,
     record::{ApiNode, BootstrapTokenState, JobKind, LinkCondition, Purpose},
 };
 use proptest::prelude::*;
 
-use crate::world::{self, World, digest};
+use crate::world::{self, World, digest, friendly::failure};
 
 pub(crate) fn set(texts: &[&str]) -> BTreeSet<String> {
     texts.iter().map(|text| (*text).to_owned()).collect()
@@ -19,7 +22,7 @@ pub(crate) fn set(texts: &[&str]) -> BTreeSet<String> {
 
 /// A world with worker `id` in the middle of its join, and the token it joins with.
 pub(crate) fn mk_joining() -> (World, NodeId, TokenId) {
-    let mut world = World::linked();
+    let mut world = World::with_approval();
     let first = world.control_plane(1, "cp1");
     world.advance_to(&first, JobKind::WaitReady);
     let id = world.worker(2);
@@ -227,36 +230,47 @@ fn what_is_not_musters_is_left_alone_and_a_join_lines_request_waits_for_a_person
 }
 
 #[test]
-fn a_detached_cluster_knows_nothing_by_its_api() {
+fn requests_are_ignored_in_a_cluster_that_approves_them_itself() {
     let mut world = World::new();
-    let record = RecordLink {
-        cluster: "c1".into(),
-        condition: LinkCondition::Connected,
-        message: String::new(),
-        cluster_info_public: None,
-    };
-    assert_eq!(world.apply(record).unwrap_err().word(), "Invalid");
-    let observe = ObserveNodes { cluster: "c1".into(), nodes: BTreeMap::new() };
-    assert_eq!(world.apply(observe).unwrap_err().word(), "Invalid");
-    let tokens = MoveTokens { cluster: "c1".into(), tokens: Vec::new(), to: TokenStep::Present };
-    assert_eq!(world.apply(tokens).unwrap_err().word(), "Invalid");
     assert_eq!(ask(&mut world, "u", &honest("w", &"first-c1".into())), CsrDecision::Ignore);
 }
 
 #[test]
-fn a_cluster_is_linked_or_detached_from_its_first_control_plane_on() {
+fn an_approval_is_not_repeated_after_a_lock_a_removal_a_revocation_or_a_failure() {
+    let (mut world, id, token) = mk_joining();
+    let claim = honest(&node_name(&world, &id), &token);
+    assert_eq!(ask(&mut world, "u1", &claim), CsrDecision::Approve);
+    let changes: [&dyn Fn(&mut World); 4] = [
+        &|world| world.done(LockNode { node: id.clone(), reason: String::new() }),
+        &|world| world.done(RemoveNode { node: id.clone(), reason: String::new(), force: false }),
+        &|world| world.done(RevokeToken { id: token.clone() }),
+        &|world| world.report(&id, failure("Timeout", true)),
+    ];
+    for change in changes {
+        let mut world = World { state: world.state.clone(), now_ms: world.now_ms };
+        change(&mut world);
+        assert!(is_denied(&ask(&mut world, "u1", &claim)));
+    }
+}
+
+#[test]
+fn events_about_requests_without_a_nodes_token_are_rate_limited() {
     let (mut world, _, _) = mk_joining();
-    let revision = world.state.clusters[&"c1".into()].revision;
-    let detached = UpdateCluster::new("c1".into(), revision, world::spec("c1"));
-    assert!(world.apply(detached).unwrap_err().to_string().contains("access"));
-    let mut fresh = World::new();
-    let spec = world.state.clusters[&"c1".into()].spec.clone();
-    fresh.done(UpdateCluster::new("c1".into(), 1, spec));
+    let (claim, before) = (honest("w9", &"first-c1".into()), world.state.last_event);
+    for number in 0..3 * limits::REQUESTS_TOLD_MAX {
+        ask(&mut world, &format!("f{number}"), &claim);
+    }
+    let waiting = world.state.events.iter().filter(|event| event.reason == Reason::CsrWaiting).count();
+    assert_eq!(waiting, limits::REQUESTS_TOLD_MAX as usize);
+    assert_eq!(world.state.last_event - before, u64::from(limits::REQUESTS_TOLD_MAX) + 1, "one more reports the flood");
+    world.now_ms += 60_000;
+    ask(&mut world, "later", &claim);
+    assert_eq!(world.state.last_event - before, u64::from(limits::REQUESTS_TOLD_MAX) + 2);
 }
 
 #[test]
 fn a_condition_is_told_when_it_changes_and_not_with_every_sentence() {
-    let mut world = World::linked();
+    let mut world = World::with_approval();
     let mut record = |condition, message: &str| {
         world.done(RecordLink { cluster: "c1".into(), condition, message: message.into(), cluster_info_public: None });
         world.state.last_event

@@ -1,22 +1,24 @@
 //! Upgrades, drains and reboots, by the real commands. The planner alone is tried in `histories`.
 
+mod health;
 mod histories;
 mod reboots;
 
 use muster_cluster::{
-    drain::{Drained, PodsLeft},
+    drain::{Drain, Drained, PodsLeft},
     release::Release,
     upgrade::{EtcdStatus, Survey, Target},
 };
 use muster_state::{
     NodeId, Phase, Reason, Refusal,
     command::{
-        AdvanceMaintenance, GrantPermit, JobOutcome, MaintainNodes, NodeAction, RecordDetached, RecordHello, Report,
-        RetryNode, SteerMaintenance, Steering, UpdateCluster, UpgradeCluster,
+        AdvanceMaintenance, GrantPermit, JobOutcome, MaintainNodes, NodeAction, RecordDetached, RecordDrain,
+        RecordHealth, RecordHello, RecordSurvey, Report, RetryNode, SteerMaintenance, Steering, UpdateCluster,
+        UpgradeCluster,
     },
     maintenance::Wait,
     record::{
-        Attachment, Cluster, ClusterSpec, Job, JobInput, JobKind, PermitKind, StreamEnd, Task,
+        Attachment, Cluster, ClusterSpec, Job, JobInput, JobKind, PermitKind, StreamEnd,
         maintenance::{Stage, Step},
     },
 };
@@ -24,6 +26,7 @@ use serde_json::json;
 
 use crate::world::friendly::{done, failed};
 use crate::world::{self, World};
+use crate::{conditions::healthy, upkeep::reconciled};
 
 const STREAM: Attachment = Attachment { server: 1, start: 1, stream: 1 };
 const OLD: &str = "v1.36.2";
@@ -57,15 +60,28 @@ struct Fleet {
     cordoned: Vec<String>,
     /// The machines' own jobs that were done, with their arguments.
     done: Vec<(NodeId, JobKind, String)>,
+    /// Whether an API server reports its new version after its upgrade.
+    reports_versions: bool,
 }
 
 impl Fleet {
     fn new() -> Self {
-        let mut world = World::busy();
+        Self::from_world(World::busy())
+    }
+
+    fn from_world(mut world: World) -> Self {
         world.settle();
-        let mut fleet =
-            Self { world, etcd: ["3.6.5"; 3], not_ready: Vec::new(), cordoned: Vec::new(), done: Vec::new() };
-        (1..=5).for_each(|machine| fleet.says(&id(machine), OLD, |_| {}));
+        world.done(healthy());
+        let joined: Vec<NodeId> = world.state.nodes_of(&"c1".into()).map(|node| node.id.clone()).collect();
+        let mut fleet = Self {
+            world,
+            etcd: ["3.6.5"; 3],
+            not_ready: Vec::new(),
+            cordoned: Vec::new(),
+            done: Vec::new(),
+            reports_versions: true,
+        };
+        joined.iter().for_each(|node| fleet.says(node, OLD, |_| {}));
         fleet
     }
 
@@ -107,37 +123,72 @@ impl Fleet {
     }
 
     fn carry_out(&mut self, job: &Job) {
-        let outcome = match (&job.input, job.task()) {
-            (_, Some(Task::CheckUpgrade)) => {
-                let member = |(at, version): (usize, &str)| EtcdStatus {
-                    name: format!("cp{}", at + 1),
-                    version: version.into(),
-                    ..EtcdStatus::default()
-                };
-                let etcd = self.etcd.into_iter().enumerate().map(member).collect();
-                JobOutcome::Found(json!(Survey { etcd, ..Survey::default() }).to_string())
+        if let JobInput::Maintenance(argument) = &job.input {
+            self.done.push((job.node.clone(), job.kind, argument.clone()));
+            let version = || serde_json::from_str::<Target>(argument).unwrap().version;
+            if job.kind == JobKind::UpgradeKubelet {
+                self.says(&job.node, &version(), |_| {});
+            } else if job.kind == JobKind::UpgradeControlPlane && self.reports_versions {
+                self.api_server_reports(&job.node, &version());
             }
-            (_, Some(Task::DrainNodes(round))) => {
-                let nodes = round.drain.iter().map(|it| PodsLeft { node: it.name.clone(), ..PodsLeft::default() });
-                let found = Drained {
-                    nodes: nodes.collect(),
-                    uncordoned: round.uncordon.clone(),
-                    not_ready: self.not_ready.clone(),
-                    cordoned_by_others: self.cordoned.clone(),
-                    ..Drained::default()
-                };
-                JobOutcome::Found(json!(found).to_string())
-            }
-            (JobInput::Maintenance(argument), _) => {
-                self.done.push((job.node.clone(), job.kind, argument.clone()));
-                if job.kind == JobKind::UpgradeKubelet {
-                    self.says(&job.node, &serde_json::from_str::<Target>(argument).unwrap().version, |_| {});
-                }
-                done(None)
-            }
-            _ => done(None),
+        }
+        self.end(job, done(None));
+    }
+
+    fn api_server_reports(&mut self, node: &NodeId, version: &str) {
+        let mut health = self.cluster().health.clone();
+        health.api_server_versions.insert(self.world.node(node).label(), version.into());
+        self.world.done(RecordHealth { cluster: "c1".into(), health });
+    }
+
+    fn advance(&mut self) {
+        self.world.done(AdvanceMaintenance { cluster: "c1".into() });
+    }
+
+    /// Returns the result of a round that starts now and evicts every Pod.
+    fn round(&self) -> RecordDrain {
+        let round: Drain = self.world.state.drain_round(self.cluster(), self.world.now_ms);
+        let nodes = round.drain.iter().map(|it| PodsLeft { node: it.name.clone(), ..PodsLeft::default() });
+        let found = Drained {
+            nodes: nodes.collect(),
+            uncordoned: round.uncordon.clone(),
+            not_ready: self.not_ready.clone(),
+            cordoned_by_others: self.cordoned.clone(),
+            ..Drained::default()
         };
-        self.end(job, outcome);
+        RecordDrain { cluster: "c1".into(), round, started_ms: self.world.now_ms, result: Ok(found) }
+    }
+
+    /// Returns the result of a survey that starts now.
+    fn survey(&self) -> RecordSurvey {
+        let member = |(at, version): (usize, &str)| EtcdStatus {
+            name: format!("cp{}", at + 1),
+            version: version.into(),
+            ..EtcdStatus::default()
+        };
+        let survey = Survey { etcd: self.etcd.into_iter().enumerate().map(member).collect(), ..Survey::default() };
+        RecordSurvey { cluster: "c1".into(), started_ms: self.world.now_ms, result: Ok(survey) }
+    }
+
+    /// Returns whether a round and a survey are due.
+    fn due(&self) -> (bool, bool) {
+        let outlook = self.world.state.outlook(self.cluster(), self.world.now_ms);
+        outlook.map(|it| (it.plan.round, it.plan.survey)).unwrap_or_default()
+    }
+
+    /// Does the leader's due work through the cluster's API.
+    fn lead(&mut self) {
+        let (round, survey) = self.due();
+        if round {
+            self.world.done(self.round());
+        }
+        if survey {
+            self.world.done(self.survey());
+        }
+        let is_due = self.world.state.settings_due(self.cluster(), self.world.now_ms).is_some();
+        if is_due && self.cluster().maintenance.stage() == Some(Stage::Settings) {
+            self.world.done(reconciled(self.world.now_ms, ""));
+        }
     }
 
     /// Goes on until a job is open that `stops`, or until nothing has moved for ten seconds.
@@ -145,21 +196,25 @@ impl Fleet {
         let mut moved_ms = self.world.now_ms;
         while self.world.now_ms < moved_ms.max(self.cluster().maintenance.moved_ms) + 10_000 {
             self.world.now_ms += 2_000;
-            let (state, cluster) = (&self.world.state, self.cluster());
-            let kept = state.settings_due(cluster, self.world.now_ms).map(Task::KeepCluster);
-            if let Some(task) = kept.filter(|_| cluster.maintenance.stage() == Some(Stage::Settings)) {
-                self.world.done(crate::upkeep::open(task));
-            }
-            self.world.done(AdvanceMaintenance { cluster: "c1".into() });
+            self.advance();
             let attached = self.world.state.nodes.values().filter(|node| node.attached.is_some());
             let open: Vec<Job> = attached.flat_map(|node| node.open_jobs()).cloned().collect();
             if let Some(job) = open.iter().find(|job| stops(job)) {
                 return Some(job.clone());
             }
+            self.lead();
             open.iter().for_each(|job| self.carry_out(job));
             moved_ms = if open.iter().any(Job::is_maintenance) { self.world.now_ms } else { moved_ms };
         }
         None
+    }
+
+    /// Starts the turn that a machine is due for, without evicting its Pods.
+    fn begin_turn(&mut self, node: &NodeId) {
+        self.world.done(self.round());
+        self.advance();
+        assert_eq!(self.step(node), Some(Step::Draining), "{:?}", self.waits());
+        self.world.now_ms += 1_000;
     }
 
     fn run(&mut self) {

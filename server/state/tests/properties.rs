@@ -269,7 +269,7 @@ fn conductors(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
         40 => GrantPermit { cluster, kind, node: id }.into(),
         41 => {
             let steps = match c % 3 {
-                0 => vec![JobKind::Init, JobKind::Custodian, JobKind::WaitReady],
+                0 => vec![JobKind::Init, JobKind::WaitReady],
                 1 => vec![JobKind::JoinWhole, JobKind::WaitReady],
                 _ => vec![JobKind::JoinWorker, JobKind::WaitReady],
             };
@@ -364,7 +364,7 @@ proptest! {
         world.now_ms = world.state.now_ms + HOUR_MS;
         world.settle();
         for cluster in world.state.clusters.values() {
-            let helped = world.state.custodian(&cluster.id).is_some();
+            let helped = friendly::has_api(&world.state, &cluster.id);
             for node in world.state.nodes_of(&cluster.id) {
                 let control_plane = node.placement().is_some_and(|place| place.role == Role::ControlPlane);
                 let begun = !node.steps.is_empty();

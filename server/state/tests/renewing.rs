@@ -1,20 +1,17 @@
 //! Bootstrap tokens that somebody still needs when they run out.
 
 use muster_state::{
-    JobId, NodeId, TokenId,
-    command::Report,
-    command::{MoveTokens, OpenTask, RevokeToken, TokenStep},
+    NodeId, TokenId,
+    command::{MoveTokens, RevokeToken, TokenStep},
     limits,
-    record::{BootstrapToken, BootstrapTokenState, JobKind, Task},
+    record::{BootstrapToken, BootstrapTokenState, JobKind},
 };
 
-use crate::world::friendly::done;
-use crate::world::friendly::failed;
 use crate::world::{HOUR_MS, World};
 
 /// A worker in the middle of its join, with a token that lives for an hour.
-fn mk_joining(linked: bool) -> (World, NodeId, TokenId) {
-    let mut world = if linked { World::linked() } else { World::new() };
+fn mk_joining() -> (World, NodeId, TokenId) {
+    let mut world = World::new();
     let first = world.control_plane(1, "cp1");
     world.advance_to(&first, JobKind::WaitReady);
     let id = world.worker(2);
@@ -39,7 +36,7 @@ fn go(world: &mut World, token: &TokenId, to: TokenStep) {
 
 #[test]
 fn a_token_is_renewed_when_its_node_could_not_join_in_the_time_that_is_left() {
-    let (mut world, _, token) = mk_joining(true);
+    let (mut world, _, token) = mk_joining();
     assert_eq!(due(&world, true), []);
     world.now_ms = record(&world, &token).expires_ms - limits::JOIN_TAKES_MS;
     assert_eq!(due(&world, true), []);
@@ -52,7 +49,7 @@ fn a_token_is_renewed_when_its_node_could_not_join_in_the_time_that_is_left() {
 
 #[test]
 fn the_record_says_what_the_secret_says_before_during_and_after_a_renewal() {
-    let (mut world, _, token) = mk_joining(true);
+    let (mut world, _, token) = mk_joining();
     let first_ms = record(&world, &token).expires_ms;
     world.now_ms = first_ms - 1_000;
     go(&mut world, &token, TokenStep::Renewing);
@@ -70,7 +67,7 @@ fn the_record_says_what_the_secret_says_before_during_and_after_a_renewal() {
 
 #[test]
 fn a_token_that_has_ended_or_whose_node_has_joined_or_rests_is_not_renewed() {
-    let (mut world, id, token) = mk_joining(true);
+    let (mut world, id, token) = mk_joining();
     world.now_ms = record(&world, &token).expires_ms - 1_000;
     let mut done = World { state: world.state.clone(), now_ms: world.now_ms };
     done.state
@@ -89,23 +86,4 @@ fn a_token_that_has_ended_or_whose_node_has_joined_or_rests_is_not_renewed() {
     go(&mut world, &token, TokenStep::Renewing);
     go(&mut world, &token, TokenStep::Renewed);
     assert_eq!((record(&world, &token).state, record(&world, &token).renewal_ms), (BootstrapTokenState::Ending, 0));
-}
-
-#[test]
-fn a_custodian_renews_by_applying_the_token_again_and_a_failure_promises_nothing() {
-    let (mut world, _, token) = mk_joining(false);
-    let first_ms = record(&world, &token).expires_ms;
-    world.now_ms = first_ms - 600_000;
-    let custodian = world.state.custodian(&"c1".into()).unwrap().id.clone();
-    let open =
-        OpenTask { cluster: "c1".into(), task: Task::ApplyTokens(vec![token.clone()]), custodian: custodian.clone() };
-    let number = world.done(open.clone());
-    let failed = failed("connection refused");
-    world.done(Report::new(custodian.clone(), JobId::numbered(number), failed));
-    assert_eq!(record(&world, &token).expires_ms, first_ms);
-    assert_eq!(due(&world, true), std::slice::from_ref(&token));
-    world.now_ms += 300_000;
-    let number = world.done(open);
-    world.done(Report::new(custodian, JobId::numbered(number), done(None)));
-    assert_eq!(record(&world, &token).expires_ms, world.now_ms + HOUR_MS);
 }

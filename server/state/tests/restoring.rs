@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use muster_state::{
     Bytes, Digest, NewFleet, NodeId, Phase, Reason, Refusal, RestoreError, Sealed, SecretName, State,
-    command::{ApproveNode, DenyNode, IssueCertificate, LockNode, OpenTask, ReleaseBackup},
+    command::{ApproveNode, DenyNode, IssueCertificate, LockNode, ReleaseBackup},
     facts::Facts,
-    record::{Certificate, SealedSecret, Standing, Task, TokenStanding},
+    record::{Certificate, SealedSecret, Standing, TokenStanding},
 };
 
 use crate::golden::samples;
@@ -187,7 +187,10 @@ fn an_approved_machine_goes_on_where_it_was_and_joins_nothing_again() {
     restore(&mut world);
     let waiting = world.node(&"01node".into());
     assert_eq!(waiting.phase, Phase::PendingApproval);
-    assert!(world.state.custodian(&"c1".into()).is_none(), "nobody who has not proved himself acts for a cluster");
+    assert!(
+        world.state.joined_control_planes(&"c1".into()).next().is_none(),
+        "nobody who has not proved himself acts for a cluster"
+    );
     let queued = world.enrol_as(1, "01again", 101, None).node;
     world.approve(&queued, |_| ()).expect("approved");
     assert!(!world.state.nodes.contains_key(&queued), "it goes on as the node that it was");
@@ -198,7 +201,7 @@ fn an_approved_machine_goes_on_where_it_was_and_joins_nothing_again() {
     assert_eq!((node.attempt, &node.steps, node.phase), (before.attempt, &before.steps, Phase::Ready));
     assert_eq!((node.identity.key, node.identity.generation), (digest(101), 1));
     assert!(node.identity.previous.contains(&digest(1)), "the key of before is not to be shown again");
-    assert_eq!(world.state.custodian(&"c1".into()).map(|node| &node.id), Some(&back));
+    assert_eq!(world.state.joined_control_planes(&"c1".into()).next().map(|node| &node.id), Some(&back));
     world.settle();
 }
 
@@ -298,8 +301,7 @@ fn open_tasks_and_stored_replies_are_of_the_old_fleet() {
     let last = restored.events.iter().find(|event| event.reason == Reason::FleetRestored).expect("it is told");
     assert!(last.warning && last.message.contains("fleet-2"));
     let mut world = World { now_ms: restored.now_ms, state: restored };
-    let task = OpenTask { cluster: "c1".into(), task: Task::UploadCertificates, custodian: "02node".into() };
-    assert_eq!(world.apply(task).unwrap_err().word(), "WrongPhase");
+    assert_eq!(world.apply(crate::snapshots::begin(3)).unwrap_err().word(), "WrongPhase");
 }
 
 #[test]

@@ -2,14 +2,12 @@
 //! by one word of an operator or by a token of their own, control planes one by one.
 
 use muster_state::{
-    Command, CommandEnvelope, JobId, NodeId, Refusal,
-    command::Report,
-    command::{ApproveNode, Enrol, LockNode, OpenTask, RecordDetached, RecordHello, RemoveNode, RevokeToken, Sweep},
+    Command, CommandEnvelope, NodeId, Refusal,
+    command::{ApproveNode, Enrol, LockNode, RecordDetached, RecordHello, RemoveNode, RevokeToken, Sweep},
     limits,
-    record::{Attachment, EtcdMember, JobKind, Node, PermitKind, StreamEnd, Task},
+    record::{Attachment, EtcdMember, JobKind, Node, PermitKind, StreamEnd},
 };
 
-use crate::world::friendly::done;
 use crate::world::{
     self, World, enrol,
     friendly::{self, member},
@@ -193,13 +191,10 @@ fn one_that_lost_power_while_it_joined_etcd_goes_on_with_the_learner_that_it_lef
             pool: Some("control".into()),
             ..replacing(&world, &node)
         });
-        // The look at etcd ends when the machine is there again.
-        let (cluster, kind) = ("c1".into(), Task::ListEtcdMembers(old));
-        let number = world.done(OpenTask { cluster, task: kind, custodian: "01node".into() });
+        // etcd is observed only after the machine has come back.
         for _ in 0..20 {
-            let ends_look =
-                |command: &Command| matches!(command, Command::Report(report) if report.job == JobId::numbered(number));
-            for command in friendly::next(&world.state).into_iter().filter(|command| !ends_look(command)) {
+            let is_observation = |command: &Command| matches!(command, Command::ObserveEtcd(_));
+            for command in friendly::next(&world.state).into_iter().filter(|command| !is_observation(command)) {
                 let _ = world.command(CommandEnvelope { request: None, command });
             }
         }
@@ -207,8 +202,7 @@ fn one_that_lost_power_while_it_joined_etcd_goes_on_with_the_learner_that_it_lef
         assert!(world.node(&node).message.contains("was removed"), "{}", world.node(&node).message);
 
         let learner = EtcdMember { peer_urls: vec![format!("https://{address}:2380")], ..member(name, true) };
-        let outcome = done(Some(vec![member("cp1", false), learner]));
-        world.done(Report::new("01node".into(), JobId::numbered(number), outcome));
+        world.done(friendly::observe_etcd(&world.state, &"c1".into(), vec![member("cp1", false), learner]));
         let permit = world.state.clusters[&"c1".into()].permit(PermitKind::EtcdJoin);
         assert_eq!(permit.holder.is_none(), is_free, "{name:?} at {address}");
     }

@@ -16,7 +16,7 @@ pub(crate) fn id(number: u64) -> String {
 
 pub(crate) fn begin(number: u64) -> BeginSnapshot {
     let key = SnapshotKey { id: id(number), secret: world::secret(9) };
-    BeginSnapshot { cluster: "c1".into(), custodian: "01node".into(), key }
+    BeginSnapshot { cluster: "c1".into(), node: "01node".into(), key }
 }
 
 /// One of 100 bytes.
@@ -81,7 +81,7 @@ fn control_planes_take_turns_with_snapshots() {
     let mut world = formed();
     let takers = [1, 2, 3, 4].map(|number| {
         let node = world.state.snapshot_taker(cluster(&world)).unwrap().id.clone();
-        world.done(BeginSnapshot { custodian: node.clone(), ..begin(number) });
+        world.done(BeginSnapshot { node: node.clone(), ..begin(number) });
         world.done(RecordSnapshot { node: node.clone(), ..record(number, 1_000) });
         node
     });
@@ -91,7 +91,7 @@ fn control_planes_take_turns_with_snapshots() {
 #[test]
 fn a_snapshot_counts_only_from_the_node_that_was_asked_and_once() {
     let mut world = formed();
-    assert!(world.apply(BeginSnapshot { custodian: "04node".into(), ..begin(1) }).is_err(), "a worker");
+    assert!(world.apply(BeginSnapshot { node: "04node".into(), ..begin(1) }).is_err(), "a worker");
     world.done(begin(1));
     assert!(world.apply(RecordSnapshot { node: "02node".into(), ..record(1, 1_000) }).is_err());
     assert!(world.apply(record(2, 1_000)).is_err());
@@ -138,10 +138,8 @@ fn only_a_control_plane_that_has_not_begun_to_join_is_adopted_after_a_snapshot_w
         assert!(matches!(world.apply(AdoptNode { node }), Err(Refusal::WrongPhase { .. })));
     }
     world.done(AdoptNode { node: new.clone() });
-    for step in [JobKind::Adopt, JobKind::Custodian] {
-        assert!(!world.node(&new).has_joined());
-        world.done(friendly::report(world.node(&new), step, friendly::done(None)));
-    }
+    assert!(!world.node(&new).has_joined());
+    world.done(friendly::report(world.node(&new), JobKind::Adopt, friendly::done(None)));
     assert!(world.state.joined_control_planes(&"c1".into()).any(|node| node.id == new));
 }
 

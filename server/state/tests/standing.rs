@@ -241,7 +241,7 @@ fn two_keys_that_ask_to_succeed_one_generation_lock_the_node() {
     ] {
         assert_eq!(refused.unwrap().word(), "Locked");
     }
-    assert!(world.state.custodian(&"c1".into()).is_none(), "a locked node does no tasks");
+    assert!(world.state.joined_control_planes(&"c1".into()).next().is_none(), "a locked node does not count as joined");
     world.done(UnlockNode { node: node.clone() });
     assert_eq!(world.done(renewal(&node, 1, 1, 102)), 2, "either may ask again after an operator looked");
 }

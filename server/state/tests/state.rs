@@ -6,8 +6,8 @@
 mod auditing;
 mod certificates;
 mod comparing;
+mod conditions;
 mod deleting;
-mod detached;
 mod differing;
 mod enrolment;
 mod etcd;

@@ -248,7 +248,7 @@ fn a_join_that_fails_after_its_request_was_approved_raises_an_alarm() {
 
 fn with(world: &World, csr_approval: CsrApproval) -> UpdateCluster {
     let cluster = &world.state.clusters[&"c1".into()];
-    let spec = crate::world::linked(cluster.spec.clone(), csr_approval);
+    let spec = crate::world::approved_by(cluster.spec.clone(), csr_approval);
     UpdateCluster::new("c1".into(), cluster.revision, spec)
 }
 

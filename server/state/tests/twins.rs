@@ -118,7 +118,7 @@ fn a_removal_keeps_no_other_machine_out_and_is_undone_only_for_the_key_that_was_
 /// Its agent has ended, and its kubelet has not.
 #[test]
 fn a_silent_worker_keeps_its_place_while_a_link_shows_that_its_node_is_ready() {
-    let mut world = World::linked();
+    let mut world = World::with_approval();
     world.control_plane(1, "cp1");
     let token = world.token("own", "workers", Some("w1"), 9);
     let node = world.enrol(2, Some(token.clone())).unwrap().node;

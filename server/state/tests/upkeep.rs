@@ -1,11 +1,10 @@
 //! When it is checked that what was set is still so, and what follows from a check.
 
-use muster_cluster::upkeep::LostMember;
 use muster_state::{
     JobId, NodeId, Reason,
-    command::{JobOutcome, KeepMachine, OpenTask, RecordHello, RemoveNode, Report},
+    command::{JobOutcome, KeepMachine, RecordHello, RecordKept, RecordSettings, Report},
     facts::Preflight,
-    record::{Attachment, Cluster, Task},
+    record::{Attachment, Cluster},
 };
 use serde_json::json;
 
@@ -14,8 +13,8 @@ use crate::world::{self, DAY_MS, World};
 const PLANES: [&str; 3] = ["01node", "02node", "03node"];
 const WORKER: &str = "04node";
 
-pub(crate) fn open(task: Task) -> OpenTask {
-    OpenTask { cluster: "c1".into(), task, custodian: PLANES[0].into() }
+pub(crate) fn reconciled(started_ms: u64, corrected: &str) -> RecordSettings {
+    RecordSettings { cluster: "c1".into(), started_ms, corrected: corrected.into() }
 }
 
 fn cluster(world: &World) -> &Cluster {
@@ -58,8 +57,7 @@ fn a_cluster_is_checked_each_day_and_after_a_control_plane_has_changed_and_only_
     let check = |world: &mut World, summary| {
         world.now_ms += 1;
         let settings = due(world).unwrap();
-        let number = world.done(open(Task::KeepCluster(settings.clone())));
-        end(world, number, summary);
+        world.done(reconciled(world.now_ms, summary));
         let told = world.state.events.iter().rfind(|event| event.reason == Reason::SetAgain);
         (settings.upgraded, due(world), told.map(|event| event.message.clone()))
     };
@@ -67,20 +65,17 @@ fn a_cluster_is_checked_each_day_and_after_a_control_plane_has_changed_and_only_
     assert_eq!(check(&mut world, ""), (false, None, None));
     world.now_ms += 3 * 3_600_000 - 2;
     runs(&mut world, PLANES[1], "v1.37.0");
-    let told = "what was set had been undone, and is set again (it was right 3 h ago). The machine says: a binding";
+    let told = "what was set had been undone, and is set again (it was right 3 h ago): a binding";
     assert_eq!(check(&mut world, "a binding"), (true, None, Some(told.into())));
-
-    world.now_ms += DAY_MS;
-    world.done(open(Task::RestoreRenewals));
-    assert_eq!(due(&world), None, "it is being given back to itself");
 }
 
 #[test]
 fn a_change_during_a_check_calls_for_another() {
     let mut world = formed();
-    let number = world.done(open(Task::KeepCluster(muster_cluster::upkeep::ClusterSettings::default())));
+    let started_ms = world.now_ms;
     runs(&mut world, PLANES[0], "v1.37.0");
-    end(&mut world, number, "");
+    world.now_ms += 1;
+    world.done(reconciled(started_ms, ""));
     assert!(world.state.settings_due(cluster(&world), world.now_ms).is_some());
 }
 
@@ -113,23 +108,23 @@ fn labels_are_checked_each_day_on_the_nodes_that_have_any() {
     world.now_ms += DAY_MS;
     let relabel = due(&world).unwrap();
     assert_eq!(relabel.nodes, [world::name(&world.node(&WORKER.into()).label())]);
-    let number = world.done(open(Task::KeepLabels(relabel)));
-    end(&mut world, number, "");
+    world.done(RecordKept { cluster: "c1".into(), nodes: relabel.nodes, set_again: String::new() });
     assert_eq!(due(&world), None);
 }
 
 #[test]
-fn members_are_compared_with_nodes_soon_after_a_control_plane_has_gone() {
+fn a_failed_check_of_a_machine_is_retried_after_a_backoff_and_a_fix_is_an_event() {
     let mut world = formed();
-    let is_due = |world: &World, later_ms| world.state.members_due(cluster(world), world.now_ms + later_ms);
-    assert!(!is_due(&world, 60_000) && is_due(&world, 3_600_000));
-    world.done(RemoveNode { node: PLANES[2].into(), reason: String::new(), force: false });
-    assert!(!is_due(&world, 0) && is_due(&world, 15_000));
-    let number = world.done(open(Task::CheckMembers));
-    let lost = LostMember { id: "8e".into(), name: "cp3 is fine".into(), has_node: false };
-    world.done(Report::new(PLANES[0].into(), JobId::numbered(number), JobOutcome::LostMembers(vec![lost])));
-    assert_eq!(world.state.lost_members(cluster(&world))[0].name, "cp3…");
-    let number = world.done(open(Task::CheckMembers));
-    end(&mut world, number, "");
-    assert_eq!(world.state.lost_members(cluster(&world)), []);
+    let keep = || KeepMachine { node: WORKER.into() };
+    runs(&mut world, WORKER, "v1.37.0");
+    world.now_ms += 1;
+    let first = world.done(keep());
+    world.done(Report::new(WORKER.into(), JobId::numbered(first), world::friendly::failed("read-only file system")));
+    assert!(world.apply(keep()).is_err());
+    world.now_ms = world.job(first).retry_at_ms();
+    let second = world.done(keep());
+    assert_eq!(world.job(second).failures, 1);
+    end(&mut world, second, "a patch");
+    let event = world.state.events.iter().rfind(|event| event.reason == Reason::SetAgain).unwrap();
+    assert!(event.message.ends_with("The machine says: a patch") && event.node == Some(WORKER.into()), "{event:?}");
 }

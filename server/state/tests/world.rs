@@ -16,8 +16,8 @@ use muster_state::{
     },
     facts::{Facts, Preflight, Selector},
     record::{
-        Access, Admission, CaCertificate, ClusterInfo, ClusterSpec, Credentials, CsrApproval, JobKinds, Kubernetes,
-        NamedNode, Origin, Pool, Role, SealedSecret,
+        Admission, CaCertificate, ClusterInfo, ClusterSpec, Credentials, CsrApproval, JobKinds, Kubernetes, NamedNode,
+        Origin, Pool, Role, SealedSecret,
     },
     version,
 };
@@ -44,9 +44,8 @@ impl World {
         world
     }
 
-    /// The same, and the leader has a link to the cluster's API by which Muster approves
-    /// certificate requests.
-    pub(crate) fn linked() -> Self {
+    /// Creates the same fleet, with Muster approving certificate requests.
+    pub(crate) fn with_approval() -> Self {
         Self::approving(CsrApproval::Muster)
     }
 
@@ -54,7 +53,7 @@ impl World {
     pub(crate) fn approving(csr_approval: CsrApproval) -> Self {
         let mut world = Self { state: State::default(), now_ms: START_MS };
         world.done(found());
-        world.done(CreateCluster { spec: linked(spec("c1"), csr_approval), ..create("c1") });
+        world.done(CreateCluster { spec: approved_by(spec("c1"), csr_approval), ..create("c1") });
         world
     }
 
@@ -201,9 +200,9 @@ pub(crate) fn spec(cluster: &str) -> ClusterSpec {
     spec
 }
 
-/// The same, where the leader speaks to the cluster's API itself.
-pub(crate) fn linked(mut spec: ClusterSpec, csr_approval: CsrApproval) -> ClusterSpec {
-    (spec.kubernetes.access, spec.kubernetes.csr_approval) = (Some(Access::Linked), Some(csr_approval));
+/// Sets who approves certificate requests.
+pub(crate) fn approved_by(mut spec: ClusterSpec, csr_approval: CsrApproval) -> ClusterSpec {
+    spec.kubernetes.csr_approval = Some(csr_approval);
     spec
 }
 
@@ -223,12 +222,11 @@ pub(crate) fn create(cluster: &str) -> CreateCluster {
     CreateCluster {
         id: cluster.into(),
         spec: spec(cluster),
-        custodian_secrets: false,
         tokens: NodeTokens::default(),
         origin: Origin::Created,
         certificates: vec![certificate],
         service_account_public: "-----BEGIN PUBLIC KEY-----".into(),
-        keys: BTreeMap::from([("ca.key".into(), secret(5))]),
+        keys: BTreeMap::from([("ca.key".into(), secret(5)), ("etcd/ca.key".into(), secret(10))]),
         certificate_key: secret(6),
         first_token: Some((TokenId(format!("first-{cluster}")), secret(7))),
         first_token_ttl_ms: DAY_MS,
@@ -239,7 +237,7 @@ pub(crate) fn create(cluster: &str) -> CreateCluster {
 
 /// A cluster that exists and is brought in by a kubeconfig alone.
 pub(crate) fn brought(cluster: &str) -> CreateCluster {
-    let spec = linked(spec(cluster), CsrApproval::Muster);
+    let spec = approved_by(spec(cluster), CsrApproval::Muster);
     let pools = spec.pools.iter().filter(|pool| pool.role == Role::Worker).cloned().collect();
     CreateCluster {
         spec: ClusterSpec { pools, ..spec },

@@ -263,7 +263,6 @@ fn cluster(name: &str) -> Command {
     CreateCluster {
         id: name.into(),
         spec: spec(name, 0),
-        custodian_secrets: false,
         tokens: NodeTokens::default(),
         origin: Origin::Created,
         certificates: Vec::new(),

@@ -1,4 +1,4 @@
-use muster_cluster::names::{check_label, check_operator_name};
+use muster_cluster::names::check_operator_name;
 use serde::{Deserialize, Serialize};
 
 use crate::{

@@ -203,19 +203,18 @@ fn why(cluster: &Cluster, purpose: Purpose) -> String {
 }
 
 impl State {
-/// Returns the next round of a cluster. The Nodes that have waited longest come first.
-pub fn drain_round(&self, cluster: &Cluster, now_ms: u64) -> Drain {
-    let turns = self.nodes_of(&cluster.id).filter_map(|node| Some((node, node.maintenance.turn.as_ref()?)));
-    let mut due: Vec<(&Node, &Turn)> = turns.filter(|(_, turn)| turn.is_round_due(now_ms)).collect();
-    due.sort_by_key(|(_, turn)| turn.round_ms.max(turn.step_ms));
-    let at = |step| due.iter().filter(move |(_, turn)| turn.step == step).take(limits::ROUND_NODES_MAX);
-    let drained = |(node, turn): &(&Node, &Turn)| DrainedNode {
-        name: node.label(),
-        why: why(cluster, turn.purpose),
-        force: turn.force,
-    };
-    let uncordon = at(Step::Uncordoning).map(|(node, _)| node.label()).collect();
-    Drain { drain: at(Step::Draining).map(drained).collect(), uncordon }
-}
-
+    /// Returns the next round of a cluster. The Nodes that have waited longest come first.
+    pub fn drain_round(&self, cluster: &Cluster, now_ms: u64) -> Drain {
+        let turns = self.nodes_of(&cluster.id).filter_map(|node| Some((node, node.maintenance.turn.as_ref()?)));
+        let mut due: Vec<(&Node, &Turn)> = turns.filter(|(_, turn)| turn.is_round_due(now_ms)).collect();
+        due.sort_by_key(|(_, turn)| turn.round_ms.max(turn.step_ms));
+        let at = |step| due.iter().filter(move |(_, turn)| turn.step == step).take(limits::ROUND_NODES_MAX);
+        let drained = |(node, turn): &(&Node, &Turn)| DrainedNode {
+            name: node.label(),
+            why: why(cluster, turn.purpose),
+            force: turn.force,
+        };
+        let uncordon = at(Step::Uncordoning).map(|(node, _)| node.label()).collect();
+        Drain { drain: at(Step::Draining).map(drained).collect(), uncordon }
+    }
 }

@@ -8,7 +8,7 @@ use crate::{
     state::{Change, Context},
 };
 
-/// Records how the Secrets of a linked cluster differ from Muster's token records. Only new
+/// Records how the Secrets of a cluster differ from Muster's token records. Only new
 /// differences cause an event. A difference that no longer fits the token's state is ignored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

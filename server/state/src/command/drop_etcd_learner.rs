@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use super::{remove_etcd_member::decide};
+use super::remove_etcd_member::decide;
 use crate::{ClusterId, Reason, Refusal, State, etcd::left_behind, record::PermitKind, state::Context};
 
 /// Muster's own decision to remove what a failed join left in etcd: a learner that never started,
@@ -19,7 +19,6 @@ pub struct DropEtcdLearner {
 
 impl DropEtcdLearner {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        state.cluster(&self.cluster)?;
         let cluster = state.cluster(&self.cluster)?;
         let view = cluster.etcd.as_ref().filter(|view| view.is_current());
         let left = left_behind(cluster, &cluster.permit(PermitKind::EtcdJoin));

@@ -2,7 +2,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ClusterId, Reason, Refusal, State, state::Context};
 
-/// Records that the leader has created or deleted the `kubeadm-certs` Secret of a linked cluster.
+/// Records that the leader has created or deleted the `kubeadm-certs` Secret of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MoveCertificates {
@@ -23,7 +23,6 @@ pub enum CertificatesStep {
 
 impl MoveCertificates {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        state.cluster(&self.cluster)?;
         let Some(cluster) = state.clusters.get_mut(&self.cluster) else {
             return Err(Refusal::not_found("cluster", &self.cluster));
         };

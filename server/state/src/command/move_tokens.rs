@@ -65,7 +65,8 @@ impl MoveTokens {
             }),
             TokenStep::Deleted => each(state, &tokens, |token| {
                 if token.state == BootstrapTokenState::Ending {
-                    (token.state, token.differs, token.deleted_ms) = (BootstrapTokenState::Deleted, None, context.now_ms);
+                    (token.state, token.differs, token.deleted_ms) =
+                        (BootstrapTokenState::Deleted, None, context.now_ms);
                 }
             }),
         }

@@ -153,12 +153,7 @@ fn judge_members(state: &mut State, cluster: &ClusterId, about: &NodeId, members
     let name = record.spec.name.clone();
     let can_remove = record.keys.contains_key("etcd/ca.key");
     let Some(permit) = record.permits.get_mut(&PermitKind::EtcdJoin) else { return };
-    if permit.holder.as_ref() != Some(about) || !permit.evidence_wanted {
-        return;
-    }
-    let (reason, text) = if members.is_empty() {
-        (Reason::EvidenceMissing, "permit etcd-join is kept: the list of etcd's members came back empty".to_owned())
-    } else if learners.is_empty() {
+    let (reason, text) = if learners.is_empty() {
         permit.holder = None;
         permit.evidence_wanted = false;
         (Reason::PermitReleased, "etcd shows no learner".to_owned())
@@ -172,8 +167,11 @@ fn judge_members(state: &mut State, cluster: &ClusterId, about: &NodeId, members
     } else {
         let ids: Vec<&str> = learners.iter().map(|learner| learner.id.as_str()).collect();
         let ids = ids.join(", ");
-        let remedy =
-            if can_remove { format!("`muster etcd remove {name} …`") } else { "etcdctl (docs/machines.md)".to_owned() };
+        let remedy = if can_remove {
+            format!("`muster etcd remove {name} …`")
+        } else {
+            "etcdctl (docs/machines.md)".to_owned()
+        };
         let text = format!(
             "permit etcd-join is kept: etcd still has learner {ids}; remove it with {remedy} if its machine is gone"
         );

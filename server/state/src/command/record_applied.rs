@@ -48,7 +48,8 @@ impl RecordApplied {
             }
             Applied::OperatorBindings => cluster.operators_bound = true,
             Applied::Manifests { revision, problem } if cluster.manifests_due() == Some(revision) => {
-                let outcome = problem.map_or(ManifestsOutcome::Applied, |why| ManifestsOutcome::Failed(limits::clip(&why)));
+                let outcome =
+                    problem.map_or(ManifestsOutcome::Applied, |why| ManifestsOutcome::Failed(limits::clip(&why)));
                 if let Some(manifests) = cluster.manifests.as_mut().filter(|manifests| manifests.outcome != outcome) {
                     // The reason may differ between attempts. They have been failing since the first.
                     if discriminant(&manifests.outcome) != discriminant(&outcome) {

@@ -20,24 +20,19 @@ pub struct RecordHealth {
 impl RecordHealth {
     /// Returns whether it holds a transition. Only then is it proposed.
     pub fn is_news(&self, state: &State) -> bool {
+        let health = bounded(&self.health);
         state.clusters.get(&self.cluster).map(|cluster| &cluster.health).is_some_and(|known| {
             let is_known = |(kind, new)| known.conditions.get(kind).is_some_and(|old| old.is_equivalent(new));
-            known.api_server_versions != self.health.api_server_versions || !self.health.conditions.iter().all(is_known)
+            known.api_server_versions != health.api_server_versions || !health.conditions.iter().all(is_known)
         })
     }
 
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        let Self { cluster: id, health } = self;
-        let is_short = |(name, version): (&String, &String)| name.len().max(version.len()) <= limits::CLAIM_MAX;
-        let versions = health.api_server_versions;
-        if versions.len() > limits::ETCD_MEMBERS_MAX || !versions.iter().all(is_short) {
-            return Err(Refusal::full("API servers of one cluster", limits::ETCD_MEMBERS_MAX));
-        }
+        let (id, health) = (self.cluster, bounded(&self.health));
         let cluster = state.clusters.get_mut(&id).ok_or_else(|| Refusal::not_found("cluster", &id))?;
-        cluster.health.api_server_versions = versions;
+        cluster.health.api_server_versions = health.api_server_versions;
         let mut events = Vec::new();
-        for (kind, new) in health.conditions {
-            let mut new = Condition::new(new.status, &new.reason, new.message).on_nodes(new.nodes);
+        for (kind, mut new) in health.conditions {
             let old = cluster.health.conditions.get(&kind);
             if old.is_some_and(|old| old.is_equivalent(&new)) {
                 continue;
@@ -58,5 +53,16 @@ impl RecordHealth {
         let planes: Vec<_> = state.control_planes(&id).map(|node| Change::Node(node.id.clone())).collect();
         state.changes.extend(planes.into_iter().chain([Change::Cluster(id)]));
         Ok(())
+    }
+}
+
+/// Clips an observation to what is stored. Refusing it would leave outdated conditions in place.
+fn bounded(health: &ClusterHealth) -> ClusterHealth {
+    let clip = |text: &str| limits::clip_to(text, limits::CLAIM_MAX);
+    let condition = |it: &Condition| Condition::new(it.status, &it.reason, &it.message).on_nodes(&it.nodes);
+    let versions = health.api_server_versions.iter().take(limits::ETCD_MEMBERS_MAX);
+    ClusterHealth {
+        conditions: health.conditions.iter().map(|(kind, it)| (*kind, condition(it))).collect(),
+        api_server_versions: versions.map(|(name, version)| (clip(name), clip(version))).collect(),
     }
 }

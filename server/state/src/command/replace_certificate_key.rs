@@ -7,7 +7,7 @@ use crate::{
 };
 
 /// Ends the join window by setting a new certificate key. Refused while a control plane is joining
-/// with the current key, or a join line for one is still valid. In a linked cluster the leader then
+/// with the current key, or a join line for one is still valid. The leader then
 /// deletes `kubeadm-certs`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -6,7 +6,7 @@ use crate::{
     state::Context,
 };
 
-/// Replaces the API credentials of an imported cluster. A cluster that had none becomes linked.
+/// Sets or replaces the API credentials of an imported cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SetCredentials {

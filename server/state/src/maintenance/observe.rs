@@ -12,7 +12,7 @@ use crate::{
     State,
     control_plane_permit::why_down,
     record::{
-        Cluster, JobKind, Node, Pool,
+        Cluster, JobKind, JobState, Node, Pool,
         maintenance::{ClusterUpgrade, Purpose, Step, Turn},
     },
 };
@@ -82,8 +82,10 @@ impl State {
             machines.iter().zip(nodes).filter(|(machine, node)| node.has_joined() || machine.counts_as_down());
         members.for_each(|(machine, _)| sizes[machine.pool] += 1);
         let verdict = cluster.etcd_verdict();
+        // A control plane that has joined late is upgraded in the next stage, before any kubelet.
         let reports_version = |node: &Node| {
             cluster.health.api_server_versions.get(&node.label()).and_then(|text| Numbers::of(text)) >= version
+                || upgrade.is_some_and(|upgrade| node.needs(upgrade, version).control_plane)
         };
         View {
             stage: record.stage(),
@@ -118,7 +120,7 @@ impl State {
         let (record, name) = (&cluster.maintenance, place.map(|place| place.name.as_str()));
         let is_unavailable = place.is_some_and(|place| record.unavailable.contains(&place.name));
         let is_back = |turn: &Turn| {
-            let is_ready = record.round_ms >= turn.step_ms && !is_unavailable;
+            let is_ready = record.round_started_ms >= turn.step_ms && !is_unavailable;
             let is_well = || why_down(node).is_none() && cluster.do_members_answer(turn.step_ms, None);
             turn.step == Step::Returning && able && node.counts_as_ready() && is_ready && (!control_plane || is_well())
         };
@@ -129,6 +131,13 @@ impl State {
         };
         let trusted_from_ms = now_ms.saturating_sub(TRUSTED_MS);
         let do_others_answer = |turn: &Turn| cluster.do_members_answer(turn.step_ms.max(trusted_from_ms), name);
+        // A failed job may be the cause of a condition that names no node, and its retry the repair.
+        let is_retry = || {
+            let last = node.jobs.iter().rfind(|job| job.is_maintenance());
+            last.is_some_and(|job| job.state == JobState::Failed && job.kind.permit().is_some())
+        };
+        // A node that is already drained has no Pods to evict, and may be where DNS ran.
+        let is_held_back = |evicts| cluster.condition_against(name.unwrap_or_default(), evicts).is_some();
         Machine {
             pool: pool.unwrap_or_default(),
             control_plane,
@@ -137,8 +146,8 @@ impl State {
             able,
             down: (has_joined && !node.counts_as_ready()) || node.is_returning() || is_unavailable,
             hindered: control_plane && self.hindrance(node, JobKind::UpgradeControlPlane, false).is_some(),
-            degraded: control_plane && cluster.condition_against(name.unwrap_or_default(), false).is_some(),
-            unsafe_to_drain: cluster.condition_against(name.unwrap_or_default(), true).is_some(),
+            degraded: control_plane && is_held_back(false) && !is_retry(),
+            unsafe_to_drain: is_held_back(turn.is_none()),
             skipped: upgrade.is_some_and(|upgrade| own.skipped_in == upgrade.number),
             needs: upgrade.map(|upgrade| node.needs(upgrade, version)).unwrap_or_default(),
             upgraded: upgrade.is_some_and(|upgrade| node.has_done(upgrade, JobKind::UpgradeKubelet)),

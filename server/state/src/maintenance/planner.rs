@@ -205,7 +205,7 @@ impl<'a> Planner<'a> {
         let Some((at, next)) = self.machines().find(|(_, it)| needs(it)) else { return true };
         let is_under_way = self.machines().any(|(_, it)| it.job == Some(kind));
         if !is_under_way && self.may_begin(true) && !next.needs.fetch && !next.is_at_work() {
-            if next.degraded && !next.failed { self.wait(Wait::Unhealthy(at)) } else { self.open(at, kind) }
+            if next.degraded { self.wait(Wait::Unhealthy(at)) } else { self.open(at, kind) }
         }
         false
     }

@@ -8,8 +8,7 @@ use muster_cluster::{
 };
 
 use crate::{
-    Change, ClusterId, NodeId, NodeName, Reason, State,
-    limits,
+    Change, ClusterId, NodeId, NodeName, Reason, State, limits,
     record::{
         Job, JobInput, JobKind, JobState, Node,
         maintenance::{Purpose, Step},
@@ -146,6 +145,7 @@ impl State {
         let unavailable = names.filter(|name| self.index.by_name(id, name).is_some()).collect();
         if let Some(cluster) = self.clusters.get_mut(id) {
             (cluster.maintenance.unavailable, cluster.maintenance.round_ms) = (unavailable, self.now_ms);
+            cluster.maintenance.round_started_ms = started_ms.min(self.now_ms);
         }
     }
 

@@ -119,7 +119,7 @@ pub enum BootstrapTokenState {
     Deleted,
 }
 
-/// How a linked cluster differs from the record of a token.
+/// How a cluster differs from the record of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum TokenDifference {
     /// Its Secret is gone, although it has not run out and nobody has ended it here.
@@ -169,7 +169,7 @@ pub struct BootstrapToken {
     pub expires_ms: u64,
     /// Where it is in its life.
     pub state: BootstrapTokenState,
-    /// For linked clusters: how the cluster last differed from this record.
+    /// How the cluster last differed from this record.
     pub differs: Option<TokenDifference>,
     /// When it was noted as gone from its cluster; 0: it was not.
     pub deleted_ms: u64,

@@ -27,6 +27,8 @@ pub struct ClusterMaintenance {
     pub survey_ms: u64,
     /// The nodes that were not Ready in the last round of evictions, and those without a [`Turn`] that were cordoned.
     pub unavailable: BTreeSet<NodeName>,
+    /// When that round started. It is no evidence for steps that began later.
+    pub round_started_ms: u64,
     /// When that round ended.
     pub round_ms: u64,
     /// Why the last survey or round failed; empty if it did not.

@@ -25,7 +25,11 @@ fn a_control_planes_place_is_given_to_its_machine_installed_anew_once_its_member
         (
             vec![
                 voter("a", 1),
-                WatchedMember { member: EtcdMember { name: "cp2".into(), ..voter("c", 3).member }, healthy: false },
+                WatchedMember {
+                    member: EtcdMember { name: "cp2".into(), ..voter("c", 3).member },
+                    healthy: false,
+                    ..voter("c", 3)
+                },
             ],
             "muster etcd remove c1 c",
         ),

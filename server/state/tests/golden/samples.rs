@@ -17,7 +17,7 @@ use muster_state::{
     Bytes, CommandEnvelope, JobId, Reply, Request, Stamp, State,
     command::{
         ApproveNode, CancelJob, DeleteCluster, DenyNode, Enrolled, FoundFleet, FreePermit, GrantPermit, Instruct,
-        IssueCertificate, JobOutcome, JudgePreflight, LockNode, MintBootstrapToken, OpenTask, OrderJob, RecordDetached,
+        IssueCertificate, JobOutcome, JudgePreflight, LockNode, MintBootstrapToken, OrderJob, RecordDetached,
         RecordHello, RecordLabels, RecordRollback, RecordSameHello, RecordTokenMisuse, Release, ReleaseBackup,
         ReleaseJoinCommand, RemoveNode, RemoveWaiting, RenewAuthorities, RenewEnrolmentToken, RenewIdentity,
         ReplaceCertificateKey, Report, RetryNode, RevokeToken, ServerRequested, Sweep, UnlockNode, UpdateCluster,
@@ -25,7 +25,7 @@ use muster_state::{
     facts::{Dropped, Finding, Preflight, Selector},
     record::{
         Attachment, CaCertificate, Certificate, EtcdMember, JobKind, Observation, Origin, PermitKind, Purpose, Role,
-        StreamEnd, Task,
+        StreamEnd,
     },
     version::Version,
 };
@@ -194,11 +194,9 @@ fn hello() -> RecordHello {
 
 fn planning() -> Vec<(&'static str, CommandEnvelope)> {
     let (node, cluster) = (|| "n1".into(), || "c1".into());
-    let task = |kind| plain(OpenTask { cluster: cluster(), task: kind, custodian: node() });
     let every_step = vec![
         JobKind::Reset,
         JobKind::Init,
-        JobKind::Custodian,
         JobKind::JoinPrepare,
         JobKind::JoinEtcd,
         JobKind::JoinFinish,
@@ -240,15 +238,10 @@ fn planning() -> Vec<(&'static str, CommandEnvelope)> {
         ("OrderJob", plain(OrderJob { after: Some("job-6".into()), ..crate::jobs::inspect(&node()) })),
         ("CancelJob", plain(CancelJob { job: "job-7".into(), by_administrator: false })),
         ("RecordLabels", plain(RecordLabels { cluster: cluster(), relabel: crate::jobs::mk_relabel() })),
-        ("OpenTask-label", task(Task::LabelNodes(crate::jobs::mk_relabel()))),
         ("ReleaseJoinCommand", plain(join_line)),
         ("ReleaseBackup", plain(backup)),
         ("MintBootstrapToken-node", plain(mint(Purpose::Node(node())))),
         ("MintBootstrapToken-join-command", plain(mint(Purpose::JoinCommand(Role::ControlPlane)))),
-        ("OpenTask-apply", task(Task::ApplyTokens(vec!["b1".into()]))),
-        ("OpenTask-delete", task(Task::DeleteTokens(vec!["b1".into(), "b2".into()]))),
-        ("OpenTask-upload", task(Task::UploadCertificates)),
-        ("OpenTask-list", task(Task::ListEtcdMembers(node()))),
         ("Release", plain(release)),
         ("ReplaceCertificateKey", plain(ReplaceCertificateKey { cluster: cluster(), certificate_key: secret(2) })),
     ]
@@ -264,7 +257,6 @@ fn reports() -> Vec<(&'static str, CommandEnvelope)> {
         ("Report-succeeded", report(succeeded)),
         ("Report-failed", report(JobOutcome::Failed { cause, message, clean: false })),
         ("Report-task-done", complete(done(None))),
-        ("Report-task-members", complete(done(Some(members())))),
         ("Report-task-failed", complete(failed("connection refused"))),
     ]
 }
@@ -299,7 +291,6 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("Instruct", Reply::Instruct(3)),
         ("GrantPermit", Reply::GrantPermit(())),
         ("MintBootstrapToken", Reply::MintBootstrapToken(())),
-        ("OpenTask", Reply::OpenTask(12)),
         ("Release", Reply::Release(())),
         ("ReleaseJoinCommand", Reply::ReleaseJoinCommand(())),
         ("ReleaseBackup", Reply::ReleaseBackup(())),
@@ -371,11 +362,10 @@ pub(crate) fn rich() -> State {
     world.done(DenyNode { node: denied, reason: "not ours".into() });
     world.done(RevokeToken { id: "t-late".into() });
     world.done(world::create("c2"));
-    let kind = Task::UploadCertificates;
-    world.done(OpenTask { cluster: "c1".into(), task: kind, custodian: "02node".into() });
     world.done(crate::jobs::inspect(&"02node".into()));
     servers::join(&mut world);
     kubectl::add_to(&mut world);
+    linking::add_to(&mut world);
     certificates::add_to(&mut world);
     snapshots::add_to(&mut world);
     upkeep::add_to(&mut world);

@@ -26,6 +26,9 @@ struct History {
     /// Machines with a Pod that can't leave, and those that an operator has drained, as bits.
     blocked: u32,
     stays: u32,
+    /// The machines that an unhealthy control plane condition names, as bits; `None` while healthy.
+    unhealthy: Option<u32>,
+    is_dns_down: bool,
     versions_left: u32,
     is_calm: bool,
 }
@@ -120,6 +123,8 @@ impl History {
             // A lock, or a permit that an operator has freed.
             12 if !machine.able => machine.job = None,
             20 => machine.drained_long_ago = true,
+            21 => self.unhealthy = is_rare.then_some(u32::from(machine.control_plane) << at),
+            22 => self.is_dns_down = is_rare,
             13..=19 => self.mend(at),
             _ => {}
         }
@@ -140,6 +145,9 @@ impl History {
             let step = machine.turn.map(|(_, step)| step);
             machine.hindered =
                 machine.control_plane && (self.has_other_work || planes_down > usize::from(!machine.able));
+            let is_degraded = self.unhealthy.is_some_and(|named| named & (1 << at) == 0);
+            machine.degraded = machine.control_plane && is_degraded;
+            machine.unsafe_to_drain = is_degraded || (self.is_dns_down && self.unhealthy.is_none());
             machine.round_due = matches!(step, Some(Step::Draining | Step::Uncordoning));
             machine.slow = step == Some(Step::Draining) && self.blocked & (1 << at) != 0;
             machine.drained_long_ago &= step == Some(Step::Drained);
@@ -163,6 +171,7 @@ impl History {
         if matches!(kind, JobKind::UpgradeEtcd | JobKind::UpgradeControlPlane) {
             assert!(view.has_snapshot && !machine.needs.fetch, "stopped without a snapshot or its programs");
             assert!(!view.paused && view.in_hours && !has_failure, "a control plane at the wrong time");
+            assert!(!machine.degraded, "a control plane is stopped in an unhealthy cluster");
             assert!(kind == JobKind::UpgradeEtcd || self.etcd == Etcd::Fit, "etcd 3.6 without the step");
         } else if kind != JobKind::FetchPrograms {
             let (purpose, step) = machine.turn.expect("stopped without a turn");
@@ -188,6 +197,7 @@ impl History {
             assert!(self.view.settings_kept && !machine.needs.fetch);
         }
         if !now {
+            assert!(!machine.unsafe_to_drain, "a drain in an unhealthy cluster");
             let turns = all.iter().filter(|it| it.pool == machine.pool && is_in_turn(it)).count() as u32;
             assert!(turns <= budget, "more turns than the budget");
             let is_within = self.view.knows_who_is_down && self.down(machine.pool) <= budget.max(before);
@@ -294,6 +304,7 @@ impl History {
             self.step();
         }
         (self.is_calm, self.has_other_work, self.view.paused, self.view.in_hours) = (true, false, false, true);
+        (self.unhealthy, self.is_dns_down) = (None, false);
         let has_ended = (0..STEPS.1).any(|_| {
             (0..self.view.machines.len()).for_each(|at| self.mend(at));
             !self.step()

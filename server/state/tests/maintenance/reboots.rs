@@ -25,21 +25,65 @@ fn a_drained_machine_counts_against_the_budget_and_stays_drained_over_its_reboot
 }
 
 #[test]
-fn a_custodian_moves_only_the_machines_that_it_was_asked_about_and_nonsense_is_a_failure() {
+fn a_round_moves_only_the_machines_that_were_in_it() {
     let mut fleet = Fleet::new();
     fleet.world.done(MaintainNodes { now: true, ..ask(NodeAction::Reboot, &id(4)) });
-    let round = fleet.run_until(|job| job.kind == JobKind::DrainNodes).unwrap();
+    fleet.begin_turn(&id(4));
+    let round = fleet.round();
     fleet.world.done(MaintainNodes { now: true, ..ask(NodeAction::Reboot, &id(5)) });
-    fleet.world.done(AdvanceMaintenance { cluster: "c1".into() });
+    fleet.advance();
     let other = PodsLeft { node: fleet.world.node(&id(5)).label(), ..PodsLeft::default() };
     let found = Drained { nodes: vec![other], not_ready: vec!["stranger".into()], ..Drained::default() };
-    fleet.end(&round, JobOutcome::Found(json!(found).to_string()));
+    fleet.world.done(RecordDrain { result: Ok(found), ..round });
     assert_eq!([4, 5].map(|it| fleet.step(&id(it))), [Some(Step::Draining); 2]);
     assert!(fleet.cluster().maintenance.unavailable.is_empty());
-    let round = fleet.run_until(|job| job.kind == JobKind::DrainNodes).unwrap();
-    fleet.end(&round, JobOutcome::Found("[".into()));
-    assert!(fleet.cluster().maintenance.problem.contains("can't be read"));
-    assert_ne!(fleet.run_until(|job| job.kind == JobKind::DrainNodes).unwrap().node, round.node);
+}
+
+#[test]
+fn a_failed_round_or_survey_is_no_evidence_and_is_retried_after_a_backoff() {
+    let mut fleet = Fleet::new();
+    fleet.world.done(ask(NodeAction::Reboot, &id(4)));
+    fleet.begin_turn(&id(4));
+    assert!(fleet.due().0);
+    fleet.world.done(RecordDrain { result: Err("403".into()), ..fleet.round() });
+    assert_eq!((fleet.cluster().maintenance.problem.as_str(), fleet.due().0), ("draining failed: 403", false));
+    fleet.world.done(RecordSurvey { result: Err("timeout".into()), ..fleet.survey() });
+    let record = &fleet.cluster().maintenance;
+    assert_eq!((record.failures, record.retry_at_ms - fleet.world.now_ms, record.survey_ms), (2, 2_000, 0));
+    assert_eq!(fleet.step(&id(4)), Some(Step::Draining));
+    fleet.run();
+    assert_eq!((fleet.cluster().maintenance.problem.as_str(), fleet.jobs(JobKind::Reboot)), ("", vec![id(4)]));
+}
+
+#[test]
+fn a_round_that_started_before_a_drain_is_no_evidence_that_the_node_is_empty() {
+    let mut fleet = Fleet::new();
+    fleet.world.done(ask(NodeAction::Drain, &id(4)));
+    fleet.begin_turn(&id(4));
+    let early = fleet.round();
+    fleet.world.done(ask(NodeAction::Uncordon, &id(4)));
+    fleet.run();
+    fleet.world.done(ask(NodeAction::Reboot, &id(4)));
+    fleet.begin_turn(&id(4));
+    fleet.world.done(early.clone());
+    assert_eq!(fleet.step(&id(4)), Some(Step::Draining));
+    fleet.world.done(RecordDrain { started_ms: fleet.world.now_ms, ..early });
+    assert_eq!(fleet.step(&id(4)), Some(Step::Drained));
+}
+
+#[test]
+fn a_round_that_started_before_a_reboot_ended_is_no_evidence_that_the_node_is_ready() {
+    let mut fleet = Fleet::new();
+    fleet.world.done(ask(NodeAction::Reboot, &id(4)));
+    let job = fleet.run_to(&id(4), JobKind::Reboot);
+    let early = fleet.round();
+    fleet.world.now_ms += 1_000;
+    fleet.carry_out(&job);
+    fleet.world.done(early);
+    fleet.advance();
+    assert_eq!(fleet.step(&id(4)), Some(Step::Returning));
+    fleet.run();
+    assert_eq!(fleet.step(&id(4)), None);
 }
 
 #[test]
@@ -181,7 +225,7 @@ fn a_worker_that_died_in_its_reboot_can_be_skipped_and_a_required_reboot_can_be_
     fleet.configure(|spec| spec.pools[1].reboot = Reboot::WhenRequired);
     let finding = Finding { check: REBOOT_REQUIRED.into(), message: String::new(), fatal: false };
     fleet.says(&id(5), OLD, |hello| hello.preflight.findings.push(finding));
-    fleet.run_until(|job| matches!(job.task(), Some(Task::DrainNodes(round)) if !round.drain.is_empty()));
+    fleet.begin_turn(&id(5));
     fleet.world.done(ask(NodeAction::Uncordon, &id(5)));
     fleet.world.done(ask(NodeAction::Reboot, &id(4)));
     fleet.run_to(&id(4), JobKind::Reboot);
@@ -197,10 +241,11 @@ fn a_worker_that_died_in_its_reboot_can_be_skipped_and_a_required_reboot_can_be_
 fn a_machine_that_was_drained_long_ago_is_drained_again_before_its_job() {
     let mut fleet = Fleet::new();
     fleet.world.done(MaintainNodes { now: true, ..ask(NodeAction::Reboot, &id(4)) });
-    let round = fleet.run_until(|job| job.kind == JobKind::DrainNodes).unwrap();
-    fleet.carry_out(&round);
+    fleet.begin_turn(&id(4));
+    fleet.lead();
+    assert_eq!(fleet.step(&id(4)), Some(Step::Drained));
     fleet.world.now_ms += 61_000;
-    fleet.world.done(AdvanceMaintenance { cluster: "c1".into() });
+    fleet.advance();
     assert_eq!(fleet.step(&id(4)), Some(Step::Draining));
 }
 

@@ -4,12 +4,12 @@
 use muster_state::{
     Bytes, ClusterId, Command, CommandEnvelope, JobId, NodeId, State, TokenId,
     command::{
-        FreePermit, GrantPermit, Instruct, IssueCertificate, JobOutcome, JudgePreflight, MintBootstrapToken, OpenTask,
-        Report, RetryNode, Sweep, UnlockNode,
+        EtcdSeen, FreePermit, GrantPermit, Instruct, IssueCertificate, JobOutcome, JudgePreflight, MintBootstrapToken,
+        MoveTokens, ObserveEtcd, Report, RetryNode, Sweep, TokenStep, UnlockNode,
     },
     record::{
         BootstrapTokenState, Certificate, EtcdMember, Job, JobKind, JobState, Node, Observation, PermitKind, Placement,
-        Purpose, Role, Task,
+        Purpose, Role, WatchedMember,
     },
 };
 
@@ -19,18 +19,16 @@ use super::{World, hello, secret, servers};
 pub(crate) fn next(state: &State) -> Vec<Command> {
     let nodes = state.nodes.values().filter_map(|node| next_for(state, node));
     let jobs = state.nodes.values().flat_map(|node| node.open_jobs().filter(move |job| state.is_due(node, job)));
-    let reports = jobs.map(|job| {
-        let members = (job.kind == JobKind::ListEtcdMembers).then(|| vec![member("old", false)]);
-        Report::new(job.node.clone(), job.id.clone(), done(members)).into()
-    });
-    let opened = state.clusters.keys().filter_map(|cluster| task_for(state, cluster)).map(Command::from);
+    let reports = jobs.map(|job| Report::new(job.node.clone(), job.id.clone(), done(None)).into());
+    let of_leader = state.clusters.keys().flat_map(|cluster| api_work(state, cluster));
     let sweep = Sweep::is_due(state, state.now_ms).then(|| Sweep {}.into());
-    nodes.chain(reports).chain(opened).chain(servers::next(state)).chain(sweep).collect()
+    nodes.chain(reports).chain(of_leader).chain(servers::next(state)).chain(sweep).collect()
 }
 
-/// It opens a task, or is one of the reports that [`next`] makes on tasks and orders.
-pub(crate) fn is_of_task(command: &Command) -> bool {
-    matches!(command, Command::OpenTask(_)) || matches!(command, Command::Report(report) if report.attempt == 0)
+/// Returns whether a command of [`next`] is the leader's API work, or reports on a task or an order.
+pub(crate) fn is_background(command: &Command) -> bool {
+    matches!(command, Command::MoveTokens(_) | Command::ObserveEtcd(_))
+        || matches!(command, Command::Report(report) if report.attempt == 0)
 }
 
 pub(crate) fn member(name: &str, learner: bool) -> EtcdMember {
@@ -73,7 +71,7 @@ fn begin(state: &State, node: &Node, place: &Placement) -> Option<Command> {
             return None;
         }
         if permit.holder.as_ref() == Some(&id) && permit.attempt == node.attempt + 1 {
-            let steps = vec![JobKind::Init, JobKind::Custodian, JobKind::WaitReady];
+            let steps = vec![JobKind::Init, JobKind::WaitReady];
             return Some(Instruct { node: id, steps, token: None, certify_kubelet: false }.into());
         }
         let mine = permit.holder.is_none() || permit.holder.as_ref() == Some(&id);
@@ -137,27 +135,41 @@ pub(crate) fn report(node: &Node, step: JobKind, outcome: JobOutcome) -> Report 
     Report { node: node.id.clone(), attempt: node.attempt, job: step, outcome, elapsed_ms: 1_000 }
 }
 
-/// What a custodian is to do next in a cluster.
-pub(crate) fn task_for(state: &State, cluster: &ClusterId) -> Option<OpenTask> {
-    let custodian = state.custodian(cluster)?;
-    let permit = state.clusters[cluster].permit(PermitKind::EtcdJoin);
-    let evidence = permit.holder.filter(|_| permit.evidence_wanted).map(Task::ListEtcdMembers);
-    let of = |wanted: BootstrapTokenState| -> Vec<TokenId> {
-        let tokens = state.bootstrap_tokens.values().filter(|token| token.cluster == *cluster && token.state == wanted);
-        tokens.map(|token| token.id.clone()).collect()
-    };
-    let single = |kind: fn(Vec<TokenId>) -> Task, wanted| of(wanted).into_iter().map(move |id| kind(vec![id]));
-    let kinds = evidence
-        .into_iter()
-        .chain(single(Task::ApplyTokens, BootstrapTokenState::Minted))
-        .chain(single(Task::DeleteTokens, BootstrapTokenState::Ending));
-    let mut kinds = kinds.filter(|kind| state.may_open(cluster, kind, &custodian.id, state.now_ms));
-    Some(OpenTask { cluster: cluster.clone(), task: kinds.next()?, custodian: custodian.id.clone() })
+/// Returns whether the cluster has an API server that the leader can use.
+pub(crate) fn has_api(state: &State, cluster: &ClusterId) -> bool {
+    state.clusters[cluster].credentials.is_some() || state.joined_control_planes(cluster).next().is_some()
+}
+
+/// Returns an observation of etcd that starts now. Members that have started are healthy.
+pub(crate) fn observe_etcd(state: &State, cluster: &ClusterId, members: Vec<EtcdMember>) -> ObserveEtcd {
+    let watch =
+        |member: EtcdMember| WatchedMember { healthy: !member.name.is_empty(), version: "3.6.5".into(), member };
+    let seen = EtcdSeen::Members(members.into_iter().map(watch).collect());
+    ObserveEtcd { cluster: cluster.clone(), after: state.last_event, seen }
+}
+
+/// Returns the results of the leader's next work through the APIs of Kubernetes and etcd.
+pub(crate) fn api_work(state: &State, cluster: &ClusterId) -> Vec<Command> {
+    if !has_api(state, cluster) {
+        return Vec::new();
+    }
+    let is_wanted = state.clusters[cluster].permit(PermitKind::EtcdJoin).evidence_wanted;
+    let evidence = is_wanted.then(|| observe_etcd(state, cluster, vec![member("old", false)]).into());
+    let tokens = state.bootstrap_tokens.values().filter(|token| token.cluster == *cluster).filter_map(|token| {
+        let to = match token.state {
+            BootstrapTokenState::Minted if token.expires_ms <= state.now_ms => TokenStep::Offered,
+            BootstrapTokenState::Minted => TokenStep::Present,
+            BootstrapTokenState::Ending => TokenStep::Deleted,
+            BootstrapTokenState::Present | BootstrapTokenState::Deleted => return None,
+        };
+        Some(MoveTokens { cluster: cluster.clone(), tokens: vec![token.id.clone()], to }.into())
+    });
+    evidence.into_iter().chain(tokens).collect()
 }
 
 impl World {
     /// Everybody does what is next until nothing moves any more. An operator frees a permit of
-    /// which no evidence can come because no custodian is left.
+    /// which no evidence can come because no control plane is left.
     #[track_caller]
     pub(crate) fn settle(&mut self) {
         for _ in 0..400 {
@@ -187,16 +199,15 @@ impl World {
             BootstrapTokenState::Present => matches!(token.purpose, Purpose::Node(_)),
             BootstrapTokenState::Deleted => false,
         };
-        let with_custodian = |cluster: &ClusterId| self.state.custodian(cluster).is_some();
-        self.state.bootstrap_tokens.values().filter(live).any(|token| with_custodian(&token.cluster))
+        self.state.bootstrap_tokens.values().filter(live).any(|token| has_api(&self.state, &token.cluster))
     }
 
     fn freed(&self) -> Option<FreePermit> {
         self.state.clusters.values().find_map(|cluster| {
             let permit = cluster.permit(PermitKind::EtcdJoin);
-            let stuck = permit.evidence_wanted && self.state.custodian(&cluster.id).is_none();
+            let stuck = permit.evidence_wanted && !has_api(&self.state, &cluster.id);
             let (cluster, kind) = (cluster.id.clone(), PermitKind::EtcdJoin);
-            let reason = "no custodian is left".into();
+            let reason = "no control plane is left".into();
             Some(FreePermit { cluster, kind, holder: permit.holder.filter(|_| stuck)?, reason })
         })
     }
@@ -223,7 +234,7 @@ impl World {
                 return;
             }
             let own = next_for(&self.state, node);
-            let others = next(&self.state).into_iter().filter(is_of_task);
+            let others = next(&self.state).into_iter().filter(is_background);
             let moves: Vec<Command> = own.into_iter().chain(others).collect();
             assert!(!moves.is_empty(), "{id} is stuck at {} before {}", self.node(id).message, step.step_id());
             for command in moves {

@@ -54,11 +54,9 @@ pub(crate) fn check(state: &State) {
         assert_eq!(node.timeline.last().map(|entry| entry.phase), Some(phase));
     }
     for cluster in state.clusters.values() {
-        let brought = cluster.origin == Origin::Imported && cluster.spec.is_linked();
-        assert_eq!(
-            cluster.credentials.is_some(),
-            brought,
-            "what is brought in is linked by credentials, and nothing else"
+        assert!(
+            cluster.credentials.is_none() || cluster.origin == Origin::Imported,
+            "a created cluster has a kubeconfig"
         );
         let planes = cluster.spec.pools.iter().any(|pool| pool.role == Role::ControlPlane);
         assert!(cluster.workers_only.is_empty() || !planes, "a pool of control planes where none can be added");
@@ -70,10 +68,8 @@ pub(crate) fn check(state: &State) {
             let running = state.nodes_of(&cluster.id).filter(free).count();
             assert!(running <= 1, "{running} nodes may run what permit {kind} guards");
         }
-        let open: Vec<_> = state.tasks(&cluster.id).filter(|(job, _)| job.is_open()).map(|(_, task)| task).collect();
-        for (at, one) in open.iter().enumerate() {
-            assert!(open[at + 1..].iter().all(|other| !one.overlaps(other)), "two tasks do the same");
-        }
+        let snapshots = state.tasks(&cluster.id).filter(|(job, _)| job.is_open() && job.kind == JobKind::TakeSnapshot);
+        assert!(snapshots.count() <= 1, "two snapshots are taken at once");
     }
     check_jobs(state);
 }
@@ -164,12 +160,9 @@ fn check_bounds(state: &State) {
         assert!(node.message.len() <= limits::TEXT_MAX);
         assert!(node.timeline.iter().zip(node.timeline.iter().skip(1)).all(|(a, b)| a.at_ms <= b.at_ms));
     }
-    for cluster in state.clusters.keys() {
-        let detached_requests = state.clusters[cluster].detached_requests.as_ref();
-        assert!(
-            detached_requests
-                .is_none_or(|detached_requests| detached_requests.passed_over.len() <= limits::REQUESTS_PASSED_MAX)
-        );
+    for condition in state.clusters.values().flat_map(|cluster| cluster.health.conditions.values()) {
+        assert!(condition.message.len() <= limits::TEXT_MAX && condition.nodes.len() <= limits::CONDITION_NODES_MAX);
+        assert!(condition.since_ms <= state.now_ms);
     }
 }
 
@@ -230,12 +223,7 @@ fn check_permits(before: &State, after: &State, envelope: &CommandEnvelope) {
             }
             assert_eq!(new.holder, None, "permit {kind} went from one holder to another in one step");
             let has_reason = match &envelope.command {
-                Command::Report(report) => match before.job(&report.job) {
-                    Some(job) => {
-                        job.kind == JobKind::ListEtcdMembers && kind == PermitKind::EtcdJoin && old.evidence_wanted
-                    }
-                    None => report.node == holder,
-                },
+                Command::Report(report) => report.node == holder && before.job(&report.job).is_none(),
                 // Of an etcd member something may be left, unless etcd is outside of the cluster.
                 Command::RemoveNode(_) | Command::ApproveNode(_) => {
                     kind == PermitKind::Init || was.spec.has_external_etcd()

@@ -8,7 +8,9 @@ use crate::{
 
 /// Applies the consequences of a task that has ended.
 pub(super) fn apply(state: &mut State, job: &Job, task: &Task, outcome: &JobOutcome) {
-    let Some(cluster) = state.nodes.get(&job.node).and_then(Node::placement).map(|it| it.cluster.clone()) else { return };
+    let Some(cluster) = state.nodes.get(&job.node).and_then(Node::placement).map(|it| it.cluster.clone()) else {
+        return;
+    };
     match (task, outcome) {
         (Task::TakeSnapshot(id), _) => end_snapshot(state, &cluster, job, id),
         (Task::KeepMachine(_), JobOutcome::Succeeded { summary, .. }) => state.note_kept(&cluster, job, summary),

@@ -2,17 +2,16 @@
 
 use muster_state::{
     CommandEnvelope, Digest, NodeName, Reply, SecretName,
-    command::{IssueKubeletCertificate, RecordTask, ResealSecrets},
-    record::Task,
+    command::{Applied, IssueKubeletCertificate, ResealSecrets},
 };
 
 use super::{plain, rotating};
-use crate::kubectl::{ann, certificate, manifests, open};
+use crate::kubectl::{ann, applied, certificate, manifests};
 use crate::world::{DAY_MS, START_MS, World};
 
 /// Every command of them.
 pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
-    let failed = RecordTask { cluster: "c1".into(), task: Task::ApplyManifests(1), problem: Some("403".into()) };
+    let failed = applied(Applied::Manifests { revision: 1, problem: Some("403".into()) });
     let resealed = rotating::resealed(SecretName::Manifests("c1".into()));
     let kubelet = IssueKubeletCertificate {
         node: "01node".into(),
@@ -25,9 +24,9 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     vec![
         ("IssueKubeletCertificate", plain(kubelet)),
         ("SetManifests", plain(manifests(2))),
-        ("OpenTask-manifests", plain(open(Task::ApplyManifests(2)))),
-        ("OpenTask-bindings", plain(open(Task::BindOperators))),
-        ("RecordTask", plain(failed)),
+        ("RecordApplied-manifests", plain(failed)),
+        ("RecordApplied-rbac", plain(applied(Applied::Rbac))),
+        ("RecordApplied-bindings", plain(applied(Applied::OperatorBindings))),
         ("ReleaseClusterCertificate", plain(certificate(START_MS + DAY_MS))),
         ("ResealSecrets-manifests", plain(ResealSecrets { secrets: vec![resealed] })),
     ]
@@ -38,7 +37,7 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     vec![
         ("IssueKubeletCertificate", Reply::IssueKubeletCertificate(NodeName::parse("w1").unwrap())),
         ("SetManifests", Reply::SetManifests(())),
-        ("RecordTask", Reply::RecordTask(())),
+        ("RecordApplied", Reply::RecordApplied(())),
         ("ReleaseClusterCertificate", Reply::ReleaseClusterCertificate(())),
     ]
 }

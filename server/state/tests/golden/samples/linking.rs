@@ -2,24 +2,24 @@
 
 use std::collections::BTreeMap;
 
+use muster_cluster::condition::{ClusterCondition, ConditionStatus};
 use muster_state::{
-    CommandEnvelope, JobId, Reply,
-    command::JobOutcome,
-    command::Report,
+    CommandEnvelope, Reply,
     command::{
         CertificatesStep, CompareTokens, DecideCsr, DropEtcdLearner, EndEtcdRemoval, EtcdSeen, MintBootstrapToken,
-        MoveCertificates, MoveTokens, ObserveEtcd, ObserveNodes, OpenTask, RecordLink, RemoveEtcdMember, TokenStep,
+        MoveCertificates, MoveTokens, ObserveEtcd, ObserveNodes, RecordHealth, RecordLink, RemoveEtcdMember, TokenStep,
         UpdateCluster,
     },
     csr::{CsrClaim, CsrContent, CsrDecision},
     record::{
         ApiNode, CsrApproval, EtcdMember, EtcdProblem, EtcdRemoval, EtcdView, Hold, JudgedRequest, LinkCondition,
-        Permit, Purpose, RequestsSeen, Role, SeenRequest, Task, TokenDifference, Verdict, WatchedMember,
+        Permit, Purpose, Role, TokenDifference, WatchedMember,
     },
 };
 
 use super::plain;
-use crate::world::{self, digest, name};
+use crate::conditions;
+use crate::world::{self, World, digest, name};
 
 fn claim() -> CsrClaim {
     let texts = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect();
@@ -45,6 +45,7 @@ fn learner() -> WatchedMember {
     WatchedMember {
         member: EtcdMember { id: "8e9e".into(), name: String::new(), peer_urls, learner: true },
         healthy: false,
+        version: "3.6.5".into(),
     }
 }
 
@@ -101,8 +102,8 @@ fn etcd_commands() -> Vec<(&'static str, CommandEnvelope)> {
 pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let seen = ApiNode { uid: "uid-1".into(), ready: true, message: String::new(), kubelet_version: "v1.36.2".into() };
     let nodes = BTreeMap::from([(name("w1"), Some(seen)), (name("w2"), None)]);
-    let linked = world::linked(world::spec("c1"), CsrApproval::Muster);
-    let strict = world::linked(linked.clone(), CsrApproval::Strict);
+    let approving = world::approved_by(world::spec("c1"), CsrApproval::Muster);
+    let strict = world::approved_by(approving.clone(), CsrApproval::Strict);
     let decide =
         |claim| DecideCsr { cluster: "c1".into(), uid: "u-1".into(), name: "csr-x".into(), digest: digest(6), claim };
     let certificates = |to| plain(MoveCertificates { cluster: "c1".into(), to });
@@ -125,52 +126,40 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
                 cluster_info_public: Some(true),
             }),
         ),
+        ("RecordHealth", plain(health())),
         ("ObserveNodes", plain(ObserveNodes { cluster: "c1".into(), nodes })),
         ("DecideCsr", plain(decide(claim()))),
         ("DecideCsr-of-a-line", plain(decide(CsrClaim { node_is_ready: true, ..claim() }))),
         ("DecideCsr-unreadable", plain(decide(CsrClaim { content: None, ..claim() }))),
         ("MoveCertificates-uploaded", certificates(CertificatesStep::Uploaded)),
         ("MoveCertificates-removed", certificates(CertificatesStep::Removed)),
-        ("UpdateCluster-linked", plain(UpdateCluster::new("c1".into(), 3, linked.clone()))),
+        ("UpdateCluster-approval", plain(UpdateCluster::new("c1".into(), 3, approving.clone()))),
         ("UpdateCluster-strict", plain(UpdateCluster::new("c1".into(), 3, strict))),
-        ("UpdateCluster-closed", plain(UpdateCluster::new("c1".into(), 4, world::closed(linked)))),
+        ("UpdateCluster-closed", plain(UpdateCluster::new("c1".into(), 4, world::closed(approving)))),
     ];
     all.extend(etcd_commands());
-    all.extend(detached_requests());
     all.extend(tokens());
     all
 }
 
-/// What a custodian does about requests.
-fn detached_requests() -> Vec<(&'static str, CommandEnvelope)> {
-    let open = |kind| plain(OpenTask { cluster: "c1".into(), task: kind, custodian: "n1".into() });
-    let (uid, version, why) = ("u-1".to_owned(), "9".to_owned(), "it is the second".to_owned());
-    let verdict = Verdict { uid: uid.clone(), name: "csr-x".into(), version: version.clone(), approve: false, why };
-    let request = SeenRequest { uid, name: "csr-x".into(), version, digest: digest(6), claim: claim() };
-    let seen = RequestsSeen {
-        requests: vec![request],
-        passed_over: ["u-2".to_owned()].into(),
-        nodes: BTreeMap::from([(name("w1"), true)]),
-        more: true,
-    };
-    let outcome = JobOutcome::Requests(seen);
-    let mut spec = world::spec("c1");
-    spec.kubernetes.csr_approval = Some(CsrApproval::Muster);
-    vec![
-        (
-            "OpenTask-observe-requests",
-            open(Task::ObserveRequests { passed_over: vec!["u-2".into()], nodes: vec![name("w1")] }),
-        ),
-        ("OpenTask-conclude-requests", open(Task::ConcludeRequests(vec![verdict]))),
-        ("Report-task-requests", plain(Report::new("n1".into(), JobId::numbered(7), outcome))),
-        ("UpdateCluster-detached-approval", plain(UpdateCluster::new("c1".into(), 3, spec))),
-    ]
+fn health() -> RecordHealth {
+    let mut record =
+        conditions::observed(ClusterCondition::ApiServersReady, ConditionStatus::False, "CrashLoop", &["cp2"]);
+    record.health.api_server_versions.insert("cp1".into(), "v1.36.2".into());
+    record
+}
+
+/// Gives a cluster a link and a condition.
+pub(super) fn add_to(world: &mut World) {
+    world.done(conditions::link(LinkCondition::Connected, "connected through the agent of cp1"));
+    world.done(health());
 }
 
 /// Their replies.
 pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     vec![
         ("RecordLink", Reply::RecordLink(())),
+        ("RecordHealth", Reply::RecordHealth(())),
         ("ObserveNodes", Reply::ObserveNodes(())),
         ("DecideCsr", Reply::DecideCsr(CsrDecision::Approve)),
         ("DecideCsr-deny", Reply::DecideCsr(CsrDecision::Deny("why".into()))),

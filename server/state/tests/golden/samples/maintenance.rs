@@ -1,23 +1,19 @@
 //! Upgrades of Kubernetes, drains and reboots.
 
 use muster_cluster::{
-    drain::{Drain, DrainedNode},
-    upgrade::NamedFile,
+    drain::{Drain, Drained, DrainedNode, PodsLeft},
+    upgrade::{EtcdStatus, NamedFile, Survey},
 };
 use muster_state::{
-    CommandEnvelope, JobId, Reply,
-    command::{AdvanceMaintenance, JobOutcome, NodeAction, Report, Steering},
-    record::{
-        Task,
-        maintenance::{Asked, Purpose, Step, Turn},
-    },
+    CommandEnvelope, Reply,
+    command::{AdvanceMaintenance, NodeAction, RecordDrain, RecordSurvey, Steering},
+    record::maintenance::{Asked, Purpose, Step, Turn},
 };
 
 use super::plain;
 use crate::{
     maintenance::{ask, steer, upgrade},
-    upkeep::open,
-    world::World,
+    world::{START_MS, World},
 };
 
 /// A sample of each command for maintenance.
@@ -26,14 +22,25 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let (name, url) = ("kubeadm".into(), "https://files.example/kubeadm".into());
     with_files.releases[0].files.push(NamedFile { name, url, sha256: "a".repeat(64), ..NamedFile::default() });
     let node = DrainedNode { name: "cp1".into(), why: "reboot".into(), force: true };
-    let round = Task::DrainNodes(Drain { drain: vec![node], uncordon: vec!["cp2".into()] });
+    let round = Drain { drain: vec![node], uncordon: vec!["cp2".into()] };
+    let drain =
+        |result| plain(RecordDrain { cluster: "c1".into(), round: round.clone(), started_ms: START_MS, result });
+    let drained = Drained { nodes: vec![PodsLeft { node: "cp1".into(), ..PodsLeft::default() }], ..Drained::default() };
+    let survey = Survey {
+        etcd: vec![EtcdStatus::default()],
+        deprecated: vec![Default::default()],
+        webhooks: vec![Default::default()],
+        kubelets: vec![Default::default()],
+        ..Survey::default()
+    };
     vec![
         ("UpgradeCluster", plain(with_files)),
         ("SteerMaintenance", plain(steer(Steering::Pause))),
         ("MaintainNodes", plain(ask(NodeAction::Reboot, &"01node".into()))),
         ("AdvanceMaintenance", plain(AdvanceMaintenance { cluster: "c1".into() })),
-        ("OpenTask-drain-nodes", plain(open(round))),
-        ("Report-found", plain(Report::new("01node".into(), JobId::numbered(9), JobOutcome::Found("{}".into())))),
+        ("RecordDrain", drain(Ok(drained))),
+        ("RecordDrain-failed", drain(Err("403".into()))),
+        ("RecordSurvey", plain(RecordSurvey { cluster: "c1".into(), started_ms: START_MS, result: Ok(survey) })),
     ]
 }
 
@@ -44,6 +51,8 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("SteerMaintenance", Reply::SteerMaintenance(())),
         ("MaintainNodes", Reply::MaintainNodes(())),
         ("AdvanceMaintenance", Reply::AdvanceMaintenance(())),
+        ("RecordDrain", Reply::RecordDrain(())),
+        ("RecordSurvey", Reply::RecordSurvey(())),
         ("RecordClock", Reply::RecordClock(())),
         ("RecordLostEntries", Reply::RecordLostEntries(())),
     ]

@@ -1,0 +1,166 @@
+//! Conditions that hold maintenance back, and the versions that API servers report.
+
+use muster_cluster::condition::{
+    ClusterCondition::{self, *},
+    ConditionStatus::{self, False, NotApplicable, True, Unknown},
+};
+use muster_state::{command::AdoptNode, record::ClusterHealth};
+
+use super::*;
+use crate::conditions::observed;
+
+const OF_CONTROL_PLANE: [ClusterCondition; 7] = [
+    EtcdQuorum,
+    EtcdWritable,
+    EtcdMembersReady,
+    ApiServersReady,
+    EndpointReady,
+    ControllerManagerReady,
+    SchedulerReady,
+];
+
+impl Fleet {
+    fn observe(&mut self, kind: ClusterCondition, status: ConditionStatus, nodes: &[&str]) {
+        let mut record = observed(kind, status, "Test", nodes);
+        record.health.api_server_versions = self.cluster().health.api_server_versions.clone();
+        self.world.done(record);
+    }
+
+    fn is_held_back(&self) -> bool {
+        self.waits().iter().any(|wait| matches!(wait, Wait::Unhealthy(_)))
+    }
+
+    fn single() -> Self {
+        let mut world = World::new();
+        world.control_plane(1, "cp1");
+        Self::from_world(world)
+    }
+}
+
+#[test]
+fn each_false_or_unknown_control_plane_condition_holds_back_upgrades_and_drains() {
+    let mut fleet = Fleet::new();
+    fleet.observe(EtcdQuorum, False, &[]);
+    fleet.world.done(upgrade(&[NEW]));
+    fleet.world.done(ask(NodeAction::Drain, &id(4)));
+    fleet.run();
+    assert_eq!((fleet.done.len(), fleet.jobs(JobKind::FetchPrograms).len()), (5, 5), "fetching stops nothing");
+    for kind in OF_CONTROL_PLANE {
+        for status in [False, Unknown] {
+            fleet.observe(kind, status, &[]);
+            fleet.advance();
+            assert!(matches!(fleet.waits()[..], [Wait::Unhealthy(0), Wait::Unhealthy(_)]), "{kind} is {status}");
+        }
+        fleet.observe(kind, NotApplicable, &[]);
+        assert!(!fleet.is_held_back(), "{kind}");
+    }
+    fleet.observe(NodesReady, False, &[]);
+    fleet.observe(EtcdSpaceAvailable, False, &[]);
+    fleet.run();
+    assert_eq!((fleet.jobs(JobKind::UpgradeControlPlane).len(), fleet.step(&id(4))), (3, Some(Step::Held)));
+}
+
+#[test]
+fn a_cluster_that_was_never_observed_is_not_drained() {
+    let mut fleet = Fleet::new();
+    fleet.world.state.clusters.get_mut(&"c1".into()).unwrap().health = ClusterHealth::default();
+    fleet.world.done(ask(NodeAction::Drain, &id(4)));
+    fleet.run();
+    assert!(fleet.is_held_back() && fleet.step(&id(4)).is_none());
+}
+
+#[test]
+fn dns_holds_back_drains_but_not_the_upgrade_of_control_planes() {
+    let mut fleet = Fleet::new();
+    fleet.observe(DnsReady, False, &[]);
+    fleet.world.done(upgrade(&[NEW]));
+    fleet.run();
+    assert_eq!((fleet.jobs(JobKind::UpgradeControlPlane).len(), fleet.jobs(JobKind::UpgradeKubelet).len()), (3, 0));
+    assert!(fleet.is_held_back());
+    fleet.observe(DnsReady, True, &[]);
+    fleet.run();
+    assert_eq!(fleet.cluster().maintenance.running(), None);
+}
+
+#[test]
+fn the_node_that_a_condition_names_and_urgent_work_are_not_held_back() {
+    let mut fleet = Fleet::new();
+    fleet.observe(ApiServersReady, False, &["cp2"]);
+    fleet.observe(SchedulerReady, Unknown, &[]);
+    fleet.world.done(MaintainNodes { nodes: [1, 2, 4].map(id).into(), ..ask(NodeAction::Reboot, &id(1)) });
+    fleet.run();
+    assert_eq!(fleet.jobs(JobKind::Reboot), [id(2)]);
+    fleet.world.done(MaintainNodes { now: true, ..ask(NodeAction::Reboot, &id(5)) });
+    fleet.run();
+    assert_eq!(fleet.jobs(JobKind::Reboot), [id(2), id(5)]);
+    assert_eq!(fleet.cluster().condition_against("cp1", true), Some(ApiServersReady), "False comes before Unknown");
+}
+
+#[test]
+fn a_failed_upgrade_of_a_control_plane_is_retried_in_the_outage_that_it_caused() {
+    for mut fleet in [Fleet::single(), Fleet::new()] {
+        fleet.world.done(upgrade(&[NEW]));
+        let job = fleet.run_to(&id(1), JobKind::UpgradeControlPlane);
+        fleet.end(&job, failed("the API server does not start"));
+        OF_CONTROL_PLANE.into_iter().for_each(|kind| fleet.observe(kind, Unknown, &[]));
+        fleet.world.done(RetryNode { node: id(1), automatic: false });
+        fleet.run();
+        assert_eq!(fleet.jobs(JobKind::UpgradeControlPlane), [id(1)], "the others wait for a healthy cluster");
+        OF_CONTROL_PLANE.into_iter().for_each(|kind| fleet.observe(kind, True, &[]));
+        fleet.run();
+        assert_eq!(fleet.cluster().maintenance.running(), None, "{:?}", fleet.waits());
+    }
+}
+
+#[test]
+fn a_single_control_plane_completes_its_turn_although_its_own_drain_stops_dns() {
+    let mut fleet = Fleet::single();
+    fleet.world.done(upgrade(&[NEW]));
+    fleet.run_to(&id(1), JobKind::UpgradeKubelet);
+    fleet.observe(DnsReady, False, &[]);
+    fleet.run();
+    assert_eq!((fleet.cluster().maintenance.running(), fleet.step(&id(1))), (None, None));
+
+    fleet.observe(DnsReady, True, &[]);
+    fleet.world.done(ask(NodeAction::Drain, &id(1)));
+    fleet.run();
+    fleet.observe(DnsReady, False, &[]);
+    fleet.world.done(ask(NodeAction::Reboot, &id(1)));
+    fleet.run();
+    assert_eq!((fleet.jobs(JobKind::Reboot), fleet.step(&id(1))), (vec![id(1)], Some(Step::Held)));
+}
+
+/// Returns a fleet whose control planes were upgraded, and whose API servers have not reported that.
+fn at_settings() -> Fleet {
+    let mut fleet = Fleet { reports_versions: false, ..Fleet::new() };
+    fleet.world.done(upgrade(&[NEW]));
+    fleet.run();
+    assert_eq!((fleet.cluster().maintenance.stage(), fleet.waits()), (Some(Stage::Settings), vec![Wait::Settings]));
+    fleet
+}
+
+#[test]
+fn no_kubelet_is_upgraded_until_every_api_server_reports_the_new_version() {
+    let mut fleet = at_settings();
+    [1, 2].into_iter().for_each(|machine| fleet.api_server_reports(&id(machine), NEW));
+    for version in ["", OLD] {
+        fleet.api_server_reports(&id(3), version);
+        fleet.run();
+        assert_eq!(fleet.waits(), [Wait::Settings], "{version:?}");
+    }
+    fleet.api_server_reports(&id(3), NEW);
+    fleet.run_to(&id(1), JobKind::UpgradeKubelet);
+}
+
+#[test]
+fn an_old_control_plane_that_joins_during_the_settings_stage_is_upgraded_before_the_kubelets() {
+    let mut fleet = at_settings();
+    let late = fleet.world.control_plane(7, "cp4");
+    fleet.says(&late, OLD, |_| {});
+    fleet.world.done(AdoptNode { node: late.clone() });
+    fleet.world.settle();
+    fleet.api_server_reports(&late, OLD);
+    (1..=3).for_each(|machine| fleet.api_server_reports(&id(machine), NEW));
+    fleet.run_to(&late, JobKind::UpgradeControlPlane);
+    assert_eq!(fleet.jobs(JobKind::UpgradeKubelet), []);
+}
