@@ -17,7 +17,6 @@ use std::time::Duration;
 
 use muster_state::State;
 use muster_state::record::Event;
-use muster_state::version::Version;
 use muster_storage::process::blocking;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
@@ -48,8 +47,6 @@ struct HistoryStore {
     directory: PathBuf,
     /// `None` after a disk error, until the files are reopened.
     files: Mutex<Option<Files>>,
-    /// The version of the state that is in force, once [`run`] has seen it.
-    version: Mutex<Version>,
 }
 
 #[derive(Clone, Debug)]
@@ -106,12 +103,7 @@ impl History {
             tracing::error!(%error, "events and the audit log are not kept on this disk for now");
         }
         let (directory, files) = (directory.to_owned(), Mutex::new(opened.ok()));
-        Self(Some(Arc::new(HistoryStore { directory, files, version: Mutex::default() })))
-    }
-
-    /// The version of the state whose programs must be able to read what is written.
-    fn version(&self) -> Version {
-        self.0.as_ref().map(|store| *store.version.lock()).unwrap_or_default()
+        Self(Some(Arc::new(HistoryStore { directory, files })))
     }
 
     /// Runs `work` on the files. After one disk error, sled 0.34.7 fails every call even when the
@@ -155,7 +147,7 @@ impl History {
         loop {
             let together: Vec<Event> = events.by_ref().take(TOGETHER).collect();
             let Some(event) = together.last() else { break };
-            batch.insert(&key(event.sequence), value::render(&together, self.version()));
+            batch.insert(&key(event.sequence), value::render(&together));
             last = Some(event.sequence);
         }
         let Some(last) = last else { return Ok(None) };
@@ -209,10 +201,7 @@ pub async fn run(ledger: Ledger, history: History, shutdown: CancellationToken) 
             () = tokio::time::sleep(LOOK) => looks += 1,
             () = shutdown.cancelled() => looks = LOOKS_MAX,
         }
-        let (last, version) = ledger.read(|state| (state.last_event, state.version));
-        if let Some(store) = &history.0 {
-            *store.version.lock() = version;
-        }
+        let last = ledger.read(|state| state.last_event);
         if last == kept || (last.saturating_sub(kept) < ENOUGH && looks < LOOKS_MAX) {
             continue;
         }

@@ -96,13 +96,6 @@ impl ClusterSpec {
         self.maintenance.is_empty() || windows.any(|window| window.contains(unix_ms))
     }
 
-    /// Whether it has one of the fields about maintenance.
-    #[must_use]
-    pub fn speaks_of_maintenance(&self) -> bool {
-        let speaks = |pool: &Pool| !pool.max_unavailable.is_null() || !crate::is_default(&pool.reboot);
-        !self.maintenance.is_empty() || self.pools.iter().any(speaks)
-    }
-
     pub(crate) fn check_maintenance(&self, faults: &mut Faults) {
         if self.maintenance.len() > WINDOWS_MAX {
             faults.add("spec.maintenance", format!("has more than {WINDOWS_MAX} entries"));

@@ -58,7 +58,7 @@ impl History {
         let written = self.with(|files @ Files { audit, .. }| {
             for together in records.chunks(TOGETHER) {
                 let last = together.last().map_or(0, |record| record.sequence);
-                audit.insert(key(last), value::render(together, self.version()))?;
+                audit.insert(key(last), value::render(together))?;
             }
             files.sync()
         });

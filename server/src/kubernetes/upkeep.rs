@@ -11,7 +11,6 @@ use muster_state::{
     ClusterId, NodeName, State,
     command::RecordKept,
     record::{JobKind, Node as Record},
-    version::UPKEEP,
 };
 
 use super::{
@@ -81,8 +80,6 @@ async fn take_away(client: &Client, name: &str) -> Result<String, Trouble> {
 
 /// Adds the event about something that was set again.
 pub(super) async fn tell(ledger: &Ledger, id: &ClusterId, set_again: String) -> Result<(), Trouble> {
-    if ledger.read(|state| state.version >= UPKEEP) {
-        ledger.propose(RecordKept { cluster: id.clone(), nodes: Vec::new(), set_again }).await?;
-    }
+    ledger.propose(RecordKept { cluster: id.clone(), nodes: Vec::new(), set_again }).await?;
     Ok(())
 }

@@ -7,7 +7,6 @@ use muster_state::{
     State,
     command::FollowVersion,
     record::{Cluster, ClusterSpec, Node, Role},
-    version::UPKEEP,
 };
 
 use super::OperationError;
@@ -52,7 +51,7 @@ fn release(text: &str) -> Option<KubernetesVersion> {
 /// another. `others` are versions that control planes which are not Muster's run at least. No
 /// worker has a say, and nothing moves while the version of one control plane is unknown.
 pub fn follow(state: &State, cluster: &Cluster, others: &[String]) -> Option<FollowVersion> {
-    let is = release(&cluster.spec.kubernetes.version).filter(|_| state.version >= UPKEEP)?;
+    let is = release(&cluster.spec.kubernetes.version)?;
     let planes = || state.control_planes(&cluster.id).filter(|node| node.has_joined());
     // A rehearsed kubelet only repeats a version that it was given.
     let own = planes().map(|node| if node.rehearsed { api_server_of(node) } else { version_of(node) });

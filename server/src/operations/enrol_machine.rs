@@ -7,8 +7,7 @@ use aws_lc_rs::rand;
 use muster_state::{
     Bytes, Digest, NodeId, Refusal, State,
     command::{Enrol, Enrolled, RecordRollback},
-    facts::{Facts, Preflight},
-    version::leave_out_newer,
+    facts::Facts,
 };
 use muster_trust::{Peer, Role, lasting::LastingKeyProof, statement::Purpose};
 use rustls_pki_types::{CertificateDer, UnixTime};
@@ -68,12 +67,11 @@ pub async fn run(server: &Server, nonce: &[u8; 32], claims: Claims, proof: Proof
 /// [`SignError`].
 pub async fn admit(server: &Server, claims: Claims, proof: ProofAsk) -> Result<Enrolled, SignError> {
     let lasting_key = lasting_key::of_enrolment(server, &claims)?;
-    let Claims { fleet, csr_der, sealing_key, mut facts, certificate, .. } = claims;
+    let Claims { fleet, csr_der, sealing_key, facts, certificate, .. } = claims;
     let asked = proof::StatementFields { fleet: &fleet, csr_der: &csr_der, sealing_key: &sealing_key };
     let proved = proof::verify(server, Purpose::Machine, &asked, &proof)?;
     check_token_is_known(server, &proved).await?;
     notice_rollback(server, proved.key, certificate).await?;
-    leave_out_newer(server.ledger.read(|state| state.version), &mut facts, &mut Preflight::default());
     let command = Enrol {
         candidate: NodeId::from(uuid::Uuid::new_v4().to_string()),
         token: proved.token.clone(),

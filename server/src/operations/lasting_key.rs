@@ -8,7 +8,7 @@ use std::{sync::LazyLock, time::Instant};
 
 use aws_lc_rs::{hmac, rand};
 use muster_secrets::pki::CertificateRequest;
-use muster_state::{Digest, NodeId, record::ProvedKey, version::LASTING_KEYS};
+use muster_state::{Digest, NodeId, record::ProvedKey};
 use muster_trust::{
     lasting::{LastingKeyProof, Subject},
     statement::{Purpose, verify_for},
@@ -76,21 +76,16 @@ pub fn own_nonce() -> Result<[u8; 32], SignError> {
 /// # Errors
 /// [`SignError::Unavailable`].
 pub async fn nonce(server: &Server) -> Result<[u8; 32], SignError> {
-    if server.keys().is_ok() || !is_in_force(server) {
+    if server.keys().is_ok() {
         return own_nonce();
     }
     signing::ask_voters(server, MemberAsk::Nonce).await
 }
 
-/// Until the upgrade is finished, machines get in as if they had no lasting key.
-fn is_in_force(server: &Server) -> bool {
-    server.ledger.read(|state| state.version >= LASTING_KEYS)
-}
-
 /// The lasting key that has signed the keys of a machine that enrols.
 pub(super) fn of_enrolment(server: &Server, claims: &Claims) -> Result<Option<ProvedKey>, SignError> {
     let Claims { nonce, fleet, csr_der, sealing_key, lasting_key, .. } = claims;
-    let Some(proof) = lasting_key.as_ref().filter(|_| is_in_force(server)) else { return Ok(None) };
+    let Some(proof) = lasting_key.as_ref() else { return Ok(None) };
     if !NONCES.as_ref().is_some_and(|nonces| nonces.is_fresh(nonce, nonces.seconds())) {
         // A relay then asks the next voter, who may have made it.
         return Err(SignError::Unavailable("the challenge is old, or of another server; asking again".to_owned()));
@@ -105,7 +100,7 @@ pub(super) fn of_renewal(
     present: &CertificateRequest,
     renewal: &Renewal,
 ) -> Result<Option<ProvedKey>, SignError> {
-    let Some((proof, is_mine)) = renewal.lasting_key.as_ref().filter(|_| is_in_force(server)) else { return Ok(None) };
+    let Some((proof, is_mine)) = renewal.lasting_key.as_ref() else { return Ok(None) };
     verify_for(Purpose::LastingKeyIsMine, present.spki_der(), &proof.public_key, &is_mine.0)
         .map_err(|_| SignError::Statement("the node's present key has not signed that lasting key".to_owned()))?;
     let leaf = server.ledger.read(|state| state.nodes.get(node)?.identity.certificate.as_ref()?.chain.first().cloned());

@@ -3,7 +3,7 @@
 use anyhow::Context as _;
 use muster_cluster::claim;
 use muster_kubeadm::manifests::Objects;
-use muster_state::{ClusterId, Refusal, Request, command::SetManifests, limits, record::Cluster, version};
+use muster_state::{ClusterId, Request, command::SetManifests, limits, record::Cluster};
 use zeroize::Zeroizing;
 
 use super::{
@@ -26,12 +26,8 @@ pub struct Checked {
 /// file is stored, so that a fault in them leaves all as it was.
 ///
 /// # Errors
-/// [`OperationError::Invalid`], which names the file; a refusal while an upgrade is not finished.
-pub async fn check(server: &Server, files: Vec<(String, Zeroizing<String>)>) -> Result<Checked, OperationError> {
-    let (needed, in_force) = (version::KUBECTL, server.ledger.read(|state| state.version));
-    if !files.is_empty() && in_force < needed {
-        return Err(ProposeError::Refused(Refusal::NotYet { needed, in_force }).into());
-    }
+/// [`OperationError::Invalid`], which names the file.
+pub async fn check(files: Vec<(String, Zeroizing<String>)>) -> Result<Checked, OperationError> {
     if files.len() > limits::MANIFEST_FILES_MAX {
         return Err(OperationError::invalid(FIELD, format!("may name {} files at most", limits::MANIFEST_FILES_MAX)));
     }

@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 use crate::{
     Change, ClusterId, NodeId, Refusal, State,
     record::{Cluster, Job, JobKind, Node, Placement, ServerStanding, Snapshot, Task},
-    version::SNAPSHOTS,
 };
 
 const HOUR_MS: u64 = 3_600_000;
@@ -52,7 +51,7 @@ impl State {
     /// Since when a cluster is without a new snapshot, in milliseconds since 1970. `None` if none
     /// is expected: they are switched off, or no control plane of Muster's has had its etcd.
     pub fn snapshot_waited_since(&self, cluster: &Cluster) -> Option<u64> {
-        if self.version < SNAPSHOTS || cluster.spec.etcd_snapshots == Some(false) || cluster.spec.has_external_etcd() {
+        if cluster.spec.etcd_snapshots == Some(false) || cluster.spec.has_external_etcd() {
             return None;
         }
         let steps = self.custodians(&cluster.id).flat_map(|node| &node.steps);

@@ -8,7 +8,6 @@ use sha2::{Digest as _, Sha256};
 use crate::{
     Change, State,
     record::{Identity, Node},
-    version::SHORT_HELLOS,
 };
 
 /// The state is hashed in this many parts, one per log window. After that many windows all of it
@@ -22,8 +21,7 @@ impl State {
         add(hash, &counters);
         for change in changes {
             match change {
-                Change::Node(id) if self.version >= SHORT_HELLOS => add(hash, &self.nodes.get(id).map(decided)),
-                Change::Node(id) => add(hash, &self.nodes.get(id)),
+                Change::Node(id) => add(hash, &self.nodes.get(id).map(decided)),
                 Change::Cluster(id) => add(hash, &self.clusters.get(id)),
                 Change::Server(id) => add(hash, &self.servers.get(id)),
                 // Counted above, or compared part by part.

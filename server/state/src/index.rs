@@ -14,7 +14,6 @@ use crate::{
     facts::Facts,
     limits,
     record::{Node, RemovedNode, Role, Standing},
-    version::{HARDWARE, Version},
 };
 
 /// Nodes by key, name and hardware.
@@ -105,14 +104,14 @@ impl fmt::Display for Mark {
 }
 
 /// How the hardware of `now` differs from `before`, if it is certainly another machine: both have a
-/// mark that survives changing a card or a disk, and they share no mark. Since [`HARDWARE`],
-/// another UUID and another serial number are enough: a card may have moved along, and the BMCs of
-/// a whole series may show one MAC address.
-pub(crate) fn other_hardware(version: Version, before: &Facts, now: &Facts) -> Option<String> {
+/// mark that survives changing a card or a disk, and they share no mark. A different UUID and
+/// serial number are also enough: a card may have been moved, and the BMCs of a whole series may
+/// report one MAC address.
+pub(crate) fn other_hardware(before: &Facts, now: &Facts) -> Option<String> {
     if before == now {
         return None;
     }
-    let is_other_board = version >= HARDWARE && crate::twins::are_two_machines(before, now);
+    let is_other_board = crate::twins::are_two_machines(before, now);
     let marks = |facts: &Facts| Mark::of(facts).collect::<BTreeSet<_>>();
     let (before, now) = (marks(before), marks(now));
     // A MAC address alone is not enough: it may be generated at each boot.

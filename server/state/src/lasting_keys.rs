@@ -64,7 +64,7 @@ impl State {
     /// The worker that a machine with this lasting key and this hardware is.
     pub fn worker_of(&self, key: &Digest, facts: &Facts) -> Option<&Node> {
         let node = self.holder_of(key).filter(|node| self.lasting_key_of(node).is_some())?;
-        other_hardware(self.version, &node.facts, facts).is_none().then_some(node)
+        other_hardware(&node.facts, facts).is_none().then_some(node)
     }
 
     /// The node whose lasting key a waiting machine has proved, and what follows from that.

@@ -22,8 +22,7 @@ pub use planner::plan;
 pub use view::{Etcd, Machine, Move, Needs, Plan, View, Wait};
 
 use crate::{
-    Command, State,
-    command::JobOutcome,
+    State,
     record::{
         Cluster, Job, JobKind, Node,
         maintenance::{ClusterUpgrade, Step, Turn},
@@ -210,19 +209,4 @@ impl State {
     pub fn has_turn_to_pass_on(&self, cluster: &Cluster) -> bool {
         cluster.maintenance.left_turns.keys().any(|name| self.node_named(&cluster.id, name).is_some())
     }
-}
-
-/// Whether a command needs [`MAINTENANCE`](crate::version::MAINTENANCE).
-pub(crate) fn is_used_by(command: &Command) -> bool {
-    matches!(
-        command,
-        Command::UpgradeCluster(_)
-            | Command::SteerMaintenance(_)
-            | Command::MaintainNodes(_)
-            | Command::AdvanceMaintenance(_)
-    ) || matches!(command, Command::CreateCluster(it) if it.spec.speaks_of_maintenance())
-        || matches!(command, Command::UpdateCluster(it) if it.spec.speaks_of_maintenance())
-        || matches!(command, Command::OrderJob(it) if KINDS.contains(&it.kind))
-        || matches!(command, Command::OpenTask(it) if it.task.is_maintenance())
-        || matches!(command, Command::Report(it) if matches!(it.outcome, JobOutcome::Found(_)))
 }

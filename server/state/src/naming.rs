@@ -11,7 +11,6 @@ use crate::{
     facts::Facts,
     limits,
     record::{Admission, Cluster, Node, Origin, Pool, Standing, TokenStanding},
-    version::NAMES,
 };
 
 /// What becomes of the name that a machine claims.
@@ -107,22 +106,12 @@ impl State {
 
     /// Notes that a name was given in a cluster, so that no claim gets it later.
     pub(crate) fn remember_name(&mut self, cluster: &ClusterId, name: &NodeName) {
-        let Some(cluster) = self.clusters.get_mut(cluster).filter(|_| self.version >= NAMES) else { return };
+        let Some(cluster) = self.clusters.get_mut(cluster) else { return };
         let past = &mut cluster.past_names;
         if past.names.len() < limits::PAST_NAMES_MAX {
             past.names.insert(name.clone());
         } else if !past.names.contains(name) {
             past.incomplete = true;
-        }
-    }
-
-    /// Begins to remember names with those that earlier versions have kept.
-    pub(crate) fn remember_earlier_names(&mut self) {
-        let removed = self.removed_nodes.values().filter_map(|removed| removed.name.clone());
-        let lines = self.bootstrap_tokens.values();
-        let lines = lines.filter_map(|token| Some((token.cluster.clone(), token.purpose.line_name()?.clone())));
-        for (cluster, name) in removed.chain(lines).collect::<Vec<_>>() {
-            self.remember_name(&cluster, &name);
         }
     }
 }

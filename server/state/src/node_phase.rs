@@ -8,7 +8,6 @@ use crate::{
     command::JUDGED,
     limits,
     record::{Cluster, Job, JobKind, JobState, LinkCondition, Node, Origin, PermitKind, Standing},
-    version::{HEALTH, REASONS_ONCE, Version},
 };
 
 /// The findings by which an agent reports that a joined machine is no longer a member: it was
@@ -25,10 +24,10 @@ fn advice_for_denied(id: &NodeId) -> String {
 
 /// The text of the event for a node that has entered its phase. The reason of a lock or a denial is
 /// left out, because it has an event of its own.
-pub(crate) fn event_text(node: &Node, version: Version) -> String {
-    let message = match (node.phase, version >= REASONS_ONCE) {
-        (Phase::Locked, true) => &advice_for_locked(&node.id),
-        (Phase::Denied, true) => &advice_for_denied(&node.id),
+pub(crate) fn event_text(node: &Node) -> String {
+    let message = match node.phase {
+        Phase::Locked => &advice_for_locked(&node.id),
+        Phase::Denied => &advice_for_denied(&node.id),
         _ => &node.message,
     };
     format!("{}: {message}", node.phase)
@@ -93,15 +92,9 @@ impl State {
             return self.before_instruction(node, &place.cluster);
         }
         match node.current_step() {
-            None => is_no_member(node).or_else(|| self.without_kubelet(node)).unwrap_or_else(|| seen_by_api(node)),
+            None => is_no_member(node).or_else(|| without_kubelet(node)).unwrap_or_else(|| seen_by_api(node)),
             Some(step) => self.at_step(node, &place.cluster, step),
         }
-    }
-
-    /// The phase of a node that joined, if its agent reports that its kubelet does not run.
-    fn without_kubelet(&self, node: &Node) -> Option<(Phase, String)> {
-        let is_down = self.version >= HEALTH && node.lacks_kubelet();
-        is_down.then(|| (Phase::WaitingForNodeReady, "its agent runs, and its kubelet does not answer".into()))
     }
 
     fn at_step(&self, node: &Node, cluster: &ClusterId, step: &Job) -> (Phase, String) {
@@ -201,6 +194,11 @@ impl State {
             None => format!("first must go what node {id}, which was removed, has left in etcd (docs/machines.md)"),
         })
     }
+}
+
+/// The phase of a node that joined, if its agent reports that its kubelet does not run.
+fn without_kubelet(node: &Node) -> Option<(Phase, String)> {
+    node.lacks_kubelet().then(|| (Phase::WaitingForNodeReady, "its agent runs, and its kubelet does not answer".into()))
 }
 
 /// The phase that a node is in while this step runs.

@@ -145,9 +145,7 @@ impl State {
         self.removed_nodes.values_mut().for_each(|removed| removed.record = None);
         self.rollback = None;
         // Nodes may have joined after the backup.
-        if self.version >= crate::version::NAMES {
-            self.clusters.values_mut().for_each(|cluster| cluster.past_names.incomplete = true);
-        }
+        self.clusters.values_mut().for_each(|cluster| cluster.past_names.incomplete = true);
     }
 
     fn show_all(&mut self) {

@@ -32,7 +32,7 @@ struct In {
 /// A snapshot that can't be used.
 #[derive(Debug, Error)]
 pub enum SnapshotError {
-    /// Made by a program that is too new, or too old.
+    /// Written by a newer binary.
     #[error(transparent)]
     Version(#[from] Unknown),
     /// Damaged, or not a snapshot.

@@ -355,7 +355,7 @@ impl State {
             }
         }
         node.message = message;
-        let text = entered.then(|| node_phase::event_text(node, self.version));
+        let text = entered.then(|| node_phase::event_text(node));
         // The record's own id: changes and events would keep the command's copy of it alive.
         let id = &node.id.clone();
         self.changes.push(Change::Node(id.clone()));

@@ -11,7 +11,6 @@ use crate::{
     facts::Preflight,
     limits,
     record::{Cluster, Job, JobKind, JobState, Node, Origin, Relabel, Task},
-    version::UPKEEP,
 };
 
 const MINUTE_MS: u64 = 60_000;
@@ -45,7 +44,7 @@ impl State {
         if cluster.safety_pause().is_some() {
             return None;
         }
-        if self.version < UPKEEP || !(times.is_outdated() || is_old) || self.tasks(&cluster.id).any(is_left) {
+        if !(times.is_outdated() || is_old) || self.tasks(&cluster.id).any(is_left) {
             return None;
         }
         Some(ClusterSettings {
@@ -66,7 +65,7 @@ impl State {
             let last_ms = node.upkeep.labels_ms.max(node.created_ms);
             let changed_ms = cluster.upkeep.settings.changed_ms.max(node.upkeep.settings.changed_ms);
             let is_due = changed_ms > last_ms || now_ms.saturating_sub(last_ms) >= DAY_MS;
-            is_due && self.version >= UPKEEP && node.has_joined()
+            is_due && node.has_joined()
         };
         let due = || self.nodes_of(&cluster.id).filter(is_due);
         let relabel = due().find_map(|node| node.labelling.restoring())?;
@@ -116,7 +115,7 @@ impl State {
     pub fn members_due(&self, cluster: &Cluster, now_ms: u64) -> bool {
         // A member that joins has no Node yet.
         let joins = self.control_planes(&cluster.id).any(|node| !node.has_joined() && !node.has_stopped());
-        if self.version < UPKEEP || cluster.spec.has_external_etcd() || joins {
+        if cluster.spec.has_external_etcd() || joins {
             return false;
         }
         let troubled_since = |node: &Node| match node.away() {
@@ -156,8 +155,8 @@ impl State {
 
     /// Calls for checks if a machine that has joined says in its new report that it has changed.
     pub(crate) fn note_report(&mut self, id: &NodeId, new: &Preflight) {
-        let (is_in_force, now_ms) = (self.version >= UPKEEP, self.now_ms);
-        let Some(node) = self.nodes.get_mut(id).filter(|node| is_in_force && node.has_joined()) else { return };
+        let now_ms = self.now_ms;
+        let Some(node) = self.nodes.get_mut(id).filter(|node| node.has_joined()) else { return };
         let Some(old) = &node.preflight else { return };
         // An API server's version is first told after the join, which has set everything.
         let is_upgraded = old.api_server_version != new.api_server_version && !old.api_server_version.is_empty();
@@ -181,7 +180,7 @@ impl State {
 
     /// Calls for a check of etcd's members if that node, which is being removed, had one.
     pub(crate) fn note_removed(&mut self, node: &Node) {
-        let place = node.placement().filter(|_| self.version >= UPKEEP && node.is_control_plane() && node.has_joined());
+        let place = node.placement().filter(|_| node.is_control_plane() && node.has_joined());
         if let Some(cluster) = place.and_then(|place| self.clusters.get_mut(&place.cluster)) {
             cluster.upkeep.members.changed_ms = self.now_ms;
         }

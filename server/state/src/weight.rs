@@ -11,7 +11,7 @@ mod json_length;
 use serde::{Deserialize, Serialize};
 
 use self::json_length::bytes_of;
-use crate::{Command, Refusal, State, limits, state::Context, version::RARE_WEIGHING};
+use crate::{Command, Refusal, State, limits, state::Context};
 
 /// What is known of the size of the state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,7 +87,7 @@ impl State {
     /// How much a command counts towards the next measurement. One that adds no record counts a
     /// quarter, as long as the state is below all limits.
     pub(crate) fn counted_bytes(&self, command: &Command, Context { room, .. }: Context) -> u64 {
-        let has_room = self.version >= RARE_WEIGHING && self.weight.bytes <= Effect::Unasked.limit(room);
+        let has_room = self.weight.bytes <= Effect::Unasked.limit(room);
         let adds = matches!(command.effect(), Effect::Unasked | Effect::Adds);
         if has_room && !adds { bytes_of(command) / 4 } else { bytes_of(command) }
     }
@@ -103,5 +103,19 @@ impl State {
 
     fn weigh(&mut self, at_ms: u64) {
         self.weight = Weight { bytes: bytes_of(self), at_ms, since: 0 };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_change_counts_less_only_while_no_limit_is_near() {
+        let command = Command::from(crate::command::LockNode { node: "n".into(), reason: "x".repeat(400) });
+        let (mut state, context) = (State::default(), Context { now_ms: 0, room: 128 * 1024 });
+        assert_eq!(state.counted_bytes(&command, context), bytes_of(&command) / 4);
+        state.weight.bytes = Effect::Unasked.limit(context.room) + 1;
+        assert_eq!(state.counted_bytes(&command, context), bytes_of(&command));
     }
 }

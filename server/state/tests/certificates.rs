@@ -5,7 +5,6 @@ use muster_state::{
     Hindrance, JobId, NodeId, Refusal,
     command::{FreePermit, GrantPermit, JobOutcome, OrderJob, RecordDetached, RecordHello, RenewCertificates, Report},
     record::{Attachment, JobKind, JobState, PermitKind, StreamEnd},
-    version::Version,
 };
 
 use crate::world::friendly::{done, failed};
@@ -142,13 +141,4 @@ fn a_machine_whose_clock_is_ahead_makes_no_certificates_that_others_would_refuse
     ahead.preflight.clock_offset_ms = 3_600_000;
     world.done(ahead);
     assert!(matches!(hindrance(&world, &one), Some(Hindrance::Unable(_, why)) if why.contains("clock")));
-}
-
-#[test]
-fn none_of_it_enters_the_log_before_all_servers_know_it() {
-    let (mut world, [one, ..]) = (formed(), planes());
-    world.state.version = Version(6);
-    for command in [ask(false).into(), renew(&one).into(), hello(&one, world::facts(1), 1, &[]).into()] {
-        assert!(matches!(world.state.check_version(&command), Err(Refusal::NotYet { .. })), "{command:?}");
-    }
 }

@@ -4,9 +4,8 @@ mod field {
     use muster_state::{
         Likeness, NodeId, Reason,
         command::{ApproveNode, Enrol, RecordHello, RemoveNode, UnlockNode},
-        facts::{Facts, Preflight},
+        facts::Facts,
         record::Attachment,
-        version::{NAMES, leave_out_newer},
     };
 
     use crate::world::{World, digest, enrol, facts, hello};
@@ -48,10 +47,6 @@ mod field {
         assert!(world.state.shared_machine_id(world.node(&second)).is_some());
         world.done(hello(&"01node".into(), Facts { machine_id: "2".repeat(32), ..facts(1) }));
         assert_eq!(world.state.shared_machine_id(world.node(&second)), None);
-
-        let mut during_an_upgrade = cloned(3);
-        leave_out_newer(NAMES, &mut during_an_upgrade, &mut Preflight::default());
-        assert_eq!(during_an_upgrade, facts(3));
     }
 
     #[test]

@@ -2,11 +2,8 @@
 
 use muster_state::{
     ClusterId, JobId, Refusal,
-    command::{
-        AddOperator, JobOutcome, OpenTask, RecordTask, ReleaseClusterCertificate, Report, RevokeOperator, SetManifests,
-    },
+    command::{AddOperator, JobOutcome, OpenTask, ReleaseClusterCertificate, Report, RevokeOperator, SetManifests},
     record::{Cluster, ManifestsOutcome, OperatorRole, SealedSecret, Task},
-    version::{FIRST, KUBECTL},
 };
 
 use crate::world::{self, World, digest, friendly};
@@ -111,20 +108,10 @@ fn a_certificate_is_released_only_for_the_key_and_role_that_an_operator_has_at_t
 }
 
 #[test]
-fn a_cluster_of_the_version_before_gets_its_bindings_by_a_task_once_the_upgrade_is_finished() {
-    assert!(cluster(&formed()).operators_bound);
-    let mut world = World::new();
-    world.state.version = FIRST;
-    world.control_plane(1, "cp1");
-    world.settle();
-    assert!(cluster(&world).initialised && !cluster(&world).operators_bound);
-    let not_yet = Refusal::NotYet { needed: KUBECTL, in_force: FIRST };
-    let recorded = RecordTask { cluster: "c1".into(), task: Task::BindOperators, problem: None };
-    assert_eq!(world.apply(open(Task::BindOperators)), Err(not_yet.clone()));
-    for refused in [world.apply(manifests(1)), world.apply(certificate(0)), world.apply(recorded)] {
-        assert_eq!(refused, Err(not_yet.clone()));
-    }
-    world.state.version = KUBECTL;
+fn a_cluster_without_operator_bindings_gets_them_from_a_task() {
+    let mut world = formed();
+    assert!(cluster(&world).operators_bound);
+    world.state.clusters.get_mut(&"c1".into()).unwrap().operators_bound = false;
     for (outcome, is_bound) in [(friendly::failed("no answer"), false), (friendly::done(None), true)] {
         let job = world.done(open(Task::BindOperators));
         world.done(Report::new("01node".into(), JobId::numbered(job), outcome));

@@ -11,7 +11,6 @@ use muster_state::{
     facts::Facts,
     limits,
     record::{ApiNode, Attachment, JobKind, JobState, LinkCondition, ProvedKey, StreamEnd},
-    version::{LASTING_KEYS, needed},
 };
 
 use crate::world::{self, World, digest, enrol, friendly, hello};
@@ -88,7 +87,6 @@ fn a_worker_comes_back_as_its_own_record_joins_again_and_then_does_its_jobs() {
     let (place, order) = (world.node(&id).placement().cloned(), world.done(crate::jobs::inspect(&id)));
     lose_power(&mut world, &id);
     let again = Enrol { token: Some(world::shown("t-pool")), ..boot(20, Some(TPM)) };
-    assert_eq!(needed(&again.clone().into()), LASTING_KEYS);
     let back = world.done(again.clone());
     assert!(back.admitted && back.node == id && back.certificate.is_none(), "{back:?}");
     assert_eq!(world.state.enrolment_tokens[&"t-pool".into()].used_by.len(), 1, "the token in its image is not used");

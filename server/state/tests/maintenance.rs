@@ -19,7 +19,6 @@ use muster_state::{
         Attachment, Cluster, ClusterSpec, Job, JobInput, JobKind, PermitKind, StreamEnd, Task,
         maintenance::{Stage, Step},
     },
-    version::Version,
 };
 use serde_json::json;
 
@@ -340,17 +339,5 @@ fn an_upgrade_that_begins_again_does_not_call_its_own_snapshot_the_way_back() {
         fleet.run();
         let mut events = fleet.world.state.events.iter();
         assert_eq!(events.any(|event| event.message.contains("only a snapshot from before")), is_said);
-    }
-}
-
-#[test]
-fn none_of_it_enters_the_log_before_all_servers_know_it() {
-    let mut world = World::busy();
-    world.state.version = Version(7);
-    let spec = ClusterSpec { maintenance: vec!["1:00-2:00".into()], ..world::spec("c1") };
-    let found = Report::new(id(1), "job-1".into(), JobOutcome::Found(String::new()));
-    let (file, reboot) = (UpdateCluster::new("c1".into(), 1, spec), ask(NodeAction::Reboot, &id(4)));
-    for command in [upgrade(&[NEW]).into(), steer(Steering::Pause).into(), reboot.into(), file.into(), found.into()] {
-        assert!(matches!(world.state.check_version(&command), Err(Refusal::NotYet { .. })), "{command:?}");
     }
 }

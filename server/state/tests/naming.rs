@@ -2,17 +2,14 @@
 //! else's.
 
 use muster_state::{
-    ClaimedName, NodeId, Refusal,
-    command::{
-        ApproveNode, CreateCluster, Enrol, Enrolled, FinishUpgrade, FoundFleet, RecordServer, RemoveNode, UpdateCluster,
-    },
+    ClaimedName, NodeId,
+    command::{ApproveNode, CreateCluster, Enrol, Enrolled, RemoveNode, UpdateCluster},
     facts::Facts,
     limits,
     record::ClusterSpec,
-    version::Version,
 };
 
-use crate::world::{self, DAY_MS, START_MS, World, enrol, name, record_server, shown};
+use crate::world::{self, DAY_MS, World, enrol, name, shown};
 
 fn with_names(mut spec: ClusterSpec, names: &str) -> ClusterSpec {
     spec.pools.iter_mut().for_each(|pool| pool.names = names.into());
@@ -135,22 +132,6 @@ fn an_approval_without_a_name_takes_the_claim_only_where_the_pool_says_so() {
         world.done(ApproveNode { pool: Some("control".into()), ..world.approval(&node) });
         assert_eq!(world.node(&node).label(), if given.is_empty() { "control-n01node" } else { given });
     }
-}
-
-#[test]
-fn names_wait_for_the_upgrade_which_remembers_who_was_removed_before_it() {
-    let mut world = World { state: muster_state::State::default(), now_ms: START_MS };
-    world.done(FoundFleet { version: Version(5), ..world::found() });
-    world.done(world::create("c1"));
-    let node = world.control_plane(1, "cp1");
-    remove(&mut world, &node);
-    assert!(world.state.clusters[&"c1".into()].past_names.names.is_empty());
-    assert!(matches!(world.apply(update(&world, "hostname")), Err(Refusal::NotYet { .. })));
-    world.done(RecordServer { knows: Version(6), ..record_server(1) });
-    world.done(FinishUpgrade {});
-    world.done(update(&world, "hostname"));
-    world.token("t", "workers", None, 9);
-    waits(&mut world, 2, "cp1", "was another node's");
 }
 
 #[test]

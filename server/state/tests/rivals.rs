@@ -172,9 +172,6 @@ fn a_hello_that_says_anything_new_has_no_short_form_and_one_that_was_overtaken_i
     assert_eq!(world.apply(short.clone()).unwrap_err().word(), "SeenDiffers");
     world.done(first_hello(&node, 2, 3));
     assert_eq!(world.apply(short).unwrap_err().word(), "SeenDiffers");
-    world.done(first_hello(&node, 3, 4));
-    world.state.version = muster_state::version::RARE_WEIGHING;
-    assert_eq!(RecordSameHello::of(&first_hello(&node, 3, 5), &world.state), None);
 }
 
 #[test]

@@ -1,12 +1,9 @@
 //! A state that grows too large: tried where a snapshot may have little.
 
-use std::collections::BTreeSet;
-
 use muster_state::{
     Bytes, CommandEnvelope, Refusal, Reply, Stamp, State, TypedCommand,
-    command::{DeleteCluster, DenyNode, LockNode, RemoveNode, Sweep, UnlockNode},
+    command::{DeleteCluster, DenyNode, LockNode, RemoveNode, Sweep},
     limits,
-    version::{COMPRESSED_HISTORY, RARE_WEIGHING, REASONS_ONCE, SHORT_HELLOS, Version},
 };
 
 use crate::world::{self, World, enrol};
@@ -78,27 +75,6 @@ fn a_state_that_is_too_large_takes_nothing_more_in_and_everything_out() {
     fleet.apply(Sweep {}).unwrap();
 }
 
-/// How often the state is measured while one of so many strangers is locked and unlocked.
-fn weighings(version: Version, strangers: u8) -> usize {
-    let mut fleet = Replicas::new();
-    (fleet.one.version, fleet.other.version) = (version, version);
-    (0..strangers).for_each(|machine| drop(fleet.apply(enrol(machine, None))));
-    let mut times = BTreeSet::new();
-    for _ in 0..24 {
-        fleet.apply(LockNode { node: "00node".into(), reason: "x".repeat(400) }).unwrap();
-        fleet.apply(UnlockNode { node: "00node".into() }).unwrap();
-        times.insert(serde_json::to_value(&fleet.one).unwrap()["weight"]["at_ms"].as_u64().unwrap());
-    }
-    times.len()
-}
-
-#[test]
-#[ignore = "e2e: slow"]
-fn changes_have_the_state_measured_less_often_only_while_no_limit_is_near() {
-    assert!(weighings(RARE_WEIGHING, 1) < weighings(COMPRESSED_HISTORY, 1));
-    assert_eq!(weighings(RARE_WEIGHING, u8::MAX), weighings(COMPRESSED_HISTORY, u8::MAX));
-}
-
 #[test]
 fn claims_are_cut_to_their_bounds() {
     let mut world = World::new();
@@ -115,9 +91,8 @@ fn claims_are_cut_to_their_bounds() {
 
 #[test]
 fn a_long_reason_is_in_one_event_and_the_next_says_what_to_do() {
-    let events = |version, locks| {
+    let events = |locks| {
         let mut world = World::new();
-        world.state.version = version;
         let (node, reason) = (world.done(enrol(1, None)).node, "too long ".repeat(limits::TEXT_MAX));
         if locks {
             world.done(LockNode { node, reason })
@@ -128,7 +103,6 @@ fn a_long_reason_is_in_one_event_and_the_next_says_what_to_do() {
         ["too long", advice].map(|text| world.state.events.iter().filter(|it| it.message.contains(text)).count())
     };
     for locks in [true, false] {
-        assert_eq!(events(REASONS_ONCE, locks), [1, 1]);
-        assert_eq!(events(SHORT_HELLOS, locks), [2, 0]);
+        assert_eq!(events(locks), [1, 1]);
     }
 }

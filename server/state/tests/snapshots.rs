@@ -4,7 +4,6 @@ use muster_state::{
     ClusterId, JobId, NodeId, Refusal,
     command::{AdoptNode, BeginSnapshot, RecordHello, RecordSnapshot, RecordSnapshotCopies, Report},
     record::{Attachment, Cluster, JobKind, SnapshotContent, SnapshotKey},
-    version::KUBECTL,
 };
 
 use crate::world::{self, DAY_MS, World, digest, friendly};
@@ -75,11 +74,6 @@ fn a_snapshot_is_due_each_hour_and_after_a_failure_another_control_plane_is_aske
     assert_eq!([9, 11].map(|minutes| is_due_after(&world, minutes)), [false, true]);
     assert_eq!(world.state.snapshot_taker(cluster(&world)).unwrap().id.as_str(), "03node", "it was 02node's turn");
     assert!(world.apply(record(2, 1_000)).is_err(), "its key is gone");
-    world.state.version = KUBECTL;
-    assert!(
-        !is_due_after(&world, 600)
-            && matches!(world.state.check_version(&begin(3).into()), Err(Refusal::NotYet { .. }))
-    );
 }
 
 #[test]

@@ -73,9 +73,3 @@ fn once_it_is_in_force_an_earlier_program_neither_starts_nor_joins_nor_reads_the
     assert!(read.contains(&format!("version {}", next())) && read.contains("muster server list"), "{read}");
     assert!(world.state.version.check().is_err(), "who applied the entry stops");
 }
-
-#[test]
-fn a_program_that_does_not_know_the_version_any_more_says_which_one_comes_first() {
-    let refused = Version(4).check().unwrap_err().to_string();
-    assert!(refused.contains("version 4") && refused.contains("the revision between"), "{refused}");
-}

@@ -3,10 +3,9 @@
 use muster_cluster::upkeep::LostMember;
 use muster_state::{
     JobId, NodeId, Reason,
-    command::{JobOutcome, KeepMachine, OpenTask, OrderJob, RecordHello, RemoveNode, Report},
+    command::{JobOutcome, KeepMachine, OpenTask, RecordHello, RemoveNode, Report},
     facts::Preflight,
-    record::{Attachment, Cluster, JobKind, Task},
-    version::Version,
+    record::{Attachment, Cluster, Task},
 };
 use serde_json::json;
 
@@ -133,21 +132,4 @@ fn members_are_compared_with_nodes_soon_after_a_control_plane_has_gone() {
     let number = world.done(open(Task::CheckMembers));
     end(&mut world, number, "");
     assert_eq!(world.state.lost_members(cluster(&world)), []);
-}
-
-#[test]
-fn nothing_is_due_while_an_earlier_version_is_in_force() {
-    let mut world = formed();
-    (world.state.version, world.now_ms) = (Version(6), world.now_ms + DAY_MS);
-    assert!(world.state.settings_due(cluster(&world), world.now_ms).is_none());
-    assert!(!world.state.members_due(cluster(&world), world.now_ms));
-}
-
-#[test]
-fn no_order_names_a_kind_that_a_server_of_an_earlier_version_cannot_read() {
-    for kind in JobKind::ALL.iter().copied().skip_while(|kind| *kind != JobKind::RenewCertificates) {
-        let order =
-            OrderJob { node: WORKER.into(), kind, argument: String::new(), after: None, by_administrator: true };
-        assert!(muster_state::version::needed(&order.into()) > Version(6), "{kind}");
-    }
 }

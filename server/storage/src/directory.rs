@@ -9,8 +9,8 @@ use muster_common::files::{self, keep_owner};
 
 use super::Error;
 
-/// The layout described in the header of [`super`]. 1 and 2 were those of development versions.
-const FORMAT: u32 = 5;
+/// The layout described in the header of [`super`]. Lower numbers are from pre-release builds.
+const FORMAT: u32 = 6;
 const MARKER: &str = "CURRENT";
 const MARKER_PREFIX: &str = "muster data ";
 const LOCK: &str = "LOCK";
@@ -109,7 +109,7 @@ impl DataDirectory {
     ///
     /// # Errors
     /// [`Error::Damaged`] if marker and log contradict each other, [`Error::Format`],
-    /// [`Error::Io`], and those of `create`.
+    /// [`Error::PreRelease`], [`Error::Io`], and those of `create`.
     pub fn log(&self, create: impl FnOnce(&Path) -> Result<(), Error>) -> Result<PathBuf, Error> {
         let (log, unfinished) = (self.path.join(LOG), self.path.join(format!("{LOG}{UNFINISHED}")));
         let marker = self.path.join(MARKER);
@@ -145,6 +145,7 @@ fn has_marker(path: &Path) -> Result<bool, Error> {
     let format = text.lines().next().and_then(|line| line.strip_prefix(MARKER_PREFIX)).and_then(|n| n.parse().ok());
     match format {
         Some(FORMAT) => Ok(true),
+        Some(found @ ..FORMAT) => Err(Error::PreRelease { marker: path.to_owned(), found }),
         Some(found) => Err(Error::Format { what: path.display().to_string(), found, known: FORMAT }),
         None => Err(Error::damaged(path.display().to_string(), "it is not a marker")),
     }

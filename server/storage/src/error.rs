@@ -48,6 +48,18 @@ pub enum Error {
         /// The newest number known here.
         known: u32,
     },
+    /// The data directory has a format that was never released.
+    #[error(
+        "{}: this data directory was written by a pre-release build (format {found}) and cannot be migrated. Run the build that wrote it, or \
+         move the directory away, create a new fleet and add the clusters with `muster cluster import`",
+        marker.display()
+    )]
+    PreRelease {
+        /// The file that records the format.
+        marker: PathBuf,
+        /// The format found.
+        found: u32,
+    },
     /// The directory belongs to another server.
     #[error("the log belongs to server {found}, not to server {expected}: was a disk moved?")]
     OtherServer {

@@ -39,7 +39,7 @@ impl Upgrade {
     /// A fleet of the earlier program, with operators at work and machines that are still to come.
     fn begin() -> Result<Self> {
         let file = earlier_programs().map(|folder| folder.join("muster"));
-        let earlier = Program { file, knows: Some(version::OLDEST.0) };
+        let earlier = Program { file, knows: Some(version::FIRST.0) };
         let later = Program { file: None, knows: Some(version::newest().0 + 1) };
         let fleet = Fleet::with(3, &ServerSettings { program: earlier.clone(), ..ServerSettings::default() })?;
         let cluster = ClusterFile::new("rack").pool("cp", "control-plane", "bound", &["cp-1", "cp-2"]).pool(

@@ -38,7 +38,7 @@ fn stored(entry: &Entry<TestMachine>) -> (String, String) {
 
 #[test]
 fn the_stored_bytes_never_change() {
-    let head = |kind: &str| format!("05{kind}0000000000000102");
+    let head = |kind: &str| format!("01{kind}0000000000000102");
     assert_eq!(stored(&mk_entry(EntryPayload::Blank)), (head("00"), String::new()));
     assert_eq!(
         stored(&mk_entry(EntryPayload::Normal(mk_batch(1_700_000_000_000, &["a", "b"])))),
@@ -115,16 +115,16 @@ fn what_this_program_does_not_know_is_refused_and_never_quoted() {
     let one_too_few = format!(r#"{{"now_ms":1,"commands":[{{"text":"{secret}"}}],"proposals":[{header}]}}"#);
     let unknown_in_heading = one_too_few.replace("first_pending", "ceiling");
     for (bytes, says) in [
-        (head(4, 0), "version 4"),
+        (head(0, 0), "version 0"),
         (head(200, 0), "needs version 200 of the state"),
-        (head(5, 9), "unknown kind 9"),
-        (vec![5, 0], "too short"),
-        ([head(5, 0), b"x".to_vec()].concat(), "unknown kind 0"),
-        ([head(5, 1), unknown_command.into_bytes()].concat(), "Data error"),
-        ([head(5, 1), unknown_field.into_bytes()].concat(), "Data error"),
-        ([head(5, 1), one_too_few.into_bytes()].concat(), "do not hold"),
-        ([head(5, 1), unknown_in_heading.into_bytes()].concat(), "Data error"),
-        ([head(5, 1), vec![0xff]].concat(), "UTF-8"),
+        (head(1, 9), "unknown kind 9"),
+        (vec![1, 0], "too short"),
+        ([head(1, 0), b"x".to_vec()].concat(), "unknown kind 0"),
+        ([head(1, 1), unknown_command.into_bytes()].concat(), "Data error"),
+        ([head(1, 1), unknown_field.into_bytes()].concat(), "Data error"),
+        ([head(1, 1), one_too_few.into_bytes()].concat(), "do not hold"),
+        ([head(1, 1), unknown_in_heading.into_bytes()].concat(), "Data error"),
+        ([head(1, 1), vec![0xff]].concat(), "UTF-8"),
     ] {
         let refused = parse_entry::<TestMachine>(1, &bytes).map(|_| ()).unwrap_err().to_string();
         assert!(refused.contains(says) && !refused.contains(secret), "{refused}");

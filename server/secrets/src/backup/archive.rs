@@ -3,7 +3,7 @@
 //! Format 2 (2026-12):
 //!
 //! ```text
-//! header = {"format":2,"fleet":"…","made_ms":1,"index":9,"version":"0.1.0","enc":"…","content_key":"…"}
+//! header = {"format":4,"fleet":"…","made_ms":1,"index":9,"version":"0.1.0","enc":"…","content_key":"…"}
 //! chunk  = is-last:u8 ciphertext tag
 //! all chunks' plaintext = count:u32be (epoch:u32be key:32)… length:u64be state audit-log
 //! ```

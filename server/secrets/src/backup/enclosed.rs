@@ -1,5 +1,5 @@
 //! Snapshots of etcd in a backup. They can have some GB, so they stand before the rest, and are
-//! never in memory as a whole. A backup without any is of format 2.
+//! never in memory as a whole. A backup without any is of format 4.
 //!
 //! Format 3 (2026-12). All integers big-endian:
 //!
@@ -7,7 +7,7 @@
 //! "MUSTBKUP" 3:u32
 //! (length:u64 snapshot sha256(snapshot))…      encrypted, as the servers store it
 //! 0:u64
-//! a whole file of format 2
+//! a whole file of format 4
 //! ```
 //!
 //! The key and the SHA-256 of each snapshot are in the sealed state. So a snapshot that somebody

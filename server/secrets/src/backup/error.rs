@@ -11,10 +11,19 @@ pub enum BackupError {
     NotABackup,
     /// Made by another version of Muster.
     #[error(
-        "it is a backup of format {found}, and this program knows formats {} and 3; use the version of muster that made it",
+        "it is a backup of format {found}, and this program knows formats 3 and {}; use the version of muster that made it",
         super::file::FORMAT
     )]
     Format {
+        /// The format found.
+        found: u32,
+    },
+    /// The backup has a format that was never released.
+    #[error(
+        "it was made by a pre-release build (format {found}) and cannot be migrated. Restore it with the build that made it, or create a new \
+         fleet and add the clusters with `muster cluster import`"
+    )]
+    PreRelease {
         /// The format found.
         found: u32,
     },

@@ -1,6 +1,6 @@
 //! The file of a backup.
 //!
-//! Format 2 (2026-12); [snapshots of etcd](super::enclosed) may stand before it. All integers
+//! Format 4 (2026-12); [snapshots of etcd](super::enclosed) may stand before it. All integers
 //! big-endian:
 //!
 //! ```text
@@ -26,7 +26,7 @@ use super::enclosed::{self, Enclosed, Enclosing};
 use super::key::{BackupKey, LOCK_BYTES_MAX, Lock};
 
 /// The number of the format described in the header of this file.
-pub const FORMAT: u32 = 2;
+pub const FORMAT: u32 = 4;
 const MAGIC: &[u8; 8] = b"MUSTBKUP";
 const DIGEST_BYTES: usize = 32;
 
@@ -230,6 +230,7 @@ fn parts(bytes: &[u8]) -> Result<Parts, BackupError> {
     let (format, _) = rest.split_first_chunk::<4>().ok_or_else(truncated)?;
     match u32::from_be_bytes(*format) {
         FORMAT => {}
+        found @ 1..=2 => return Err(BackupError::PreRelease { found }),
         found => return Err(BackupError::Format { found }),
     }
     let mut at = MAGIC.len() + 4;

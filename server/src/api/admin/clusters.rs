@@ -38,7 +38,7 @@ pub(super) async fn create(server: &Server, mut request: Request<CreateClusterRe
     let files = take_contents(request.get_mut().manifests.as_mut());
     let (request, body) = changing(server, request)?;
     let spec = wire::cluster::parse_spec(body.spec).map_err(of_operation)?;
-    let manifests = checked(server, files).await.map_err(of_operation)?;
+    let manifests = checked(files).await.map_err(of_operation)?;
     let id = create_cluster::run(server, request.clone(), spec, NodeTokens::default(), Pki::Made);
     let id = id.await.map_err(of_operation)?;
     if let Some(manifests) = manifests {
@@ -57,9 +57,9 @@ fn take_contents(given: Option<&mut ManifestFiles>) -> Option<Files> {
     Some(files.map(|file| (file.name.clone(), Zeroizing::new(std::mem::take(&mut file.content)))).collect())
 }
 
-async fn checked(server: &Server, files: Option<Files>) -> Result<Option<Checked>, OperationError> {
+async fn checked(files: Option<Files>) -> Result<Option<Checked>, OperationError> {
     let Some(files) = files else { return Ok(None) };
-    manifests::check(server, files).await.map(Some)
+    manifests::check(files).await.map(Some)
 }
 
 pub(super) async fn apply(
@@ -75,7 +75,7 @@ pub(super) async fn apply(
     let endpoint_confirmed = has_moved(server, &spec).await.map_err(of_operation)?;
     let (dry_run, force, already_applied) = (body.dry_run, body.force, body.already_applied);
     let order = ApplyOrder { spec, tokens, dry_run, force, endpoint_confirmed, already_applied };
-    let manifests = checked(server, files).await.map_err(of_operation)?;
+    let manifests = checked(files).await.map_err(of_operation)?;
     let mut applied = apply_cluster::run(server, request.clone(), order).await.map_err(of_operation)?;
     if let Some(manifests) = manifests {
         manifests.apply(server, request, &mut applied, body.dry_run).await.map_err(of_operation)?;

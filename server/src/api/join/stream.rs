@@ -15,10 +15,9 @@ use muster_proto::join::v1::{
 use muster_state::{
     Bytes, Refusal,
     command::{JobOutcome, RecordDetached, RecordHello, RecordSameHello},
-    facts::{Facts, Preflight},
+    facts::Preflight,
     limits::{CLAIM_MAX, PROBE_MS, clip_to},
     record::{Attachment, JobKind, StreamEnd},
-    version::{HEALTH, leave_out_newer},
 };
 use tokio::{
     sync::oneshot,
@@ -88,8 +87,8 @@ impl NodeStream {
     }
 
     fn command_of(&self, hello: Hello) -> Result<RecordHello, Status> {
-        let mut facts = hello.facts.unwrap_or_default().0.accepted().map_err(Status::invalid_argument)?;
-        let preflight = self.accept(&mut facts, hello.preflight.unwrap_or_default().0);
+        let facts = hello.facts.unwrap_or_default().0.accepted().map_err(Status::invalid_argument)?;
+        let preflight = hello.preflight.unwrap_or_default().0.accepted(self.server.ledger.clock_ms());
         Ok(RecordHello {
             node: self.node.id.clone(),
             boot_id: hello.boot_id,
@@ -105,14 +104,6 @@ impl NodeStream {
             streams: 0,
             relayed: false,
         })
-    }
-
-    /// The report as it is proposed. What the state's version does not have yet is taken out of it,
-    /// and out of the facts.
-    fn accept(&self, facts: &mut Facts, preflight: Preflight) -> Preflight {
-        let mut preflight = preflight.accepted(self.server.ledger.clock_ms());
-        leave_out_newer(self.server.ledger.read(|state| state.version), facts, &mut preflight);
-        preflight
     }
 
     /// The fleet believes that the agent is attached by this stream.
@@ -152,9 +143,6 @@ pub(super) async fn run(stream: Box<NodeStream>, hello: Box<Hello>, from_agent: 
     if is_attached && is_heard {
         stream.session.take_place();
         how = serve(&stream, from_agent).await;
-    }
-    if stream.server.ledger.read(|state| state.version < HEALTH) {
-        how = StreamEnd::Unseen;
     }
     // A stopping server skips this. Its next start detaches all its streams, and most of its agents
     // are attached elsewhere by then.
@@ -332,7 +320,7 @@ async fn take(stream: &NodeStream, message: FromAgent) -> Result<(), Status> {
 
 async fn fresh_preflight(stream: &NodeStream, preflight: Preflight) -> Result<(), Status> {
     let Some(mut command) = last_hello(stream) else { return Ok(()) };
-    command.preflight = stream.accept(&mut command.facts, preflight);
+    command.preflight = preflight.accepted(stream.server.ledger.clock_ms());
     stream.server.ledger.propose(command).await.map_err(status::of_propose)
 }
 

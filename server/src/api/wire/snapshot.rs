@@ -36,7 +36,6 @@ pub fn render(state: &State, snapshot: &Snapshot) -> EtcdSnapshot {
 /// The snapshots of a cluster; `None` before it is up.
 pub fn render_all(state: &State, cluster: &Cluster) -> Option<EtcdSnapshots> {
     let problem = match state.snapshot_taker(cluster) {
-        _ if state.version < muster_state::version::SNAPSHOTS => "they begin after `muster server finish-upgrade`",
         _ if cluster.spec.etcd_snapshots == Some(false) => "switched off by etcdSnapshots: false",
         Err(why) => why,
         Ok(_) => &cluster.snapshots.problem,

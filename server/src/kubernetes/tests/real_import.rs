@@ -68,7 +68,7 @@ spec:
 
 /// Stores manifests, and waits until the link has tried them.
 async fn outcome_of(world: &World, id: &str, text: &str) -> ManifestsOutcome {
-    let checked = manifests::check(&world.server, vec![("cni.yaml".into(), text.to_owned().into())]).await.unwrap();
+    let checked = manifests::check(vec![("cni.yaml".into(), text.to_owned().into())]).await.unwrap();
     let request = Request { caller: "ann".into(), id: id.into(), digest: muster_state::Digest([1; 32]) };
     checked.store(&world.server, request, &CLUSTER.into()).await.unwrap();
     let outcome =

@@ -224,7 +224,7 @@ async fn a_command_that_some_server_may_not_know_yet_is_not_taken_from_another_s
         second.client.forward(1, &leader.peer, proposal, LONG)
     };
     let Err(TransportError::Unreachable(why)) = forwarded(NEWER).await else { panic!("it was taken") };
-    assert!(why.starts_with("this needs version 6 of the state") && why.contains("until the upgrade"), "{why}");
+    assert!(why.starts_with("this needs version 2 of the state") && why.contains("until the upgrade"), "{why}");
     assert!(forwarded("known, too").await.unwrap().is_ok());
     assert_eq!(leader.texts(), ["known", "known, too"]);
     for member in [leader, second, third] {

@@ -1,11 +1,10 @@
-use muster_cluster::names::{check_label, check_operator_name};
+use muster_cluster::names::check_operator_name;
 use serde::{Deserialize, Serialize};
 
 use crate::{
     Digest, Reason, Refusal, State, limits,
     record::{OF_HOSTS, Operator, OperatorRole, operator_of_host},
     state::{Change, Context},
-    version::NAMES,
 };
 
 /// Lets somebody command the fleet.
@@ -27,8 +26,7 @@ pub struct AddOperator {
 impl AddOperator {
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let Self { name, key, role, server } = self;
-        let check = if state.version >= NAMES { check_operator_name } else { check_label };
-        check(&name).map_err(|problem| Refusal::invalid("name", problem))?;
+        check_operator_name(&name).map_err(|problem| Refusal::invalid("name", problem))?;
         match server {
             Some(server) if name != operator_of_host(server) => {
                 return Err(Refusal::invalid("name", "is not that of this server's host"));

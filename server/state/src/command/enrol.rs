@@ -18,7 +18,6 @@ use crate::{
     limits,
     record::{Certificate, Identity, Instances, JobKinds, Labelling, Node, ProvedKey, Standing},
     state::{Change, Context},
-    version::HEALTH,
 };
 
 /// Redeems a credential *and* binds a machine to its keys in one step. This is what makes a token
@@ -126,7 +125,7 @@ impl Enrol {
 
     /// Records that a node can't attach because of its clock, or that it can again.
     fn note_clock(self, state: &mut State, id: &NodeId) {
-        let Some(node) = state.nodes.get_mut(id).filter(|_| state.version >= HEALTH) else { return };
+        let Some(node) = state.nodes.get_mut(id) else { return };
         if node.facts.wrong_clock != self.facts.wrong_clock {
             node.facts.wrong_clock = self.facts.wrong_clock;
             state.touch(id);

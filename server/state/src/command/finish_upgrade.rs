@@ -18,9 +18,7 @@ impl FinishUpgrade {
             Upgrade::None => {}
             Upgrade::Waits(servers) => return Err(Refusal::UpgradeWaits(servers)),
             Upgrade::Ready(version) => {
-                if std::mem::replace(&mut state.version, version) < crate::version::NAMES {
-                    state.remember_earlier_names();
-                }
+                state.version = version;
                 let text =
                     format!("the state has version {version} now, and no server can go back to an earlier program");
                 state.event(false, Reason::UpgradeFinished, text, None, None);

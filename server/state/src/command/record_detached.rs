@@ -4,7 +4,6 @@ use crate::{
     NodeId, Refusal, State,
     record::{Attachment, Departure, StreamEnd},
     state::{Change, Context},
-    version::HEALTH,
 };
 
 /// A server has lost the stream of a node. Has no effect if the node has another stream by now.
@@ -39,7 +38,7 @@ pub(super) fn forget_streams(state: &mut State, server: u64, start: u64, context
 
 pub(super) fn detach(state: &mut State, id: NodeId, how: StreamEnd, now_ms: u64) {
     if let Some(node) = state.nodes.get_mut(&id) {
-        if node.attached.is_some() && state.version >= HEALTH {
+        if node.attached.is_some() {
             node.departure = Some(Departure { how, at_ms: now_ms });
         }
         (node.attached, node.probed_ms) = (None, None);

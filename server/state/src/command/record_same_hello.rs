@@ -9,7 +9,6 @@ use crate::{
     record::{Attachment, Node},
     state::Context,
     upkeep::lacks_authority,
-    version::SHORT_HELLOS,
 };
 
 /// A node's agent has attached, and its hello says what the state knows already. It has the effect
@@ -41,8 +40,7 @@ pub struct RecordSameHello {
 }
 
 impl RecordSameHello {
-    /// The short form of the first hello of a stream; `None` if it says anything new, or if the
-    /// state's version has no such command.
+    /// Returns the short form of the first hello of a stream, or `None` if it reports anything new.
     pub fn of(hello: &RecordHello, state: &State) -> Option<Self> {
         // Every field is named, so that a new one is not forgotten.
         let &RecordHello {
@@ -59,7 +57,7 @@ impl RecordSameHello {
             streams,
             relayed,
         } = hello;
-        let node = state.nodes.get(id).filter(|_| state.version >= SHORT_HELLOS && !relayed)?;
+        let node = state.nodes.get(id).filter(|_| !relayed)?;
         let is_same = !node.instances.is_empty()
             && !boot_id.is_empty()
             && (&node.boot_id, &node.agent_version) == (boot_id, agent_version)

@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, fmt::Write as _, fs, path::PathBuf};
 
 use muster_state::{
     Change, CommandEnvelope, Stamp, State,
-    version::{OLDEST, Version, newest},
+    version::{FIRST, Version, newest},
 };
 use sha2::{Digest as _, Sha256};
 
@@ -87,7 +87,7 @@ fn history_of(version: Version) -> PathBuf {
 
 #[test]
 fn what_was_in_a_log_still_leads_to_the_same_replies_states_and_hashes() {
-    for version in (OLDEST.0..=newest().0).map(Version) {
+    for version in (FIRST.0..=newest().0).map(Version) {
         let begin = fs::read(snapshot_of(version)).expect("a golden file");
         let state = State::from_snapshot(&begin).expect("it decodes");
         let path = history_of(version);

@@ -92,7 +92,7 @@ fn clusters_and_tokens() -> Vec<(&'static str, CommandEnvelope)> {
     let bound =
         muster_state::command::CreateEnrolmentToken { selector, ..world::token("t2", "c1", "control", Some("cp1"), 1) };
     vec![
-        ("FoundFleet", plain(FoundFleet { version: Version(5), ..world::found() })),
+        ("FoundFleet", plain(FoundFleet { version: Version(1), ..world::found() })),
         ("CreateCluster", CommandEnvelope { request: Some(request), command: world::create("c1").into() }),
         ("CreateCluster-imported", plain(imported)),
         ("UpdateCluster", plain(UpdateCluster::new("c1".into(), 3, world::spec("c1")))),
@@ -332,7 +332,7 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("RenewAuthorities", Reply::RenewAuthorities(())),
         ("RotateAuthorities", Reply::RotateAuthorities(())),
         ("FinishRotation", Reply::FinishRotation(())),
-        ("FinishUpgrade", Reply::FinishUpgrade(Version(6))),
+        ("FinishUpgrade", Reply::FinishUpgrade(Version(2))),
         ("DeleteCluster", Reply::DeleteCluster(())),
     ];
     all.extend(kubectl::replies().into_iter().chain(maintenance::replies()));

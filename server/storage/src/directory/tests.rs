@@ -91,9 +91,9 @@ fn a_marker_that_says_nothing_or_of_another_layout_is_refused() {
         (b"", "not a marker"),
         (b"muster data x\n", "not a marker"),
         (NO_TEXT, "not a marker"),
-        (b"muster data 2\nlog log-000001\nengine sled\n", "format 2, this program knows 5"),
-        (b"muster data 6\n", "format 6"),
-        (b"muster data 5\n", "the log beside it is missing"),
+        (b"muster data 2\nlog log-000001\nengine sled\n", "pre-release build (format 2)"),
+        (b"muster data 7\n", "format 7, this program knows 6"),
+        (b"muster data 6\n", "the log beside it is missing"),
     ];
     for (text, named) in cases {
         fs::write(home.path().join(MARKER), text).unwrap();
@@ -103,10 +103,22 @@ fn a_marker_that_says_nothing_or_of_another_layout_is_refused() {
 }
 
 #[test]
+fn a_pre_release_directory_is_refused_with_advice_and_not_changed() {
+    let home = tempfile::tempdir().unwrap();
+    let directory = DataDirectory::open(home.path()).unwrap();
+    let log = directory.log(make).unwrap();
+    fs::write(home.path().join(MARKER), "muster data 5\n").unwrap();
+    let refused = directory.log(unwanted).unwrap_err().to_string();
+    assert!(refused.contains("pre-release build (format 5)") && refused.contains("muster cluster import"), "{refused}");
+    assert_eq!(fs::read_to_string(home.path().join(MARKER)).unwrap(), "muster data 5\n");
+    assert!(log.join("content").exists());
+}
+
+#[test]
 fn the_stored_bytes_of_the_marker_never_change() {
     let home = tempfile::tempdir().unwrap();
     DataDirectory::open(home.path()).unwrap().log(make).unwrap();
-    assert_eq!(fs::read_to_string(home.path().join(MARKER)).unwrap(), "muster data 5\n");
+    assert_eq!(fs::read_to_string(home.path().join(MARKER)).unwrap(), "muster data 6\n");
 }
 
 #[test]

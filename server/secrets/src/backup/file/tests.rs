@@ -116,11 +116,11 @@ fn nothing_of_the_contents_can_be_read_in_the_file() {
     }
 }
 
-/// A backup of format 2 with the key file of 32 times the byte 1. It must open for ever.
+/// A backup of format 4 with the key file of 32 times the byte 1. It must open for ever.
 #[test]
 #[expect(clippy::disallowed_methods, reason = "the one word that lets a test write")]
 fn a_backup_that_was_made_long_ago_still_opens() {
-    let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src/backup/file/format-2.muster");
+    let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src/backup/file/format-4.muster");
     if std::env::var_os("MUSTER_BLESS").is_some_and(|word| word == "1") && !path.exists() {
         std::fs::write(&path, mk_file(&mk_key(1), 1)).unwrap();
     }
@@ -128,6 +128,18 @@ fn a_backup_that_was_made_long_ago_still_opens() {
     assert_eq!(contents.head, mk_head());
     assert!(contents.state.cluster_named("prod").is_some());
     assert_eq!(contents.keys.iter().map(crate::seal::DataKey::epoch).collect::<Vec<_>>(), [1]);
+}
+
+#[test]
+fn a_pre_release_backup_is_refused_with_advice() {
+    let old = include_bytes!("format-2.muster").as_slice();
+    let with_snapshots = [b"MUSTBKUP\0\0\0\x03".as_slice(), &[0; 8], old].concat();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    for bytes in [old, &with_snapshots] {
+        std::fs::write(file.path(), bytes).unwrap();
+        let refused = BackupFile::read(file.path()).unwrap_err().to_string();
+        assert!(refused.contains("pre-release build (format 2)") && refused.contains("cluster import"), "{refused}");
+    }
 }
 
 #[test]

@@ -17,7 +17,7 @@ const RETURNS_MAX: u32 = 2;
 pub(super) fn check_hardware(state: &State, id: &NodeId, facts: &Facts, instance: u64) -> Result<(), Refusal> {
     let node = state.node(id)?;
     let is_attached = node.attached.is_some() && node.instances.last != instance;
-    match is_attached.then(|| other_hardware(state.version, &node.facts, facts)).flatten() {
+    match is_attached.then(|| other_hardware(&node.facts, facts)).flatten() {
         Some(differs) => Err(Refusal::KeyOfAnother { node: node.label(), differs }),
         None => Ok(()),
     }
@@ -32,7 +32,7 @@ pub(super) fn notice(
     (instance, streams): (u64, u64),
 ) -> Result<(), Refusal> {
     let node = state.node(id)?;
-    if let Some(differs) = other_hardware(state.version, &node.facts, facts) {
+    if let Some(differs) = other_hardware(&node.facts, facts) {
         // After an unlock the key belongs to this hardware.
         let facts = facts.clone().bounded();
         state.change_node(id, |node| {

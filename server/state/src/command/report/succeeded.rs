@@ -2,7 +2,6 @@ use super::At;
 use crate::{
     ClusterId, NodeId, Reason, State,
     record::{BootstrapTokenState, EtcdMember, JobKind, PermitKind, Placement, Role, Task},
-    version,
 };
 
 /// A step is done: lets go on who waited for it.
@@ -23,7 +22,7 @@ pub(super) fn apply(state: &mut State, at: &At<'_>, members: &[EtcdMember]) {
 }
 
 fn others_go_on(state: &mut State, at: &At<'_>, place: &Placement, members: &[EtcdMember]) {
-    if at.kind == JobKind::Custodian && state.version >= version::KUBECTL {
+    if at.kind == JobKind::Custodian {
         // The objects of this step include the operators' bindings.
         state.note_applied(&place.cluster, &Task::BindOperators, None);
     }
