@@ -78,7 +78,7 @@ impl LastingKey {
     }
 
     /// Whether there is any place where it may be.
-    pub(crate) const fn may_exist(&self) -> bool {
+    const fn may_exist(&self) -> bool {
         self.0.is_some()
     }
 

@@ -73,11 +73,10 @@ fn refused(status: StatusCode, why: &str) -> Response {
     (status, [(header::CACHE_CONTROL, "no-store")], format!("{why}\n")).into_response()
 }
 
-/// A relay serves no boot files, so that no DHCP server or load balancer comes to rely on one. An
-/// attacker who controlled the relay would be root on the machines that boot from it.
+/// Refuses boot files on a learner: machines run them as root, so only voters may serve them.
 async fn voters_only(State(pages): State<BootPages>, request: Request, next: Next) -> Response {
     if pages.0.get().is_some_and(|server| !server.identity.peer().votes) {
-        return refused(StatusCode::SERVICE_UNAVAILABLE, "this server is a relay: machines boot from voters only");
+        return refused(StatusCode::SERVICE_UNAVAILABLE, "this server is a learner: machines boot from voters only");
     }
     next.run(request).await
 }

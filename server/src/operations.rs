@@ -53,7 +53,7 @@ pub mod manifests;
 pub mod mint_token;
 pub mod own_access;
 pub mod payload;
-mod proof;
+pub mod proof;
 pub mod remove_server;
 pub mod renew_authorities;
 mod requirements;
@@ -150,10 +150,14 @@ impl Server {
         pin.map(|pin| pin.to_string()).unwrap_or_default()
     }
 
-    /// Whether machines accept this server's instructions: it holds the fleet's keys and a voter's
+    /// Checks that this server may serve agents: it votes, and has the fleet's keys and a voter's
     /// certificate.
-    pub fn speaks_to_machines(&self) -> bool {
-        self.keys().is_ok() && self.identity.peer().votes
+    ///
+    /// # Errors
+    /// [`NotAVoter`] on a learner, also during its promotion.
+    pub fn require_voter(&self) -> Result<(), NotAVoter> {
+        self.keys()?;
+        if self.identity.peer().votes && self.ledger.votes() { Ok(()) } else { Err(NotAVoter) }
     }
 
     /// The fleet's keys.
@@ -165,11 +169,9 @@ impl Server {
     }
 }
 
-/// This server has no data keys, because it is not a voter, or not yet.
+/// The request needs a voter, and this server is not one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "this server holds no keys of the fleet, because it is not a voter (yet); call a voter: `muster server list` names them"
-)]
+#[error("this server is not a voter; call a voter: `muster server list` names them")]
 pub struct NotAVoter;
 
 /// The operation needs the leader, which could not be reached.

@@ -1,5 +1,4 @@
-//! Communication between servers, on port 9446: the transport of [`muster_consensus`], and a
-//! relay's requests to a voter.
+//! Communication between servers, on port 9446: mainly the transport of [`muster_consensus`].
 //!
 //! ```text
 //! consensus ──> client ──> connection ──> dial ══ TLS ══> listener ──> service ──> consensus
@@ -10,7 +9,7 @@
 //! servers; a `connection` is made by `dial`, an `exchange` is a stream over it), [`service`]
 //! (answers them), [`start_check`] (peers judge whether a server that starts still has what it
 //! acknowledged), [`raft_access`] (no Raft message passes before), [`addresses`] (servers that
-//! moved), [`relay_rights`] (commands a relay may propose), [`backend`] (what the service has this
+//! moved), [`forwarding`] (commands a server may forward), [`backend`] (what the service has this
 //! server do), [`leader`] (how the group is doing, as its leader knows), [`logs`] (log lines that
 //! another server keeps).
 //!
@@ -24,10 +23,10 @@ pub mod client;
 mod connection;
 mod dial;
 mod exchange;
+pub mod forwarding;
 pub mod leader;
 pub mod logs;
 pub mod raft_access;
-pub mod relay_rights;
 pub mod service;
 pub mod start_check;
 

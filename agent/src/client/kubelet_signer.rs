@@ -6,7 +6,6 @@ use std::time::Duration;
 use async_trait::async_trait;
 use muster_proto::join::v1::IssueKubeletCertificateRequest;
 use muster_proto::join::v1::join_service_client::JoinServiceClient;
-use muster_trust::statement::{Purpose, sign_for};
 use tokio::time::timeout;
 use tonic::Status;
 
@@ -28,9 +27,7 @@ pub trait KubeletSigner: fmt::Debug + Send + Sync {
 #[async_trait]
 impl KubeletSigner for Upload {
     async fn sign(&self, attempt: u32, csr_der: Vec<u8>) -> Result<Vec<u8>, Status> {
-        let signature = sign_for(Purpose::KubeletCertificate, &self.key, &csr_der);
-        let signature = signature.map_err(|error| Status::internal(error.to_string()))?;
-        let request = IssueKubeletCertificateRequest { attempt, csr_der, signature };
+        let request = IssueKubeletCertificateRequest { attempt, csr_der };
         let mut client = JoinServiceClient::new(self.channel.clone());
         let response = timeout(TIMEOUT, client.issue_kubelet_certificate(request)).await;
         Ok(response.map_err(|_| Status::deadline_exceeded("the server did not answer"))??.into_inner().certificate_der)

@@ -1,14 +1,11 @@
 //! Encrypts a snapshot of etcd and sends it to a server, piece by piece.
 
-use std::fmt;
 use std::time::Duration;
 
 use muster_proto::join::v1::SnapshotPiece;
 use muster_proto::join::v1::join_service_client::JoinServiceClient;
 use muster_trust::sealing::SealingPublicKey;
-use muster_trust::snapshot::{Encryptor, encrypted_bytes, statement};
-use muster_trust::statement::{Purpose, sign_for};
-use sha2::{Digest as _, Sha256};
+use muster_trust::snapshot::{Encryptor, encrypted_bytes};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::time::timeout;
 use tonic::transport::Channel;
@@ -19,11 +16,10 @@ const PIECE_BYTES: u64 = 192 * 1024;
 /// How long one piece may take.
 const PIECE_LIMIT: Duration = Duration::from_secs(60);
 
-/// The connection to a server, and the node's key.
+/// The connection to a server.
+#[derive(Debug)]
 pub(crate) struct Upload {
     pub(crate) channel: Channel,
-    /// PKCS#8.
-    pub(crate) key: Zeroizing<Vec<u8>>,
 }
 
 /// What is known of a snapshot before it is sent.
@@ -35,12 +31,6 @@ pub(crate) struct Described {
     pub(crate) rehearsed: bool,
 }
 
-impl fmt::Debug for Upload {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Upload([redacted])")
-    }
-}
-
 impl Upload {
     /// Returns when a voter has stored it. `id` is the snapshot's public key, in hexadecimal.
     pub(crate) async fn send(&self, id: &str, it: Described, mut plain: impl AsyncRead + Unpin) -> Result<(), String> {
@@ -49,20 +39,14 @@ impl Upload {
         let public = public.ok_or("the server named no key for the snapshot")?;
         let mut encryptor = Encryptor::new(&public).map_err(|error| error.to_string())?;
         let mut client = JoinServiceClient::new(self.channel.clone());
-        let (total_bytes, mut hash, mut offset) = (encrypted_bytes(left), Sha256::new(), 0);
+        let (total_bytes, mut offset) = (encrypted_bytes(left), 0);
         while offset < total_bytes {
             let mut read = Zeroizing::new(vec![0; usize::try_from(left.min(PIECE_BYTES)).unwrap_or_default()]);
             plain.read_exact(&mut read).await.map_err(|error| format!("cannot read the snapshot again: {error}"))?;
             left -= read.len() as u64;
             let data = encryptor.push(&read, left == 0).map_err(|error| error.to_string())?;
-            hash.update(&data);
-            let mut signature = Vec::new();
-            if left == 0 {
-                let sent = statement(id, &hash.finalize_reset().into(), revision, rehearsed);
-                signature = sign_for(Purpose::Snapshot, &self.key, &sent).map_err(|error| error.to_string())?;
-            }
             let next = offset + data.len() as u64;
-            let piece = SnapshotPiece { id: id.to_owned(), offset, total_bytes, data, revision, rehearsed, signature };
+            let piece = SnapshotPiece { id: id.to_owned(), offset, total_bytes, data, revision, rehearsed };
             let answer = timeout(PIECE_LIMIT, client.put_snapshot(piece)).await;
             let answer = answer.map_err(|_| "the server does not answer a piece of the snapshot")?;
             answer.map_err(|status| format!("the server does not take the snapshot: {}", status.message()))?;

@@ -35,12 +35,12 @@ impl Identity {
         issued_under.is_some_and(|pin| self.pin().is_ok_and(|own| own != pin))
     }
 
-    /// A verifier that accepts only servers of this fleet that were not removed.
+    /// Builds a verifier that accepts only voters of this fleet that were not removed.
     ///
     /// # Errors
     /// If the stored text is damaged.
     pub fn server_verifier(&self) -> Result<ServerVerifier, KeyError> {
         let removed = self.removed_servers.iter().map(ToString::to_string);
-        Ok(ServerVerifier::of_fleet(Anchor::Root(self.root()?), &self.fleet, removed))
+        Ok(ServerVerifier::of_fleet(Anchor::Root(self.root()?), &self.fleet, removed).voters_only())
     }
 }

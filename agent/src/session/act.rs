@@ -99,8 +99,7 @@ impl Session {
     }
 
     fn upload(&self) -> Option<Upload> {
-        let key = self.agent.keyring.key(self.identity.key).ok()?.pkcs8().to_vec().into();
-        Some(Upload { channel: self.link.as_ref()?.channel.clone(), key })
+        Some(Upload { channel: self.link.as_ref()?.channel.clone() })
     }
 
     fn call(&mut self, key: Key, kind: JobKind, mode: Mode) {

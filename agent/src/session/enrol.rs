@@ -90,7 +90,7 @@ impl<'a> Applicant<'a> {
         // If the fleet has rotated its root, the configured pin is out of date: use the stored one.
         let known = identity.filter(|identity| identity.is_of(agent.settings.pin)).and_then(|known| known.pin().ok());
         let pin = known.unwrap_or(agent.settings.pin);
-        let verifier = ServerVerifier::new(Anchor::Pin(pin)).refusing(removed);
+        let verifier = ServerVerifier::new(Anchor::Pin(pin)).refusing(removed).voters_only();
         let config = |verifier| {
             client_config_with(verifier, None).map(Arc::new).map_err(|error| Error::Identity(error.to_string()))
         };
@@ -222,9 +222,7 @@ impl<'a> Applicant<'a> {
     ) -> Result<EnrolmentOutcome, LinkError> {
         // Only two messages are ever sent: hello and proof.
         let (say, said) = mpsc::channel(2);
-        let has_lasting_key = self.agent.lasting_key.may_exist() && wrong_clock.is_none();
-        let hello =
-            proto::Hello { agent_version: muster_common::program::version(), protocol: PROTOCOL, has_lasting_key };
+        let hello = proto::Hello { agent_version: muster_common::program::version(), protocol: PROTOCOL };
         let send =
             |message| say.try_send(proto::EnrolRequest { message: Some(message) }).map_err(|_| LinkError::Closed);
         send(Said::Hello(hello))?;

@@ -49,8 +49,7 @@ impl Session {
         Ok(())
     }
 
-    /// Stores the ids of removed servers, and disconnects if the current server is one of them. The
-    /// list always comes from a voter, even through a relay.
+    /// Stores the ids of removed servers, and disconnects if the current server is one of them.
     pub(super) fn learn_removed(&mut self, removed: &[u64]) -> Result<(), Error> {
         let known = self.identity.removed_servers.len();
         self.identity.removed_servers.extend(removed);

@@ -2,7 +2,6 @@
 //! knows that node.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 
 use muster_trust::Pin;
 use tokio_util::sync::CancellationToken;
@@ -32,8 +31,6 @@ pub(super) struct Agent {
     pub(super) status: StatusFile,
     /// A random id of this run of the agent.
     pub(super) instance: u64,
-    /// How many streams this run has opened.
-    pub(super) streams: Arc<AtomicU64>,
 }
 
 /// Runs the agent until its node is Ready (with `once`), or `shutdown` is cancelled. Several agents
@@ -54,8 +51,8 @@ pub async fn run(settings: Settings, executor: Executor, shutdown: CancellationT
     }
     let facts = settings.facts();
     let status = if settings.exclusive { StatusFile::in_dir(&settings.state_dir) } else { StatusFile::default() };
-    let (settings, streams) = (Arc::new(settings), Arc::default());
-    let agent = Agent { status, settings, executor, keyring, lasting_key, facts, instance, streams };
+    let settings = Arc::new(settings);
+    let agent = Agent { status, settings, executor, keyring, lasting_key, facts, instance };
     // Boxed, because the future is large.
     Box::pin(agent.live(&shutdown)).await
 }

@@ -1,21 +1,17 @@
 //! The one stream to a server: dialled, read, written, and given up.
 
 mod server_order;
-mod voter_check;
 
 use std::collections::VecDeque;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use muster_proto::join::v1 as proto;
 use muster_proto::join::v1::agent_message::Message as Said;
 use muster_proto::join::v1::join_service_client::JoinServiceClient;
 use muster_proto::join::v1::server_message::Message as Got;
-use muster_trust::signed::attachment;
-use muster_trust::statement::{Purpose, sign_for};
 use muster_trust::{IdentityCell, Peer, client_config_with, successor};
 use rustls::ClientConfig;
 use rustls_pki_types::CertificateDer;
@@ -29,7 +25,7 @@ use crate::client;
 use crate::clock::unix_ms;
 use crate::error::{Error, LinkError};
 use crate::facts::Facts;
-use crate::identity::{Identity, IdentityKey, Keyring};
+use crate::identity::{Identity, Keyring};
 use crate::instruction::Key;
 use crate::preflight::{Preflight, Standing};
 use crate::report::{Report, clip};
@@ -42,7 +38,6 @@ use crate::state_lock::StateLock;
 use crate::url::ServerUrl;
 use crate::wire;
 use server_order::{ServerOrder, node_urls};
-use voter_check::VoterCheck;
 
 /// The capacity of the send queue. If it is full the stream is given up; reports are resent on the
 /// next one.
@@ -89,7 +84,6 @@ pub(super) struct Link {
     pub(super) channel: Channel,
     say: mpsc::Sender<proto::AgentMessage>,
     stream: tonic::Streaming<proto::ServerMessage>,
-    voter_check: VoterCheck,
     given_up: bool,
 }
 
@@ -102,15 +96,7 @@ impl Link {
             }
             let message = self.stream.message().await?.ok_or(LinkError::Closed)?;
             match message.message {
-                Some(Got::Instruction(instruction)) if self.voter_check.is_voter => {
-                    return Ok(Incoming::Instruction(instruction));
-                }
-                // This includes a server that was promoted to voter during this stream. On the next
-                // stream it presents a voter's certificate.
-                Some(Got::Instruction(_)) => {
-                    return Err(LinkError::Protocol("no voter has signed an instruction".to_owned()));
-                }
-                Some(Got::Signed(signed)) => return self.voter_check.verified(signed).map(Incoming::Instruction),
+                Some(Got::Instruction(instruction)) => return Ok(Incoming::Instruction(instruction)),
                 Some(Got::Probe(probe)) => self.given_up = !self.say(Said::Probe(probe)),
                 Some(Got::Ack(ack)) => return Ok(Incoming::Ack(ack.sequence)),
                 Some(Got::LogPosition(position)) => return Ok(Incoming::LogPosition(position)),
@@ -291,12 +277,11 @@ impl Dial {
         };
         let preflight = self.agent.executor.preflight(self.standing, self.kubernetes_version.as_deref()).await;
         let preflight = Preflight { unready_pods: self.unready_pods, ..preflight };
-        let Agent { facts, executor, instance, streams, keyring, .. } = &self.agent;
+        let Agent { facts, executor, instance, keyring, .. } = &self.agent;
         let config = tls(&self.identity, keyring)?;
         let mut hello = hello(facts, &preflight, self.identity.generation, executor.is_rehearsal(), *instance);
-        hello.streams = streams.fetch_add(1, Ordering::Relaxed) + 1;
         hello.log_position = super::safety::stored_position(&self.agent.settings.state_dir);
-        let link = attach(server, config, hello, (&self.identity, &keyring.key(self.identity.key)?)).await;
+        let link = attach(server, config, hello, &self.identity).await;
         Ok(Dialled { link: link.inspect_err(|_| client::pass_over(server)).map(|link| (link, preflight)), identity })
     }
 
@@ -317,7 +302,7 @@ impl Dial {
     }
 }
 
-/// The TLS configuration with the machine's certificate. It accepts only servers of its fleet.
+/// The TLS configuration with the machine's certificate. It accepts only voters of its fleet.
 fn tls(identity: &Identity, keyring: &Keyring) -> Result<Arc<ClientConfig>, Error> {
     let shown = keyring.key(identity.key)?.with_chain(identity.chain()?);
     let verifier = identity.server_verifier()?;
@@ -343,28 +328,20 @@ fn hello(facts: &Facts, preflight: &Preflight, generation: u64, rehearsed: bool,
 async fn attach(
     server: &ServerUrl,
     config: Arc<ClientConfig>,
-    mut hello: proto::Hello,
-    (identity, key): (&Identity, &IdentityKey),
+    hello: proto::Hello,
+    identity: &Identity,
 ) -> Result<Link, LinkError> {
     let (channel, shown) = Box::pin(client::connect_and_identify(server, config)).await?;
     let own = |error: &dyn std::fmt::Display| LinkError::Protocol(error.to_string());
     let peer = Peer::of_certificates(&shown).map_err(|error| own(&error))?;
     let next_root = successor(identity.pin().map_err(|error| own(&error))?, &shown);
-    let Identity { fleet, node_id, .. } = identity;
-    let verifier = identity.server_verifier().map_err(|error| own(&error))?;
-    let is_voter = verifier.check_voter(&peer).is_ok();
-    if !is_voter {
-        let statement = attachment(fleet, node_id, peer.spiffe.id(), hello.instance, hello.streams);
-        hello.signature = sign_for(Purpose::Attachment, key.pkcs8(), &statement).map_err(|error| own(&error))?;
-    }
-    let voter_check = VoterCheck { is_voter, verifier, fleet: fleet.clone(), node: node_id.clone() };
     let (say, said) = mpsc::channel(SAY_WAITING);
     say.try_send(proto::AgentMessage { message: Some(Said::Hello(hello)) }).map_err(|_| LinkError::Closed)?;
     let mut client = JoinServiceClient::new(channel.clone());
     let answer = timeout(ANSWER_LIMIT, client.attach(ReceiverStream::new(said)));
     let stream = answer.await.map_err(|_| LinkError::Stalled)??.into_inner();
     let number = peer.spiffe.id().to_owned();
-    Ok(Link { server: server.clone(), number, next_root, channel, say, stream, voter_check, given_up: false })
+    Ok(Link { server: server.clone(), number, next_root, channel, say, stream, given_up: false })
 }
 
 /// The current instruction of an enrolled machine, for people to read; nothing is done about it.
@@ -374,7 +351,7 @@ pub(crate) async fn first_instruction(
     identity: &Identity,
     preflight: &Preflight,
 ) -> Result<proto::Instruction, Error> {
-    let (config, key) = (tls(identity, keyring)?, keyring.key(identity.key)?);
+    let config = tls(identity, keyring)?;
     // Use the instance id of the running agent, if there is one. That agent then gives way for a
     // moment, and the server does not take the two for rivals.
     let instance = StateLock::instance(&settings.state_dir).unwrap_or_default();
@@ -382,7 +359,7 @@ pub(crate) async fn first_instruction(
     let mut last = "no server was given".to_owned();
     for server in node_urls(identity, settings) {
         let read = async {
-            let mut link = attach(&server, Arc::clone(&config), hello.clone(), (identity, &key)).await?;
+            let mut link = attach(&server, Arc::clone(&config), hello.clone(), identity).await?;
             loop {
                 if let Incoming::Instruction(instruction) = link.next().await? {
                     return Ok::<_, LinkError>(instruction);

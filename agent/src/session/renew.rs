@@ -4,7 +4,6 @@ use muster_proto::join::v1::RenewRequest;
 use muster_proto::join::v1::join_service_client::JoinServiceClient;
 use muster_trust::IdentityCell;
 use muster_trust::lasting::Subject;
-use muster_trust::statement::{self, Purpose};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
@@ -102,10 +101,6 @@ async fn renew(channel: Channel, agent: &Agent, may_make: bool, identity: &Ident
     let (keyring, number) = (&agent.keyring, identity.key + 1);
     let key = keyring.key(number).map_err(|error| error.to_string())?;
     let csr_der = key.request().map_err(|error| error.to_string())?;
-    let present = keyring.key(identity.key).map_err(|error| error.to_string())?;
-    let sign =
-        |purpose, bytes: &[u8]| statement::sign_for(purpose, present.pkcs8(), bytes).map_err(|error| error.to_string());
-    let signature = sign(Purpose::Renewal, &csr_der)?;
     let leaf = identity.chain().map_err(|error| error.to_string())?.into_iter().next().ok_or("no certificate")?;
     let lasting_key = agent
         .lasting_key
@@ -114,9 +109,7 @@ async fn renew(channel: Channel, agent: &Agent, may_make: bool, identity: &Ident
         .proof()
         .map(crate::wire::lasting_key);
     agent.lasting_key.release();
-    let is_mine = lasting_key.as_ref().map(|proof| sign(Purpose::LastingKeyIsMine, &proof.public_key)).transpose()?;
-    let (generation, lasting_key_is_mine) = (identity.generation, is_mine.unwrap_or_default());
-    let request = RenewRequest { csr_der, generation, signature, lasting_key, lasting_key_is_mine };
+    let request = RenewRequest { csr_der, generation: identity.generation, lasting_key };
     let answer = JoinServiceClient::new(channel)
         .renew(request)
         .await

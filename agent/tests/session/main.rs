@@ -101,13 +101,13 @@ async fn a_server_under_another_root_learns_nothing() {
 }
 
 #[tokio::test]
-async fn a_machine_does_nothing_on_a_relays_own_word() {
+async fn an_agent_sends_nothing_to_a_learner() {
     let (fleet, dir) = (Fleet::start_as(1, false).await, tempfile::tempdir().unwrap());
-    let agent = fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1"));
-    let has_left_twice = |world: &fake::World| world.nodes.values().any(|node| node.attached > 2);
-    fleet.until("its answer", |world| has_left_twice(world) || !world.reports.is_empty()).await;
-    agent.kill().await;
-    assert!(fleet.world().reports.is_empty() && log(dir.path(), "n1").is_empty());
+    let settings = Settings { give_up_after: Some(Duration::from_millis(500)), ..fleet.settings(dir.path(), "n1") };
+    let end = fleet.agent(settings, quick("n1")).end().await;
+    let Err(Error::Unreachable { last, .. }) = end else { panic!("{end:?}") };
+    assert!(last.contains("is a learner"), "{last}");
+    assert!(fleet.world().nodes.is_empty() && log(dir.path(), "n1").is_empty());
 }
 
 #[tokio::test]

@@ -42,9 +42,6 @@ pub struct Hello {
     /// Version of this conversation; 1.
     #[prost(uint32, tag = "2")]
     pub protocol: u32,
-    /// The machine may prove a lasting key. A relay then gets the nonce from a voter.
-    #[prost(bool, tag = "3")]
-    pub has_lasting_key: bool,
 }
 /// What the agent must sign, valid on this stream only and for 60 s.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -368,18 +368,12 @@ impl serde::Serialize for Hello {
         if self.protocol != 0 {
             len += 1;
         }
-        if self.has_lasting_key {
-            len += 1;
-        }
         let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.Hello", len)?;
         if !self.agent_version.is_empty() {
             struct_ser.serialize_field("agentVersion", &self.agent_version)?;
         }
         if self.protocol != 0 {
             struct_ser.serialize_field("protocol", &self.protocol)?;
-        }
-        if self.has_lasting_key {
-            struct_ser.serialize_field("hasLastingKey", &self.has_lasting_key)?;
         }
         struct_ser.end()
     }
@@ -394,15 +388,12 @@ impl<'de> serde::Deserialize<'de> for Hello {
             "agent_version",
             "agentVersion",
             "protocol",
-            "has_lasting_key",
-            "hasLastingKey",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             AgentVersion,
             Protocol,
-            HasLastingKey,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -426,7 +417,6 @@ impl<'de> serde::Deserialize<'de> for Hello {
                         match value {
                             "agentVersion" | "agent_version" => Ok(GeneratedField::AgentVersion),
                             "protocol" => Ok(GeneratedField::Protocol),
-                            "hasLastingKey" | "has_lasting_key" => Ok(GeneratedField::HasLastingKey),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -448,7 +438,6 @@ impl<'de> serde::Deserialize<'de> for Hello {
             {
                 let mut agent_version__ = None;
                 let mut protocol__ = None;
-                let mut has_lasting_key__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::AgentVersion => {
@@ -465,18 +454,11 @@ impl<'de> serde::Deserialize<'de> for Hello {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
-                        GeneratedField::HasLastingKey => {
-                            if has_lasting_key__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("hasLastingKey"));
-                            }
-                            has_lasting_key__ = Some(map_.next_value()?);
-                        }
                     }
                 }
                 Ok(Hello {
                     agent_version: agent_version__.unwrap_or_default(),
                     protocol: protocol__.unwrap_or_default(),
-                    has_lasting_key: has_lasting_key__.unwrap_or_default(),
                 })
             }
         }

@@ -38,7 +38,7 @@ pub struct Goodbye {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ServerMessage {
-    #[prost(oneof = "server_message::Message", tags = "1, 2, 3, 4, 5, 60")]
+    #[prost(oneof = "server_message::Message", tags = "1, 2, 3, 5, 60")]
     pub message: ::core::option::Option<server_message::Message>,
 }
 /// Nested message and enum types in `ServerMessage`.
@@ -52,9 +52,6 @@ pub mod server_message {
         /// Sent at the start: the server's time, for the clock offset, and where other servers are.
         #[prost(message, tag = "3")]
         Welcome(super::Welcome),
-        /// From a relay, in place of the instruction.
-        #[prost(message, tag = "4")]
-        Signed(super::SignedInstruction),
         #[prost(message, tag = "5")]
         Probe(super::Probe),
         /// The server's position in the replicated log, opaque and authenticated. The agent stores the
@@ -67,21 +64,6 @@ pub mod server_message {
 /// Without an answer the stream is ended, and to attach again is an answer too.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Probe {}
-/// An instruction that a voter has signed: a relay passes it on, and the machine does nothing on the
-/// relay's own word.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct SignedInstruction {
-    /// A serialized Instruction.
-    #[prost(bytes = "vec", tag = "1")]
-    pub instruction: ::prost::alloc::vec::Vec<u8>,
-    /// ECDSA P-256 with SHA-256 (ASN.1) over "muster/instruction/v1\0", fleet, a zero, node id, a
-    /// zero, and the instruction.
-    #[prost(bytes = "vec", tag = "2")]
-    pub signature: ::prost::alloc::vec::Vec<u8>,
-    /// The voter's certificates, DER, the leaf first.
-    #[prost(bytes = "vec", repeated, tag = "3")]
-    pub chain: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
-}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Hello {
     #[prost(string, tag = "1")]
@@ -103,14 +85,6 @@ pub struct Hello {
     /// agents hold one key.
     #[prost(fixed64, tag = "7")]
     pub instance: u64,
-    /// How many streams that start of the agent had begun, with this one.
-    #[prost(uint64, tag = "8")]
-    pub streams: u64,
-    /// For a relay: that this machine has attached to it, signed with the machine's key over
-    /// "muster/attachment/v1\0", fleet, a zero, node id, a zero, the server's number as text, a zero,
-    /// instance and streams (both big-endian).
-    #[prost(bytes = "vec", tag = "9")]
-    pub signature: ::prost::alloc::vec::Vec<u8>,
     /// The kinds of jobs that this agent knows, as in Step. It is given no task or order of another.
     #[prost(string, repeated, tag = "10")]
     pub job_kinds: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
@@ -468,19 +442,11 @@ pub struct RenewRequest {
     /// Generation that is being renewed.
     #[prost(uint64, tag = "2")]
     pub generation: u64,
-    /// ECDSA P-256 with SHA-256 (ASN.1) over "muster/renewal/v1\0" and the request, by the present
-    /// key: the server at the other end can't renew for this machine by itself.
-    #[prost(bytes = "vec", tag = "3")]
-    pub signature: ::prost::alloc::vec::Vec<u8>,
     /// A node that has a lasting key is not renewed without it.
-    #[prost(message, optional, tag = "4")]
+    #[prost(message, optional, tag = "3")]
     pub lasting_key: ::core::option::Option<
         super::super::enrolment::v1::LastingKeyProof,
     >,
-    /// With lasting_key: as `signature`, over "muster/lasting-key-is-mine/v1\0" and the public key of
-    /// that proof. So a relay can't have a key of its own bound to the node.
-    #[prost(bytes = "vec", tag = "5")]
-    pub lasting_key_is_mine: ::prost::alloc::vec::Vec<u8>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RenewResponse {
@@ -496,10 +462,6 @@ pub struct IssueKubeletCertificateRequest {
     /// PKCS#10, DER, of the kubelet's new key. The server ignores its subject and extensions.
     #[prost(bytes = "vec", tag = "2")]
     pub csr_der: ::prost::alloc::vec::Vec<u8>,
-    /// ECDSA P-256 with SHA-256 (ASN.1) over "muster/kubelet-certificate/v1\0" and csr_der, by the
-    /// node's identity key.
-    #[prost(bytes = "vec", tag = "3")]
-    pub signature: ::prost::alloc::vec::Vec<u8>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct IssueKubeletCertificateResponse {
@@ -527,9 +489,6 @@ pub struct SnapshotPiece {
     /// It was made up by a rehearsed machine.
     #[prost(bool, tag = "6")]
     pub rehearsed: bool,
-    /// In the last piece: the node's signature over muster_trust::snapshot::statement.
-    #[prost(bytes = "vec", tag = "7")]
-    pub signature: ::prost::alloc::vec::Vec<u8>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PutSnapshotResponse {}

@@ -1046,12 +1046,6 @@ impl serde::Serialize for Hello {
         if self.instance != 0 {
             len += 1;
         }
-        if self.streams != 0 {
-            len += 1;
-        }
-        if !self.signature.is_empty() {
-            len += 1;
-        }
         if !self.job_kinds.is_empty() {
             len += 1;
         }
@@ -1084,16 +1078,6 @@ impl serde::Serialize for Hello {
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("instance", ToString::to_string(&self.instance).as_str())?;
         }
-        if self.streams != 0 {
-            #[allow(clippy::needless_borrow)]
-            #[allow(clippy::needless_borrows_for_generic_args)]
-            struct_ser.serialize_field("streams", ToString::to_string(&self.streams).as_str())?;
-        }
-        if !self.signature.is_empty() {
-            #[allow(clippy::needless_borrow)]
-            #[allow(clippy::needless_borrows_for_generic_args)]
-            struct_ser.serialize_field("signature", pbjson::private::base64::encode(&self.signature).as_str())?;
-        }
         if !self.job_kinds.is_empty() {
             struct_ser.serialize_field("jobKinds", &self.job_kinds)?;
         }
@@ -1121,8 +1105,6 @@ impl<'de> serde::Deserialize<'de> for Hello {
             "generation",
             "rehearsed",
             "instance",
-            "streams",
-            "signature",
             "job_kinds",
             "jobKinds",
             "log_position",
@@ -1138,8 +1120,6 @@ impl<'de> serde::Deserialize<'de> for Hello {
             Generation,
             Rehearsed,
             Instance,
-            Streams,
-            Signature,
             JobKinds,
             LogPosition,
         }
@@ -1170,8 +1150,6 @@ impl<'de> serde::Deserialize<'de> for Hello {
                             "generation" => Ok(GeneratedField::Generation),
                             "rehearsed" => Ok(GeneratedField::Rehearsed),
                             "instance" => Ok(GeneratedField::Instance),
-                            "streams" => Ok(GeneratedField::Streams),
-                            "signature" => Ok(GeneratedField::Signature),
                             "jobKinds" | "job_kinds" => Ok(GeneratedField::JobKinds),
                             "logPosition" | "log_position" => Ok(GeneratedField::LogPosition),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
@@ -1200,8 +1178,6 @@ impl<'de> serde::Deserialize<'de> for Hello {
                 let mut generation__ = None;
                 let mut rehearsed__ = None;
                 let mut instance__ = None;
-                let mut streams__ = None;
-                let mut signature__ = None;
                 let mut job_kinds__ = None;
                 let mut log_position__ = None;
                 while let Some(k) = map_.next_key()? {
@@ -1252,22 +1228,6 @@ impl<'de> serde::Deserialize<'de> for Hello {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
-                        GeneratedField::Streams => {
-                            if streams__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("streams"));
-                            }
-                            streams__ = 
-                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
-                            ;
-                        }
-                        GeneratedField::Signature => {
-                            if signature__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("signature"));
-                            }
-                            signature__ = 
-                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
-                            ;
-                        }
                         GeneratedField::JobKinds => {
                             if job_kinds__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("jobKinds"));
@@ -1292,8 +1252,6 @@ impl<'de> serde::Deserialize<'de> for Hello {
                     generation: generation__.unwrap_or_default(),
                     rehearsed: rehearsed__.unwrap_or_default(),
                     instance: instance__.unwrap_or_default(),
-                    streams: streams__.unwrap_or_default(),
-                    signature: signature__.unwrap_or_default(),
                     job_kinds: job_kinds__.unwrap_or_default(),
                     log_position: log_position__.unwrap_or_default(),
                 })
@@ -1627,9 +1585,6 @@ impl serde::Serialize for IssueKubeletCertificateRequest {
         if !self.csr_der.is_empty() {
             len += 1;
         }
-        if !self.signature.is_empty() {
-            len += 1;
-        }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.IssueKubeletCertificateRequest", len)?;
         if self.attempt != 0 {
             struct_ser.serialize_field("attempt", &self.attempt)?;
@@ -1638,11 +1593,6 @@ impl serde::Serialize for IssueKubeletCertificateRequest {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("csrDer", pbjson::private::base64::encode(&self.csr_der).as_str())?;
-        }
-        if !self.signature.is_empty() {
-            #[allow(clippy::needless_borrow)]
-            #[allow(clippy::needless_borrows_for_generic_args)]
-            struct_ser.serialize_field("signature", pbjson::private::base64::encode(&self.signature).as_str())?;
         }
         struct_ser.end()
     }
@@ -1657,14 +1607,12 @@ impl<'de> serde::Deserialize<'de> for IssueKubeletCertificateRequest {
             "attempt",
             "csr_der",
             "csrDer",
-            "signature",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             Attempt,
             CsrDer,
-            Signature,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -1688,7 +1636,6 @@ impl<'de> serde::Deserialize<'de> for IssueKubeletCertificateRequest {
                         match value {
                             "attempt" => Ok(GeneratedField::Attempt),
                             "csrDer" | "csr_der" => Ok(GeneratedField::CsrDer),
-                            "signature" => Ok(GeneratedField::Signature),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -1710,7 +1657,6 @@ impl<'de> serde::Deserialize<'de> for IssueKubeletCertificateRequest {
             {
                 let mut attempt__ = None;
                 let mut csr_der__ = None;
-                let mut signature__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Attempt => {
@@ -1729,20 +1675,11 @@ impl<'de> serde::Deserialize<'de> for IssueKubeletCertificateRequest {
                                 Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
                             ;
                         }
-                        GeneratedField::Signature => {
-                            if signature__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("signature"));
-                            }
-                            signature__ = 
-                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
-                            ;
-                        }
                     }
                 }
                 Ok(IssueKubeletCertificateRequest {
                     attempt: attempt__.unwrap_or_default(),
                     csr_der: csr_der__.unwrap_or_default(),
-                    signature: signature__.unwrap_or_default(),
                 })
             }
         }
@@ -2619,13 +2556,7 @@ impl serde::Serialize for RenewRequest {
         if self.generation != 0 {
             len += 1;
         }
-        if !self.signature.is_empty() {
-            len += 1;
-        }
         if self.lasting_key.is_some() {
-            len += 1;
-        }
-        if !self.lasting_key_is_mine.is_empty() {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.RenewRequest", len)?;
@@ -2639,18 +2570,8 @@ impl serde::Serialize for RenewRequest {
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("generation", ToString::to_string(&self.generation).as_str())?;
         }
-        if !self.signature.is_empty() {
-            #[allow(clippy::needless_borrow)]
-            #[allow(clippy::needless_borrows_for_generic_args)]
-            struct_ser.serialize_field("signature", pbjson::private::base64::encode(&self.signature).as_str())?;
-        }
         if let Some(v) = self.lasting_key.as_ref() {
             struct_ser.serialize_field("lastingKey", v)?;
-        }
-        if !self.lasting_key_is_mine.is_empty() {
-            #[allow(clippy::needless_borrow)]
-            #[allow(clippy::needless_borrows_for_generic_args)]
-            struct_ser.serialize_field("lastingKeyIsMine", pbjson::private::base64::encode(&self.lasting_key_is_mine).as_str())?;
         }
         struct_ser.end()
     }
@@ -2665,20 +2586,15 @@ impl<'de> serde::Deserialize<'de> for RenewRequest {
             "csr_der",
             "csrDer",
             "generation",
-            "signature",
             "lasting_key",
             "lastingKey",
-            "lasting_key_is_mine",
-            "lastingKeyIsMine",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             CsrDer,
             Generation,
-            Signature,
             LastingKey,
-            LastingKeyIsMine,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -2702,9 +2618,7 @@ impl<'de> serde::Deserialize<'de> for RenewRequest {
                         match value {
                             "csrDer" | "csr_der" => Ok(GeneratedField::CsrDer),
                             "generation" => Ok(GeneratedField::Generation),
-                            "signature" => Ok(GeneratedField::Signature),
                             "lastingKey" | "lasting_key" => Ok(GeneratedField::LastingKey),
-                            "lastingKeyIsMine" | "lasting_key_is_mine" => Ok(GeneratedField::LastingKeyIsMine),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -2726,9 +2640,7 @@ impl<'de> serde::Deserialize<'de> for RenewRequest {
             {
                 let mut csr_der__ = None;
                 let mut generation__ = None;
-                let mut signature__ = None;
                 let mut lasting_key__ = None;
-                let mut lasting_key_is_mine__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::CsrDer => {
@@ -2747,36 +2659,18 @@ impl<'de> serde::Deserialize<'de> for RenewRequest {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
-                        GeneratedField::Signature => {
-                            if signature__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("signature"));
-                            }
-                            signature__ = 
-                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
-                            ;
-                        }
                         GeneratedField::LastingKey => {
                             if lasting_key__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("lastingKey"));
                             }
                             lasting_key__ = map_.next_value()?;
                         }
-                        GeneratedField::LastingKeyIsMine => {
-                            if lasting_key_is_mine__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("lastingKeyIsMine"));
-                            }
-                            lasting_key_is_mine__ = 
-                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
-                            ;
-                        }
                     }
                 }
                 Ok(RenewRequest {
                     csr_der: csr_der__.unwrap_or_default(),
                     generation: generation__.unwrap_or_default(),
-                    signature: signature__.unwrap_or_default(),
                     lasting_key: lasting_key__,
-                    lasting_key_is_mine: lasting_key_is_mine__.unwrap_or_default(),
                 })
             }
         }
@@ -4018,9 +3912,6 @@ impl serde::Serialize for ServerMessage {
                 server_message::Message::Welcome(v) => {
                     struct_ser.serialize_field("welcome", v)?;
                 }
-                server_message::Message::Signed(v) => {
-                    struct_ser.serialize_field("signed", v)?;
-                }
                 server_message::Message::Probe(v) => {
                     struct_ser.serialize_field("probe", v)?;
                 }
@@ -4044,7 +3935,6 @@ impl<'de> serde::Deserialize<'de> for ServerMessage {
             "instruction",
             "ack",
             "welcome",
-            "signed",
             "probe",
             "log_position",
             "logPosition",
@@ -4055,7 +3945,6 @@ impl<'de> serde::Deserialize<'de> for ServerMessage {
             Instruction,
             Ack,
             Welcome,
-            Signed,
             Probe,
             LogPosition,
         }
@@ -4082,7 +3971,6 @@ impl<'de> serde::Deserialize<'de> for ServerMessage {
                             "instruction" => Ok(GeneratedField::Instruction),
                             "ack" => Ok(GeneratedField::Ack),
                             "welcome" => Ok(GeneratedField::Welcome),
-                            "signed" => Ok(GeneratedField::Signed),
                             "probe" => Ok(GeneratedField::Probe),
                             "logPosition" | "log_position" => Ok(GeneratedField::LogPosition),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
@@ -4128,13 +4016,6 @@ impl<'de> serde::Deserialize<'de> for ServerMessage {
                             message__ = map_.next_value::<::std::option::Option<_>>()?.map(server_message::Message::Welcome)
 ;
                         }
-                        GeneratedField::Signed => {
-                            if message__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("signed"));
-                            }
-                            message__ = map_.next_value::<::std::option::Option<_>>()?.map(server_message::Message::Signed)
-;
-                        }
                         GeneratedField::Probe => {
                             if message__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("probe"));
@@ -4156,142 +4037,6 @@ impl<'de> serde::Deserialize<'de> for ServerMessage {
             }
         }
         deserializer.deserialize_struct("muster.join.v1.ServerMessage", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for SignedInstruction {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if !self.instruction.is_empty() {
-            len += 1;
-        }
-        if !self.signature.is_empty() {
-            len += 1;
-        }
-        if !self.chain.is_empty() {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.join.v1.SignedInstruction", len)?;
-        if !self.instruction.is_empty() {
-            #[allow(clippy::needless_borrow)]
-            #[allow(clippy::needless_borrows_for_generic_args)]
-            struct_ser.serialize_field("instruction", pbjson::private::base64::encode(&self.instruction).as_str())?;
-        }
-        if !self.signature.is_empty() {
-            #[allow(clippy::needless_borrow)]
-            #[allow(clippy::needless_borrows_for_generic_args)]
-            struct_ser.serialize_field("signature", pbjson::private::base64::encode(&self.signature).as_str())?;
-        }
-        if !self.chain.is_empty() {
-            struct_ser.serialize_field("chain", &self.chain.iter().map(pbjson::private::base64::encode).collect::<Vec<_>>())?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for SignedInstruction {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "instruction",
-            "signature",
-            "chain",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            Instruction,
-            Signature,
-            Chain,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "instruction" => Ok(GeneratedField::Instruction),
-                            "signature" => Ok(GeneratedField::Signature),
-                            "chain" => Ok(GeneratedField::Chain),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = SignedInstruction;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.join.v1.SignedInstruction")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<SignedInstruction, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut instruction__ = None;
-                let mut signature__ = None;
-                let mut chain__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::Instruction => {
-                            if instruction__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("instruction"));
-                            }
-                            instruction__ = 
-                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
-                            ;
-                        }
-                        GeneratedField::Signature => {
-                            if signature__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("signature"));
-                            }
-                            signature__ = 
-                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
-                            ;
-                        }
-                        GeneratedField::Chain => {
-                            if chain__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("chain"));
-                            }
-                            chain__ = 
-                                Some(map_.next_value::<Vec<::pbjson::private::BytesDeserialize<_>>>()?
-                                    .into_iter().map(|x| x.0).collect())
-                            ;
-                        }
-                    }
-                }
-                Ok(SignedInstruction {
-                    instruction: instruction__.unwrap_or_default(),
-                    signature: signature__.unwrap_or_default(),
-                    chain: chain__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.join.v1.SignedInstruction", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for SnapshotPiece {
@@ -4318,9 +4063,6 @@ impl serde::Serialize for SnapshotPiece {
             len += 1;
         }
         if self.rehearsed {
-            len += 1;
-        }
-        if !self.signature.is_empty() {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.SnapshotPiece", len)?;
@@ -4350,11 +4092,6 @@ impl serde::Serialize for SnapshotPiece {
         if self.rehearsed {
             struct_ser.serialize_field("rehearsed", &self.rehearsed)?;
         }
-        if !self.signature.is_empty() {
-            #[allow(clippy::needless_borrow)]
-            #[allow(clippy::needless_borrows_for_generic_args)]
-            struct_ser.serialize_field("signature", pbjson::private::base64::encode(&self.signature).as_str())?;
-        }
         struct_ser.end()
     }
 }
@@ -4372,7 +4109,6 @@ impl<'de> serde::Deserialize<'de> for SnapshotPiece {
             "data",
             "revision",
             "rehearsed",
-            "signature",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -4383,7 +4119,6 @@ impl<'de> serde::Deserialize<'de> for SnapshotPiece {
             Data,
             Revision,
             Rehearsed,
-            Signature,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -4411,7 +4146,6 @@ impl<'de> serde::Deserialize<'de> for SnapshotPiece {
                             "data" => Ok(GeneratedField::Data),
                             "revision" => Ok(GeneratedField::Revision),
                             "rehearsed" => Ok(GeneratedField::Rehearsed),
-                            "signature" => Ok(GeneratedField::Signature),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -4437,7 +4171,6 @@ impl<'de> serde::Deserialize<'de> for SnapshotPiece {
                 let mut data__ = None;
                 let mut revision__ = None;
                 let mut rehearsed__ = None;
-                let mut signature__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Id => {
@@ -4484,14 +4217,6 @@ impl<'de> serde::Deserialize<'de> for SnapshotPiece {
                             }
                             rehearsed__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::Signature => {
-                            if signature__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("signature"));
-                            }
-                            signature__ = 
-                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
-                            ;
-                        }
                     }
                 }
                 Ok(SnapshotPiece {
@@ -4501,7 +4226,6 @@ impl<'de> serde::Deserialize<'de> for SnapshotPiece {
                     data: data__.unwrap_or_default(),
                     revision: revision__.unwrap_or_default(),
                     rehearsed: rehearsed__.unwrap_or_default(),
-                    signature: signature__.unwrap_or_default(),
                 })
             }
         }

@@ -6,7 +6,6 @@
 //! its length in eight bytes, big-endian.
 
 use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED, UnparsedPublicKey};
-use serde::{Deserialize, Serialize};
 
 use crate::Pin;
 use crate::statement::{P256_SPKI_PREFIX, StatementError};
@@ -57,7 +56,7 @@ impl Subject<'_> {
 }
 
 /// A lasting key, and its signature of a [`Subject`].
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LastingKeyProof {
     /// P-256, an uncompressed point.
     pub public_key: Vec<u8>,

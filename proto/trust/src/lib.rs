@@ -3,7 +3,7 @@
 //! A machine starts with one fact about its fleet: the [`Pin`] of the fleet root. Built on that are
 //! the verification of servers ([`ServerVerifier`]) and of callers ([`RoleVerifier`], [`Peer`]),
 //! the proof of key possession at enrolment ([`statement`]), the encryption of secrets to one
-//! machine ([`sealing`]), and signatures on messages that pass through relays ([`signed`]).
+//! machine ([`sealing`]), and signatures on the audit log ([`signed`]).
 //!
 //! Deliberately absent: sockets, tasks, clocks and storage. Callers bring bytes and time.
 

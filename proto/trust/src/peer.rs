@@ -123,7 +123,7 @@ mod tests {
             Peer::of_certificate(&mk_leaf(&params, fleet.issuer(role)).der).unwrap().votes
         };
         assert!(votes(Role::Server, VOTERS));
-        assert!(!votes(Role::Server, "muster:relays") && !votes(Role::Server, ""));
+        assert!(!votes(Role::Server, "muster:learners") && !votes(Role::Server, ""));
         assert!(!votes(Role::Node, VOTERS) && !votes(Role::Operator, VOTERS));
         assert!(!Peer::of_certificate(&fleet.leaf(Role::Server, "2").der).unwrap().votes);
     }

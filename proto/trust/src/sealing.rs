@@ -1,6 +1,6 @@
 //! Sealing a secret to one machine: HPKE (RFC 9180), base mode, X25519, HKDF-SHA256, AES-256-GCM.
 //!
-//! The server encrypts to the public key that the machine sent at enrolment, so relays see only
+//! The server encrypts to the public key that the machine sent at enrolment, so others see only
 //! ciphertext. Base mode does not authenticate the sender; the TLS connection does.
 
 use std::fmt;

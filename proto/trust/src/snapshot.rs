@@ -10,7 +10,7 @@
 //! plaintext, except the last one, which has less. The nonce is the chunk's number and whether it
 //! is the last (the STREAM construction), so a changed, moved or missing chunk is noticed.
 //!
-//! Whoever knows the public key can encrypt. So the machine also signs a [`statement`].
+//! Whoever knows the public key can encrypt. The sender is authenticated by TLS.
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use rustls_pki_types::{CertificateDer, SubjectPublicKeyInfoDer, pem::PemObject as _};
@@ -97,12 +97,6 @@ impl Preamble {
         let key_digests = digests.chunks(32).flat_map(<[u8; 32]>::try_from).collect();
         Ok((Self { encryption_configuration: configuration.to_vec().into(), key_digests }, database))
     }
-}
-
-/// What a machine signs of a snapshot that it has sent. `sha256` is that of the encrypted bytes.
-#[must_use]
-pub fn statement(id: &str, sha256: &[u8; 32], revision: u64, rehearsed: bool) -> Vec<u8> {
-    [sha256.as_slice(), &revision.to_be_bytes(), &[u8::from(rehearsed)], id.as_bytes()].concat()
 }
 
 /// The size of so many bytes of plaintext when they are encrypted.

@@ -16,16 +16,6 @@ pub enum Purpose {
     Machine,
     /// A server that asks to join the fleet's servers.
     Server,
-    /// A machine that asks for a certificate of its next key; the statement is that PKCS#10.
-    Renewal,
-    /// A machine that has attached to a relay: see [`crate::signed::attachment`].
-    Attachment,
-    /// A machine that has sent a snapshot of etcd: see [`crate::snapshot::statement`].
-    Snapshot,
-    /// A machine that calls a lasting key its own in a renewal; the statement is that public key.
-    LastingKeyIsMine,
-    /// A machine that requests its kubelet's client certificate; the statement is that PKCS#10.
-    KubeletCertificate,
 }
 
 impl Purpose {
@@ -33,11 +23,6 @@ impl Purpose {
         match self {
             Self::Machine => b"muster/enrolment/v1\0",
             Self::Server => b"muster/server-join/v1\0",
-            Self::Renewal => b"muster/renewal/v1\0",
-            Self::Attachment => b"muster/attachment/v1\0",
-            Self::KubeletCertificate => b"muster/kubelet-certificate/v1\0",
-            Self::Snapshot => b"muster/etcd-snapshot-sent/v1\0",
-            Self::LastingKeyIsMine => b"muster/lasting-key-is-mine/v1\0",
         }
     }
 

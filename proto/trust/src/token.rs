@@ -6,7 +6,6 @@
 //! text. The fleet keeps the SHA-256 of the public key.
 
 use aws_lc_rs::signature::{ED25519, Ed25519KeyPair, KeyPair as _, UnparsedPublicKey};
-use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
@@ -49,7 +48,7 @@ fn key(token: &str) -> Ed25519KeyPair {
 }
 
 /// Proof that the author of a statement holds a token.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TokenProof {
     /// The token's id; empty if it is malformed.
     pub id: String,

@@ -86,9 +86,6 @@ pub struct Globals {
     /// File with the contexts [env: MUSTER_CONFIG] [default: ~/.config/muster/config.toml]
     #[arg(long, global = true, value_name = "FILE", help_heading = "Global options")]
     pub config: Option<PathBuf>,
-    /// Read from a relay too; what it says is marked, and may be old or false
-    #[arg(long, global = true, help_heading = "Global options")]
-    pub stale: bool,
     /// How the answer looks
     #[arg(
         short,

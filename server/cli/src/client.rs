@@ -17,7 +17,6 @@ pub(super) mod testing;
 #[cfg(test)]
 mod tests;
 
-pub(super) use connect::Accept;
 pub(super) use find::{one_node, readable};
 pub use follow::Patience;
 pub(crate) use follow::without_end;

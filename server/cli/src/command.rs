@@ -43,7 +43,7 @@ use crate::args::{
     AuditCommand, BackupArgs, BackupCommand, ClusterCommand, Command, ContextCommand, GetArgs, Globals, ImportArgs,
     Kind, PermitCommand,
 };
-use crate::client::{Accept, Session, renewal};
+use crate::client::{Session, renewal};
 use crate::console::Console;
 use crate::context;
 use crate::dashboard;
@@ -85,17 +85,15 @@ pub(super) async fn run(
             refuse_early(&command)?;
             let context = context::choose(globals, environment)?;
             renewal::refuse_run_out(&context, console.now())?;
-            let accept = if globals.stale { Accept::RelaysToo } else { Accept::Voters };
-            let session = Session::accepting(accept, &context, globals.timeout)?;
+            let session = Session::of_context(&context, globals.timeout)?;
             session.speak_by(console.words());
             // `wait` has a timer of its own, and says what it saw last.
             if !matches!(command, Command::Wait(_)) {
                 session.end_within(globals.timeout);
             }
             console.detail(&format!("calling {}", session.server()));
-            // Do not renew through a relay, or after an operator command, which may have revoked
-            // the caller.
-            let may_renew = accept == Accept::Voters && !matches!(command, Command::Operator(_));
+            // Do not renew after an operator command, which may have revoked the caller.
+            let may_renew = !matches!(command, Command::Operator(_));
             let is_for_kubectl = matches!(&command, Command::Kubeconfig(args) if args.credential);
             let outcome = match command {
                 Command::Operator(command) => operator::run(command, &context, &session, console).await,

@@ -143,7 +143,7 @@ impl Failure {
             let next = match cause {
                 // Treated like a server that is down, so the next server is asked.
                 VerifyError::NotAVoter => {
-                    return Some(Self::new(Exit::Unreachable, format!("{cause}; --stale reads from it")));
+                    return Some(Self::new(Exit::Unreachable, cause.to_string()));
                 }
                 VerifyError::Removed { .. } => {
                     return Some(Self::new(Exit::Unreachable, format!("{cause}, as `removed` of the context says")));

@@ -11,7 +11,7 @@ use zeroize::Zeroizing;
 
 /// All files of a cluster together, in bytes. They must fit one message to a server, of 4 MiB.
 pub const FILES_BYTES_MAX: usize = 3 << 20;
-/// Their objects as JSON, in bytes. In base64 they must fit one message to a relay, of 4 MiB.
+/// Their objects as JSON, in bytes. In base64 they must fit one message between servers, of 4 MiB.
 const JSON_BYTES_MAX: usize = 2 << 20;
 
 const ADVICE: &str = "keep the network plugin here, and apply the rest with kubectl";

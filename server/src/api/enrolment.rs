@@ -26,8 +26,8 @@ use self::strangers::Strangers;
 use super::{caller, wire::statement};
 use crate::{
     ledger::Stopped,
-    operations::{Server, enrol_machine, lasting_key, signing},
-    peers::backend::{CertificateAsk, SignError},
+    operations::{Server, enrol_machine, signing},
+    peers::backend::SignError,
     web::metrics::{self, AuthenticationFailure},
 };
 
@@ -186,7 +186,7 @@ async fn conversation(
             .map_err(|_| End::Gone)?;
         until_news(server, answers, closing, watch.changed()).await?;
     };
-    let (_, certificate) = signing::certify(server, CertificateAsk { node: node.clone(), renewal: None }).await?;
+    let (_, certificate) = signing::certify(server, node.clone(), None).await?;
     Ok(issued(server, &node, certificate))
 }
 
@@ -217,7 +217,7 @@ async fn prove<A>(
     challenged: impl FnOnce(Challenge) -> A,
 ) -> Result<([u8; 32], Proof), End> {
     let deadline = Instant::now() + PROOF_TIMEOUT;
-    let RequestMessage::Hello(Hello { protocol, has_lasting_key, .. }) = next(&mut asked, deadline).await? else {
+    let RequestMessage::Hello(Hello { protocol, .. }) = next(&mut asked, deadline).await? else {
         return Err(End::Broken(Status::invalid_argument("the first message must be Hello")));
     };
     if !PROTOCOLS.contains(&protocol) {
@@ -227,11 +227,8 @@ async fn prove<A>(
             format!("this server speaks enrolment protocols {oldest} to {newest}, the other end {protocol}: {next}");
         return Err(End::Refused(refused(Reason::BadStatement, message, false)));
     }
-    let nonce = if has_lasting_key {
-        lasting_key::nonce(server).await?
-    } else {
-        enrol_machine::nonce().map_err(|err| End::Broken(Status::internal(err.to_string())))?
-    };
+    server.require_voter().map_err(SignError::from)?;
+    let nonce = enrol_machine::nonce().map_err(|err| End::Broken(Status::internal(err.to_string())))?;
     let challenge = Challenge { nonce: nonce.to_vec(), fleet: server.fleet.to_string() };
     answers.send(Ok(challenged(challenge))).await.map_err(|_| End::Gone)?;
     match next(&mut asked, deadline).await? {

@@ -1,6 +1,6 @@
 //! The nodes' API: an instruction reaches its node, and reports come back.
 
-pub(in crate::api) mod instruction;
+mod instruction;
 mod outbox;
 mod stream;
 
@@ -10,10 +10,10 @@ use muster_proto::join::v1::{
     AgentMessage, IssueKubeletCertificateRequest, IssueKubeletCertificateResponse, PutSnapshotResponse, RenewRequest,
     RenewResponse, ServerMessage, SnapshotPiece, agent_message::Message as FromAgent, join_service_server::JoinService,
 };
-use muster_state::{NodeId, Refusal, State, record::Node};
+use muster_state::Refusal;
 use tokio::{sync::oneshot, time::timeout};
 use tokio_stream::Stream;
-use tonic::{Code, Request, Response, Status, Streaming};
+use tonic::{Request, Response, Status, Streaming};
 
 use super::{
     caller,
@@ -21,30 +21,17 @@ use super::{
     status, wire,
 };
 use crate::{
-    operations::{Server, kubelet_certificate, signing, snapshots},
-    peers::backend::{CertificateAsk, KubeletCertificateAsk, Renewal, SignError},
+    operations::{
+        Server,
+        kubelet_certificate::{self, KubeletCertificateAsk},
+        signing::{self, Renewal},
+        snapshots,
+    },
+    peers::backend::SignError,
 };
 
 /// The time limit for an agent's hello. It is the first packet, but a slow link needs seconds.
 const HELLO_WITHIN: Duration = Duration::from_secs(30);
-
-/// Why a relay does not serve a control plane. Reports are not signed, and those of a control plane
-/// decide which CSRs are approved.
-pub(in crate::api) const VOTERS_ONLY: &str =
-    "control planes attach to voters only, and this server is a relay: the machine must reach a voter's node port";
-
-/// Checks whether the node was admitted as a control plane.
-pub(in crate::api) fn is_control_plane(state: &State, node: &NodeId) -> bool {
-    state.nodes.get(node).is_some_and(Node::is_control_plane)
-}
-
-/// Refuses a control plane unless this server is a voter. Its agent then tries the next server.
-fn require_voter(server: &Server, node: &NodeId) -> Result<(), Status> {
-    if server.speaks_to_machines() || !server.ledger.read(|state| is_control_plane(state, node)) {
-        return Ok(());
-    }
-    Err(status::with_reason(Code::Unavailable, VOTERS_ONLY.to_owned(), "NotAVoter"))
-}
 
 /// The join service.
 pub struct Join {
@@ -52,13 +39,21 @@ pub struct Join {
     pub server: Arc<Server>,
 }
 
+impl Join {
+    /// Identifies the calling node. A learner refuses the call, so that the agent tries another
+    /// server.
+    fn caller<T>(&self, request: &Request<T>) -> Result<caller::NodeCaller, Status> {
+        self.server.require_voter().map_err(|error| status::of_operation(error.into()))?;
+        caller::node(request)
+    }
+}
+
 #[tonic::async_trait]
 impl JoinService for Join {
     type AttachStream = Pin<Box<dyn Stream<Item = Result<ServerMessage, Status>> + Send>>;
 
     async fn attach(&self, request: Request<Streaming<AgentMessage>>) -> Result<Response<Self::AttachStream>, Status> {
-        let node = caller::node(&request)?;
-        require_voter(&self.server, &node.id)?;
+        let node = self.caller(&request)?;
         let heard = request.extensions().get::<Connection>().map_or_else(LastHeard::now, |it| it.heard.clone());
         let mut from_agent = Box::new(request.into_inner());
         let first = tokio::select! {
@@ -83,7 +78,7 @@ impl JoinService for Join {
     }
 
     async fn put_snapshot(&self, request: Request<SnapshotPiece>) -> Result<Response<PutSnapshotResponse>, Status> {
-        let piece = wire::snapshot::parse_piece(caller::node(&request)?, request.into_inner());
+        let piece = wire::snapshot::parse_piece(self.caller(&request)?, request.into_inner());
         snapshots::receive(&self.server, piece).await.map_err(status::of_signing)?;
         Ok(Response::new(PutSnapshotResponse {}))
     }
@@ -92,21 +87,19 @@ impl JoinService for Join {
         &self,
         request: Request<IssueKubeletCertificateRequest>,
     ) -> Result<Response<IssueKubeletCertificateResponse>, Status> {
-        let node = caller::node(&request)?;
-        let IssueKubeletCertificateRequest { attempt, csr_der, signature } = request.into_inner();
-        let (csr, signature) = (csr_der.into(), signature.into());
-        let ask = KubeletCertificateAsk { node: node.id, key: node.key, attempt, csr, signature };
+        let node = self.caller(&request)?;
+        let IssueKubeletCertificateRequest { attempt, csr_der } = request.into_inner();
+        let ask = KubeletCertificateAsk { node: node.id, key: node.key, attempt, csr: csr_der.into() };
         let certificate = kubelet_certificate::issue(&self.server, ask).await.map_err(status::of_signing)?;
         Ok(Response::new(IssueKubeletCertificateResponse { certificate_der: certificate.0 }))
     }
 
     async fn renew(&self, request: Request<RenewRequest>) -> Result<Response<RenewResponse>, Status> {
-        let node = caller::node(&request)?;
-        let RenewRequest { csr_der, generation, signature, lasting_key, lasting_key_is_mine } = request.into_inner();
-        let lasting_key = lasting_key.map(|it| (wire::statement::lasting_key_proof(it), lasting_key_is_mine.into()));
-        let (csr, signature) = (csr_der.into(), signature.into());
-        let renewal = Some(Renewal { key: node.key, generation, csr, signature, lasting_key });
-        let renewed = signing::certify(&self.server, CertificateAsk { node: node.id, renewal }).await;
+        let node = self.caller(&request)?;
+        let RenewRequest { csr_der, generation, lasting_key } = request.into_inner();
+        let lasting_key = lasting_key.map(wire::statement::lasting_key_proof);
+        let renewal = Some(Renewal { key: node.key, generation, csr: csr_der.into(), lasting_key });
+        let renewed = signing::certify(&self.server, node.id, renewal).await;
         let (generation, certificate) = renewed.map_err(of_identity)?;
         let certificate_chain = certificate.chain.into_iter().map(|der| der.0).collect();
         Ok(Response::new(RenewResponse { certificate_chain, generation }))
@@ -123,3 +116,6 @@ fn of_identity(error: SignError) -> Status {
         error => status::of_signing(error),
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -23,9 +23,9 @@ use super::{
     access::{Listener, allows, role_for},
     listener::{Call, Connection},
     refused_calls::{Attempt, RefusedCalls},
-    status::no_leader_yet,
+    status::{no_leader_yet, of_operation},
 };
-use crate::operations::Server;
+use crate::operations::{NotAVoter, Server};
 
 /// URLs of the operators' listeners of all voters, separated by commas. So a command line learns of
 /// servers that joined.
@@ -126,6 +126,11 @@ impl<S: Grpc> Service<Request> for Guarded<S> {
 /// Why the call is refused, if it is. The operator's role is looked up in the state for every call:
 /// a certificate alone does not show a revocation.
 fn check_operator(server: &Arc<Server>, request: &Request) -> Option<Status> {
+    // By the certificate, not the Raft membership: a voter that starts without a quorum must still
+    // answer `muster server list --stale`.
+    if !server.identity.peer().votes {
+        return Some(of_operation(NotAVoter.into()));
+    }
     let needed = role_for(request.uri().path());
     let connection = request.extensions().get::<Connection>();
     let Some((connection, peer)) = connection.and_then(|connection| Some((connection, connection.peer.as_ref()?)))

@@ -23,7 +23,7 @@ use crate::web::grpc::GrpcMetrics;
 /// A few servers with two connections each, some reconnecting before the old connection is known to
 /// be gone. Several may share one address. Idle connections stay open for the next call.
 pub(crate) const PEERS: Limits = Limits { connections: 256, per_network: 128, idle: None };
-/// Calls of one connection: heartbeats, and relays with thousands of agents.
+/// Calls of one connection: heartbeats, forwarded commands and reads.
 const STREAMS_PER_CONNECTION: u32 = 256;
 /// The HTTP/2 flow-control windows per call and per connection: enough for one message of log
 /// entries without a pause.

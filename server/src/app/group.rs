@@ -21,7 +21,7 @@ use crate::{
     config::Config,
     ledger::Ledger,
     peers::{
-        Client, Credentials, RaftAccess, relay_rights,
+        Client, Credentials, RaftAccess, forwarding,
         service::{self, PeerServer},
         start_check::{Announcer, Memory, Start, StartError},
     },
@@ -93,7 +93,7 @@ impl Group {
             access: self.access.clone(),
             memory: self.memory.clone(),
             backend: Arc::new(server.clone()),
-            may_forward: |from, votes, envelope| relay_rights::may_forward(from, votes, &envelope.command),
+            may_forward: |from, votes, envelope| forwarding::may_forward(from, votes, &envelope.command),
             sessions: server.sessions.clone(),
             start,
             copies,

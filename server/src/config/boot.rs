@@ -15,7 +15,7 @@ pub struct Boot {
     /// The folder of this release's files, as its package brings them. It may be missing.
     pub files: PathBuf,
     /// `HOST:PORT` of every voter's HTTP listener, as written into boot scripts; empty: the hosts
-    /// where machines enrol, with this server's port; in a fleet with relays the voters' own hosts.
+    /// where machines enrol, with this server's port.
     pub urls: Vec<String>,
     /// URL of the kernel that `/boot/ipxe` boots; empty: the request must name one.
     pub kernel: String,

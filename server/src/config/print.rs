@@ -121,7 +121,7 @@ fn boot(boot: &Boot) -> String {
         r#"[boot]
 # What machines fetch that boot over the network: agents, as the package brings them.
 files = {files}
-# HOST:PORT of every voter's HTTP listener, as written into boot scripts; never a relay's. Empty: where machines enrol (with relays: the voters), with this server's port.
+# HOST:PORT of every voter's HTTP listener, as written into boot scripts. Empty: where machines enrol, with this server's port.
 urls = {urls}
 # What /boot/ipxe boots: the URLs of a kernel and of its image, and further kernel arguments. The same on every voter.
 kernel = {kernel}

@@ -126,7 +126,7 @@ impl Applicant<'_> {
             let closed = |_| unreachable("the stream ended".to_owned());
             say.try_send(EnrolRequest { message: Some(message) }).map_err(closed)
         };
-        send(Said::Hello(Hello { agent_version: program::version(), protocol: PROTOCOL, has_lasting_key: false }))?;
+        send(Said::Hello(Hello { agent_version: program::version(), protocol: PROTOCOL }))?;
         let opened = EnrolmentServiceClient::new(channel).join_server(ReceiverStream::new(said)).await;
         let mut stream = opened.map_err(|status| unreachable(status.message().to_owned()))?.into_inner();
         let mut fleet = None;
@@ -214,8 +214,7 @@ impl Applicant<'_> {
     }
 
     async fn connect(&self, url: &Uri) -> Result<Channel, JoinError> {
-        // Only voters: a relay cannot sign, and must not choose which servers this one learns of or
-        // what its operator reads.
+        // A learner cannot sign, and must not choose which servers this one learns of.
         let verifier = ServerVerifier::new(Anchor::Pin(self.pin)).voters_only();
         let tls = client_config_with(verifier, None).map_err(|err| JoinError::Own(err.into()))?;
         let failed = |error: &(dyn StdError + 'static)| match VerifyError::find(error) {

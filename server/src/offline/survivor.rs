@@ -30,7 +30,7 @@ impl Survivor {
     ///
     /// # Errors
     /// A server that runs, no log, the wrong seal key, or a server that never had the fleet's data
-    /// keys: a relay.
+    /// keys: a learner.
     pub(super) async fn open(args: &StoppedArgs) -> anyhow::Result<Self> {
         let mut config = Config::load(args.config.as_deref()).map_err(muster_cli::exit::Failure::invalid)?;
         seal_key::require_credential(&config)?;
@@ -54,7 +54,7 @@ impl Survivor {
             Ok(None) => {
                 log.close().await;
                 bail!(
-                    "server {id} is a relay: it never had the data keys, without which nobody can go on. Use a server that voted, or a backup"
+                    "server {id} is a learner: it never had the data keys, without which nobody can go on. Use a server that voted, or a backup"
                 )
             }
             Err(error) => {

@@ -11,11 +11,11 @@ use muster_state::{
 use muster_trust::{Peer, statement::Purpose};
 use rustls_pki_types::CertificateDer;
 
-use super::{Server, proof, signing};
-use crate::peers::{
-    ask::MemberAsk,
-    backend::{ProofAsk, SignError},
+use super::{
+    Server,
+    proof::{self, ProofAsk},
 };
+use crate::peers::backend::SignError;
 
 /// What a server states of itself, as parsed from the bytes it signed.
 pub struct Claims {
@@ -37,8 +37,8 @@ pub struct Claims {
     pub knows: Version,
 }
 
-/// Handles a host's request to join. Its statement must contain this stream's nonce. A relay
-/// forwards it to a voter.
+/// Verifies a host's request to join, then redeems the token and binds its id and keys in one
+/// command. The statement must contain this stream's nonce.
 ///
 /// # Errors
 /// [`SignError`].
@@ -49,19 +49,6 @@ pub async fn request(
     proof: ProofAsk,
 ) -> Result<ServerRequested, SignError> {
     proof::check_nonce(&claims.nonce, nonce)?;
-    if server.keys().is_ok() {
-        return admit(server, claims, proof).await;
-    }
-    let answer = signing::ask_voters(server, MemberAsk::RequestServer(proof)).await?;
-    signing::catch_up(server).await?;
-    Ok(answer)
-}
-
-/// Verifies a proof, then redeems the token and binds number and keys in one command.
-///
-/// # Errors
-/// [`SignError`].
-pub async fn admit(server: &Server, claims: Claims, proof: ProofAsk) -> Result<ServerRequested, SignError> {
     let Claims { nonce: _, fleet, csr_der, sealing_key, address, urls, version, knows } = claims;
     let asked = proof::StatementFields { fleet: &fleet, csr_der: &csr_der, sealing_key: &sealing_key };
     let proved = proof::verify(server, Purpose::Server, &asked, &proof)?;

@@ -57,7 +57,7 @@ pub fn all(state: &State, history: &History) -> io::Result<String> {
 /// Signs the head of the log, given its last record.
 ///
 /// # Errors
-/// [`OperationError::NotAVoter`]: a relay's signature would not be accepted.
+/// [`OperationError::NotAVoter`]: a learner's signature would not be accepted.
 pub fn sign_head(server: &Server, last: Option<&AuditRecord>) -> Result<SignedHead, OperationError> {
     server.keys()?;
     let end = last.map_or((0, Digest([0; 32])), |last| (last.sequence, last.digest()));

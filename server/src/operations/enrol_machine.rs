@@ -12,11 +12,11 @@ use muster_state::{
 use muster_trust::{Peer, Role, lasting::LastingKeyProof, statement::Purpose};
 use rustls_pki_types::{CertificateDer, UnixTime};
 
-use super::{Server, lasting_key, proof, signing};
-use crate::peers::{
-    ask::MemberAsk,
-    backend::{ProofAsk, SignError},
+use super::{
+    Server, lasting_key,
+    proof::{self, ProofAsk},
 };
+use crate::peers::backend::SignError;
 
 /// What a machine states of itself, as parsed from the bytes it signed.
 pub struct Claims {
@@ -43,30 +43,14 @@ pub fn nonce() -> anyhow::Result<[u8; 32]> {
     Ok(nonce)
 }
 
-/// Admits or queues a machine. Its statement must contain this stream's nonce. A relay forwards it
-/// to a voter.
+/// Verifies a machine's proof, then redeems the token and binds the key in one command. The
+/// statement must contain this stream's nonce, so a lasting key's signature cannot be replayed.
 ///
 /// # Errors
 /// [`SignError`].
 pub async fn run(server: &Server, nonce: &[u8; 32], claims: Claims, proof: ProofAsk) -> Result<Enrolled, SignError> {
     proof::check_nonce(&claims.nonce, nonce)?;
-    if server.keys().is_ok() {
-        return admit(server, claims, proof).await;
-    }
-    let answer = signing::ask_voters(server, MemberAsk::Enrol(proof)).await?;
-    signing::catch_up(server).await?;
-    Ok(answer)
-}
-
-/// Verifies a proof, then redeems the token and binds the key in one command. The nonce is not
-/// checked here, since it may be a relay's. A replay is harmless: it gets the same answer, which
-/// only the key's holder can use. With a lasting key it would not be, so then the nonce must be
-/// this server's.
-///
-/// # Errors
-/// [`SignError`].
-pub async fn admit(server: &Server, claims: Claims, proof: ProofAsk) -> Result<Enrolled, SignError> {
-    let lasting_key = lasting_key::of_enrolment(server, &claims)?;
+    let lasting_key = lasting_key::of_enrolment(&claims)?;
     let Claims { fleet, csr_der, sealing_key, facts, certificate, .. } = claims;
     let asked = proof::StatementFields { fleet: &fleet, csr_der: &csr_der, sealing_key: &sealing_key };
     let proved = proof::verify(server, Purpose::Machine, &asked, &proof)?;

@@ -1,4 +1,4 @@
-//! A voter's keys: the fleet's data keys and CA keys. A relay has none. When the state gives this
+//! A voter's keys: the fleet's data keys and CA keys. A learner has none. When the state gives this
 //! server keys, or a new epoch begins, they are replaced as a whole, without a restart.
 
 use std::collections::BTreeMap;

@@ -6,40 +6,43 @@ use std::time::Duration;
 use muster_kubeadm::config::{parse_signing_duration, signing_duration};
 use muster_secrets::pki::{CertificateRequest, ClientTerms, file, issue_for_request};
 use muster_state::{
-    Bytes, Digest, Refusal, State,
+    Bytes, Digest, NodeId, Refusal, State,
     command::IssueKubeletCertificate,
     csr::{NODE_USER, NODES},
     record::Cluster,
 };
-use muster_trust::statement::{self, Purpose};
 
-use super::{Server, link_identity, sealed_secret::Secret, signing::ask_voters};
-use crate::peers::{
-    ask::MemberAsk,
-    backend::{KubeletCertificateAsk, SignError},
-};
+use super::{Server, link_identity, sealed_secret::Secret};
+use crate::peers::backend::SignError;
+
+/// A node's request for its kubelet's client certificate.
+pub struct KubeletCertificateAsk {
+    /// The node.
+    pub node: NodeId,
+    /// Fingerprint of the identity key that the node presented in TLS.
+    pub key: Digest,
+    /// The join attempt.
+    pub attempt: u32,
+    /// PKCS#10, DER, of the kubelet's key.
+    pub csr: Bytes,
+}
 
 /// Verifies the node's request, commits the audit record, then signs. Returns the certificate in
 /// DER. Only the public key is taken from the request: the subject comes from the node's record.
 ///
 /// # Errors
-/// [`SignError::Refused`] unless the node is starting a join under a name that no Ready Node has;
-/// [`SignError::Statement`] if the node's identity key did not sign the request.
+/// [`SignError::Refused`] unless the node is starting a join under a name that no Ready Node has.
 pub async fn issue(server: &Server, ask: KubeletCertificateAsk) -> Result<Bytes, SignError> {
-    let Ok(keys) = server.keys() else { return ask_voters(server, MemberAsk::CertifyKubelet(ask)).await };
-    let KubeletCertificateAsk { node, key, attempt, csr, signature } = ask;
-    let (identity, cluster, lifetime) = server.ledger.read(|state| {
+    let keys = server.keys()?;
+    let KubeletCertificateAsk { node, key, attempt, csr } = ask;
+    let (cluster, lifetime) = server.ledger.read(|state| {
         let record = state.node(&node)?;
-        let identity = record.identity.request_of(&key).ok_or_else(|| Refusal::not_found("key", key))?;
+        record.identity.request_of(&key).ok_or_else(|| Refusal::not_found("key", key))?;
         let place = record.placement().ok_or_else(|| Refusal::not_found("approved node", &node))?;
         let cluster = state.cluster(&place.cluster)?;
-        Ok::<_, Refusal>((identity.clone(), cluster.clone(), lifetime(state, cluster)))
+        Ok::<_, Refusal>((cluster.clone(), lifetime(state, cluster)))
     })?;
     let invalid = |error: &dyn std::fmt::Display| SignError::Request(error.to_string());
-    let identity = CertificateRequest::parse(&identity.0).map_err(|error| invalid(&error))?;
-    // A relay terminates the node's TLS connection, and must not substitute a key of its own.
-    statement::verify_for(Purpose::KubeletCertificate, identity.spki_der(), &csr.0, &signature.0)
-        .map_err(|_| SignError::Statement("the request is not signed by the node's identity key".to_owned()))?;
     let request = CertificateRequest::parse(&csr.0).map_err(|error| invalid(&error))?;
     let ca = link_identity::authority(&cluster).zip(cluster.keys.get(file::CA_KEY));
     let (ca, sealed) = ca.ok_or_else(|| invalid(&"Muster does not have the key of this cluster's CA"))?;

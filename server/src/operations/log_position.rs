@@ -10,7 +10,7 @@ fn context(node: &NodeId) -> SecretContext<'_> {
     SecretContext { cluster: "", kind: "log-position", object: node.as_str(), revision: 1 }
 }
 
-/// Seals a position together with the state's time. `None` on a relay, which has no keys.
+/// Seals a position together with the state's time. `None` on a learner, which has no keys.
 pub fn seal(server: &Server, node: &NodeId, position: LogPosition) -> Option<Vec<u8>> {
     let plain = serde_json::to_vec(&(position, server.ledger.now_ms())).ok()?;
     serde_json::to_vec(&server.keys().ok()?.sealer.seal(&context(node), &plain).ok()?).ok()

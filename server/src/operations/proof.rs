@@ -1,8 +1,8 @@
 //! Verifies an applicant's proof that it holds the key of its certificate request, and optionally a
-//! token. Only a voter verifies it; a relay just forwards the proof and gains nothing from it.
+//! token.
 
 use muster_secrets::pki::CertificateRequest;
-use muster_state::{Digest, Refusal, State, TokenId, command::RecordTokenMisuse};
+use muster_state::{Bytes, Digest, Refusal, State, TokenId, command::RecordTokenMisuse};
 use muster_trust::{
     TokenProof,
     sealing::SealingPublicKey,
@@ -10,7 +10,20 @@ use muster_trust::{
 };
 
 use super::Server;
-use crate::peers::backend::{ProofAsk, SignError};
+use crate::peers::backend::SignError;
+
+/// The signed request of a machine that enrols, or of a host that wants to become a server.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProofAsk {
+    /// The signed bytes, as they came.
+    pub statement: Bytes,
+    /// The signature over them, by the key of the certificate request in them.
+    pub signature: Bytes,
+    /// A token that it holds.
+    pub token: Option<TokenProof>,
+    /// Address it came from.
+    pub from: String,
+}
 
 /// What a statement asks for, whoever makes it.
 pub(super) struct StatementFields<'a> {

@@ -1,7 +1,4 @@
-//! A node's operations that need a voter: its certificate, its sealed payloads, and its signed
-//! instruction. A server with the fleet's keys does them itself; a relay asks the voters.
-
-use std::time::Duration;
+//! Issues a node's certificate and seals its payloads. Both need the fleet's keys.
 
 use anyhow::Context as _;
 use muster_cluster::Cause;
@@ -14,11 +11,10 @@ use muster_state::{
 };
 use muster_trust::{
     Peer, Role, SpiffeId,
+    lasting::LastingKeyProof,
     sealing::{SealedToNode, SealingPublicKey, seal_to},
-    statement::{self, Purpose},
 };
 use prost::Message as _;
-use serde::de::DeserializeOwned;
 use zeroize::Zeroizing;
 
 use super::{
@@ -26,16 +22,19 @@ use super::{
     instruction::JobOf,
     payload::{self, File, Payload},
 };
-use crate::{
-    ledger::ProposeError,
-    peers::{
-        ask::MemberAsk,
-        backend::{AttachmentAsk, CertificateAsk, InstructionAsk, Renewal, SignError, SignedInstruction},
-    },
-};
+use crate::{ledger::ProposeError, peers::backend::SignError};
 
-/// Making a payload takes milliseconds, a commit behind a slow disk a second.
-const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+/// A node's request to replace its current key.
+pub struct Renewal {
+    /// Fingerprint of the identity key that the node presented in TLS.
+    pub key: Digest,
+    /// Generation that is being renewed.
+    pub generation: u64,
+    /// PKCS#10, DER, of the new key.
+    pub csr: Bytes,
+    /// The lasting key's signature of the new key.
+    pub lasting_key: Option<LastingKeyProof>,
+}
 
 impl From<ProposeError> for SignError {
     fn from(error: ProposeError) -> Self {
@@ -57,11 +56,7 @@ impl From<NotAVoter> for SignError {
 ///
 /// # Errors
 /// [`SignError`].
-pub async fn certify(server: &Server, ask: CertificateAsk) -> Result<(u64, Certificate), SignError> {
-    if server.keys().is_err() {
-        return ask_voters(server, MemberAsk::Certify(ask)).await;
-    }
-    let CertificateAsk { node, renewal } = ask;
+pub async fn certify(server: &Server, node: NodeId, renewal: Option<Renewal>) -> Result<(u64, Certificate), SignError> {
     let (generation, key, csr) = match renewal {
         Some(renewal) => bind_next(server, &node, renewal).await?,
         None => server.ledger.read(|state| {
@@ -89,17 +84,12 @@ fn wrong(error: impl std::fmt::Display) -> SignError {
 
 /// Binds a node's next key.
 async fn bind_next(server: &Server, node: &NodeId, renewal: Renewal) -> Result<(u64, Digest, Bytes), SignError> {
-    let Renewal { key, generation, ref csr, ref signature, .. } = renewal;
+    let Renewal { key, generation, ref csr, .. } = renewal;
     let request = CertificateRequest::parse(&csr.0).map_err(wrong)?;
-    let present = server.ledger.read(|state| Ok::<_, Refusal>(state.node(node)?.identity.request_of(&key).cloned()))?;
+    let has_key =
+        server.ledger.read(|state| Ok::<_, Refusal>(state.node(node)?.identity.request_of(&key).is_some()))?;
     // If the key is not the node's, the command below refuses it.
-    let mut lasting_key = None;
-    if let Some(present) = present {
-        let present = CertificateRequest::parse(&present.0).map_err(wrong)?;
-        let signed = statement::verify_for(Purpose::Renewal, present.spki_der(), &csr.0, &signature.0);
-        signed.map_err(|_| SignError::Statement("the renewal is not signed by the node's present key".to_owned()))?;
-        lasting_key = super::lasting_key::of_renewal(server, node, &present, &renewal)?;
-    }
+    let lasting_key = if has_key { super::lasting_key::of_renewal(server, node, &renewal)? } else { None };
     // Check before binding the key: a bound key that cannot be certified would block all others.
     let identity = SpiffeId::new(server.fleet.as_str(), Role::Node, node.as_str()).map_err(wrong)?;
     request.check_names(&identity).map_err(wrong)?;
@@ -169,44 +159,4 @@ fn encode(payload: Payload) -> Zeroizing<Vec<u8>> {
         node_names: payload.node_names,
     };
     Zeroizing::new(message.encode_to_vec())
-}
-
-/// Tells a voter that a machine has attached here. Only a relay does.
-///
-/// # Errors
-/// [`SignError`].
-pub async fn attach(server: &Server, ask: AttachmentAsk) -> Result<(), SignError> {
-    ask_voters::<()>(server, MemberAsk::Attach(Box::new(ask))).await?;
-    catch_up(server).await
-}
-
-/// The instruction of a node that is attached here, as a voter says it. Only a relay asks.
-///
-/// # Errors
-/// [`SignError`].
-pub async fn instruction(server: &Server, ask: InstructionAsk) -> Result<SignedInstruction, SignError> {
-    ask_voters(server, MemberAsk::Instruct(ask)).await
-}
-
-/// Asks the leader, then the other voters, until one succeeds or gives a final error. `T` is the
-/// result type of the matching [`Backend`](crate::peers::backend::Backend) method.
-pub(super) async fn ask_voters<T: DeserializeOwned>(server: &Server, ask: MemberAsk) -> Result<T, SignError> {
-    let status = server.ledger.status();
-    let voters = status.members.iter().filter(|(id, member)| member.voter && **id != status.id);
-    let mut voters: Vec<_> = voters.collect();
-    voters.sort_by_key(|(id, _)| Some(**id) != status.leader);
-    let mut last = "no voter is known".to_owned();
-    for (id, member) in voters {
-        match server.peers.ask_voter(*id, &member.peer, &ask, ANSWER_WITHIN).await {
-            Ok(Err(SignError::Unavailable(why))) => last = format!("server {id}: {why}"),
-            Ok(answer) => return answer,
-            Err(error) => last = format!("server {id}: {error}"),
-        }
-    }
-    Err(SignError::Unavailable(format!("no voter could do it; {last}")))
-}
-
-/// Waits until the local state contains what the voter has just committed.
-pub(super) async fn catch_up(server: &Server) -> Result<(), SignError> {
-    server.ledger.confirm().await.map_err(|error| SignError::Unavailable(error.to_string()))
 }

@@ -18,7 +18,7 @@ mod verify;
 
 pub use export::Export;
 pub use keep::keep;
-pub use receive::receive;
+pub use receive::{SnapshotPiece, receive};
 pub use source::{Source, read_for};
 pub use store::Store;
 pub use take::{begin, hourly, now};

@@ -10,10 +10,6 @@ use muster_state::{
 /// What stands before a cluster's name in the URL of its discovery file.
 pub const DISCOVERY_PATH: &str = "/discovery/v1/clusters/";
 
-/// Maximum URLs per relay that machines are given: one per address family. They go into kernel
-/// command lines, which hold 2 KiB.
-const RELAY_URLS_MAX: usize = 2;
-
 /// What one server knows of it from its own settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UrlSettings {
@@ -66,33 +62,30 @@ impl DiscoveryPlace {
 }
 
 impl UrlSettings {
-    /// The effective lists: from the settings, or else those of all members in order of id, or else
+    /// Returns the lists from the settings, or else those of all voters in order of id, or else
     /// this server's. For this server, `id`, its current settings are used, since its registered
     /// addresses may be outdated.
     pub fn urls(&self, state: &State, id: u64) -> Urls {
         Urls {
-            enrolment: self.list(state, id, |urls| &urls.enrolment, RELAY_URLS_MAX),
-            nodes: self.list(state, id, |urls| &urls.nodes, RELAY_URLS_MAX),
+            enrolment: self.list(state, id, |urls| &urls.enrolment),
+            nodes: self.list(state, id, |urls| &urls.nodes),
             operators: self.operator_urls(state, id),
         }
     }
 
     /// The operators' list of [`UrlSettings::urls`] alone.
     pub fn operator_urls(&self, state: &State, id: u64) -> Vec<String> {
-        self.list(state, id, |urls| &urls.operators, 0)
+        self.list(state, id, |urls| &urls.operators)
     }
 
-    fn list(&self, state: &State, id: u64, of: fn(&Urls) -> &Vec<String>, per_relay: usize) -> Vec<String> {
+    fn list(&self, state: &State, id: u64, of: fn(&Urls) -> &Vec<String>) -> Vec<String> {
         let (written, own) = (of(&self.written), of(&self.own));
         if !written.is_empty() {
             return written.clone();
         }
         let mut all: Vec<String> = Vec::new();
-        let members = state.servers.values().filter(|server| server.standing.is_member());
-        let urls = members.flat_map(|server| {
-            let urls = if server.id == id { own } else { of(&server.urls) };
-            urls.iter().take(if is_voter(state, server) { usize::MAX } else { per_relay })
-        });
+        let voters = state.servers.values().filter(|server| is_voter(state, server));
+        let urls = voters.flat_map(|server| if server.id == id { own } else { of(&server.urls) });
         for url in urls {
             if !all.contains(url) {
                 all.push(url.clone());
@@ -101,21 +94,13 @@ impl UrlSettings {
         if all.is_empty() { own.clone() } else { all }
     }
 
-    /// `http://HOST:PORT` where machines that boot fetch their agent. They run it as root and can't
-    /// check it, so no relay is among them.
+    /// Returns `http://HOST:PORT` of each place where booting machines fetch their agent.
     pub fn boot_urls(&self, state: &State, id: u64) -> Vec<String> {
-        let members = state.servers.values().filter(|server| server.standing.is_member());
-        let (voters, relays): (Vec<_>, Vec<_>) = members.partition(|server| is_voter(state, server));
-        if relays.is_empty() {
-            return self.boot.urls(&self.urls(state, id).enrolment);
-        }
-        // Use the voters' own hosts: any enrolment address, even a configured one, may lead to a
-        // relay.
-        self.boot.urls(&voters.iter().map(|voter| format!("https://{}", voter.address)).collect::<Vec<_>>())
+        self.boot.urls(&self.urls(state, id).enrolment)
     }
 }
 
-/// Whether the server is a voter. One that is being promoted counts as a relay until it has keys.
+/// Checks whether the server is a voter. One that is being promoted counts once it has the keys.
 fn is_voter(state: &State, server: &ServerRecord) -> bool {
     server.standing == ServerStanding::Voter && state.holds_any_data_key(server.id)
 }
@@ -197,19 +182,14 @@ mod tests {
     }
 
     #[test]
-    fn a_relay_is_named_to_agents_and_never_to_operators_or_machines_that_boot() {
+    fn a_learner_is_in_no_list() {
         let mut state = mk_state();
         record(&mut state, 1, "a");
-        record(&mut state, 2, "relay");
-        let relay = state.servers.get_mut(&2).unwrap();
-        relay.standing = ServerStanding::Learner;
-        relay.urls.enrolment = (1..9).map(|port| format!("https://relay:{port}")).collect();
+        record(&mut state, 2, "learner");
+        state.servers.get_mut(&2).unwrap().standing = ServerStanding::Learner;
         let boot = BootPlace { written: Vec::new(), port: 9080 };
-        let mut places = UrlSettings { own: mk_urls("a"), boot, ..UrlSettings::default() };
-        let urls = places.urls(&state, 1);
-        assert_eq!((urls.enrolment.len(), urls.operators), (1 + RELAY_URLS_MAX, mk_urls("a").operators));
-        assert_eq!(places.boot_urls(&state, 1), ["http://a:9080"]);
-        places.written.enrolment = vec!["https://balancer:9443".into()];
+        let places = UrlSettings { own: mk_urls("a"), boot, ..UrlSettings::default() };
+        assert_eq!(places.urls(&state, 1), mk_urls("a"));
         assert_eq!(places.boot_urls(&state, 1), ["http://a:9080"]);
     }
 }

@@ -9,7 +9,7 @@ use openraft::raft::{AppendEntriesRequest, InstallSnapshotRequest, VoteRequest};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::backend::{AttachmentAsk, CertificateAsk, InstructionAsk, KubeletCertificateAsk, ProofAsk, SnapshotAsk};
+use super::backend::SnapshotAsk;
 use super::logs::LogAsk;
 use super::start_check::{Announcement, Start};
 use crate::web::metrics::PeerCall;
@@ -74,20 +74,6 @@ pub enum RaftAsk {
 /// A request that any member of the group may send.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MemberAsk {
-    /// A machine asks to be let in.
-    Enrol(ProofAsk),
-    /// A nonce for a machine that proves a lasting key.
-    Nonce,
-    /// A host asks to become a server.
-    RequestServer(ProofAsk),
-    /// The certificate of an admitted node's key.
-    Certify(CertificateAsk),
-    /// The client certificate of a node's kubelet.
-    CertifyKubelet(KubeletCertificateAsk),
-    /// A machine has attached to the relay that asks.
-    Attach(Box<AttachmentAsk>),
-    /// The instruction of a node that is attached to it.
-    Instruct(InstructionAsk),
     /// How the group is doing, as the leader alone knows.
     Progress,
     /// Asks the leader to hand over to this voter, on behalf of an operator who called another
@@ -112,10 +98,6 @@ impl Ask {
             Self::Raft(RaftAsk::Forward) => PeerCall::Forward,
             Self::Raft(RaftAsk::ReadIndex) => PeerCall::ReadIndex,
             Self::Raft(RaftAsk::Campaign) => PeerCall::Campaign,
-            Self::Member(MemberAsk::Enrol(_) | MemberAsk::Nonce | MemberAsk::RequestServer(_)) => PeerCall::Enrol,
-            Self::Member(MemberAsk::Certify(_) | MemberAsk::CertifyKubelet(_)) => PeerCall::Certify,
-            Self::Member(MemberAsk::Attach(_)) => PeerCall::Attach,
-            Self::Member(MemberAsk::Instruct(_)) => PeerCall::Instruct,
             Self::Member(MemberAsk::Progress) => PeerCall::Progress,
             Self::Member(MemberAsk::HandOver(_)) => PeerCall::HandOver,
             Self::Member(MemberAsk::ReadLog(_)) => PeerCall::ReadLog,

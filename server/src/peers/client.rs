@@ -55,7 +55,7 @@ struct Inner {
 #[derive(Clone, Copy, Debug, Default)]
 struct Over {
     voter: bool,
-    relay: bool,
+    learner: bool,
 }
 
 /// A connection, and when it was asked for last.
@@ -65,13 +65,12 @@ struct CachedConnection {
 }
 
 /// Which connection to a server a message uses. Separate connections keep bulk transfers from
-/// delaying heartbeats, and keep bursts of relayed requests or waiting log readers from delaying
-/// commands.
+/// delaying heartbeats, and keep slow requests such as log reads from delaying commands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Lane {
     Steady,
     Bulk,
-    Relayed,
+    Control,
     Logs,
     Snapshots,
 }
@@ -83,8 +82,7 @@ const fn lane(call: PeerCall) -> Lane {
         }
         PeerCall::AnnounceStart | PeerCall::ConfirmStart | PeerCall::ReadClock => Lane::Steady,
         PeerCall::InstallSnapshot | PeerCall::Forward => Lane::Bulk,
-        PeerCall::Enrol | PeerCall::Certify | PeerCall::Attach | PeerCall::Instruct => Lane::Relayed,
-        PeerCall::Progress | PeerCall::HandOver => Lane::Relayed,
+        PeerCall::Progress | PeerCall::HandOver => Lane::Control,
         PeerCall::ReadLog | PeerCall::ReadAudit => Lane::Logs,
         PeerCall::EtcdSnapshot => Lane::Snapshots,
     }
@@ -105,11 +103,11 @@ impl Client {
         &self.inner.addresses
     }
 
-    /// Waits until another server reports that a different process has replaced this one. A relay's
-    /// report counts only if there are no other voters, who would know it too. Otherwise a
-    /// compromised relay could stop one voter after another.
+    /// Waits until another server reports that a different process has replaced this one. A
+    /// learner's report counts only if there are no other voters, so that a compromised learner
+    /// cannot stop one voter after another.
     pub async fn until_over(&self, others_vote: impl Fn() -> bool + Send) {
-        let counts = |over: &Over| over.voter || (over.relay && !others_vote());
+        let counts = |over: &Over| over.voter || (over.learner && !others_vote());
         // `self` holds a sender, so the channel cannot close during the wait.
         let _ = self.inner.over.subscribe().wait_for(counts).await;
     }
@@ -246,7 +244,7 @@ impl Client {
                     if status.code() == START_IS_OVER {
                         self.inner
                             .over
-                            .send_modify(|over| *if up.to_voter { &mut over.voter } else { &mut over.relay } = true);
+                            .send_modify(|over| *if up.to_voter { &mut over.voter } else { &mut over.learner } = true);
                     }
                     Err(refusal(&status))
                 }

@@ -26,7 +26,6 @@ use super::client::Client;
 use super::exchange::{ResponseStream, answered};
 use super::logs;
 use super::raft_access::RaftAccess;
-use super::relay_rights::Right;
 use super::start_check::{Announcement, Memory, Refused, Start, StartAnswer};
 use super::{MESSAGE_BYTES_MAX, START_IS_OVER};
 use crate::sessions::Sessions;
@@ -54,8 +53,8 @@ pub struct PeerServer<M: Machine> {
     /// The server that is asked.
     pub backend: Arc<dyn Backend>,
     /// Whether a server, which does or does not vote, may forward a command: see
-    /// [`super::relay_rights::may_forward`].
-    pub may_forward: fn(ServerId, bool, &M::Command) -> Right,
+    /// [`super::forwarding::may_forward`].
+    pub may_forward: fn(ServerId, bool, &M::Command) -> bool,
     /// What agents attached here print.
     pub sessions: Sessions,
     /// This server's start.
@@ -131,8 +130,8 @@ impl<M: Machine> PeerServer<M> {
         match ask {
             RaftAsk::Append { vote, previous, committed } => {
                 // The entries need a newer program: the upgrade was finished while this server ran
-                // an older one. Exit only if a voter sent them, so that a relay cannot stop a voter
-                // this way.
+                // an older one. Exit only if a voter sent them, so that a learner cannot stop a
+                // voter this way.
                 if let (true, Err(newer)) = (from.votes, codec::check_versions(&attachments)) {
                     process::end(&newer.to_string());
                 }
@@ -177,21 +176,11 @@ impl<M: Machine> PeerServer<M> {
         if proposal.id.server != from {
             return Err(Status::permission_denied("a proposal must come from the server that made it"));
         }
-        for command in proposal.commands() {
-            let may = match (self.may_forward)(from, votes, command) {
-                Right::Yes => true,
-                Right::No => false,
-                Right::For(node) => self.backend.is_attached(from, &node).await,
-            };
-            if !may {
-                tracing::warn!(
-                    from,
-                    "refused commands of a server that does not vote: it speaks for machines that are attached to it, and for itself"
-                );
-                // Unlike other refusals this one is final, so that the sender does not retry until
-                // its callers time out.
-                return Ok(Err(ForwardError::Malformed));
-            }
+        if !proposal.commands().iter().all(|command| (self.may_forward)(from, votes, command)) {
+            tracing::warn!(from, votes, "refused a command that this server may not forward");
+            // Unlike other refusals this one is final, so that the sender does not retry until its
+            // callers time out.
+            return Ok(Err(ForwardError::Malformed));
         }
         // Commands of a newer version would stop servers that do not know them. The sender may just
         // have learned of a finished upgrade first, so it may retry.
@@ -204,18 +193,11 @@ impl<M: Machine> PeerServer<M> {
 
     async fn of_member(&self, from: ServerId, ask: MemberAsk) -> Result<Answer, Status> {
         let votes = self.member(from)?.votes;
-        // Only operators trigger these, and a relay serves no operators.
+        // Only operators trigger these, and a learner serves no operators.
         if !votes && matches!(ask, MemberAsk::HandOver(_) | MemberAsk::ReadLog(_)) {
             return Err(Status::permission_denied(format!("server {from} does not vote: no operator asks through it")));
         }
         match ask {
-            MemberAsk::Enrol(proof) => said(&self.backend.enrol(from, proof).await),
-            MemberAsk::Nonce => said(&self.backend.nonce()),
-            MemberAsk::RequestServer(proof) => said(&self.backend.request_server(from, proof).await),
-            MemberAsk::Certify(ask) => said(&self.backend.certify(from, ask).await),
-            MemberAsk::CertifyKubelet(ask) => said(&self.backend.certify_kubelet(ask).await),
-            MemberAsk::Attach(ask) => said(&self.backend.attach(from, *ask).await),
-            MemberAsk::Instruct(ask) => said(&self.backend.instruct(from, ask).await),
             MemberAsk::Snapshot(ask) => said(&self.backend.snapshot(from, ask).await),
             MemberAsk::Progress => said(&self.backend.progress()),
             MemberAsk::HandOver(next) => {
@@ -271,7 +253,7 @@ impl<M: Machine> PeerServer<M> {
                 return StartAnswer::Refused(Refused::Running { address: before.address });
             }
             // A sole voter acknowledges nothing to anybody, so compare with the committed entries
-            // that this relay has from it.
+            // that this learner has from it.
             let ends_at = announcement.last_index.unwrap_or(0);
             if let Some(acknowledged) = self.consensus.committed_alone_by(from).filter(|index| *index > ends_at) {
                 return StartAnswer::Refused(Refused::LostLog { ends_at, acknowledged });

@@ -36,7 +36,7 @@ impl State {
         snapshot.servers.iter().copied().filter(is_member)
     }
 
-    /// The servers that are to keep all snapshots: the voters, and a relay beside an only voter.
+    /// Lists the servers that store all snapshots: the voters, and a learner beside a sole voter.
     pub fn snapshot_keepers(&self) -> BTreeSet<u64> {
         let with = |standing| self.servers.values().filter(move |it| it.standing == standing).map(|it| it.id);
         let voters = with(ServerStanding::Voter).count();

@@ -163,8 +163,6 @@ pub fn mk_hello(node: &NodeId, facts: Facts, stream: Option<Attachment>) -> Reco
         stream,
         key: None,
         instance: 0,
-        streams: 0,
-        relayed: false,
     }
 }
 

@@ -136,8 +136,7 @@ pub const CSR_MAX: usize = 8 * 1024;
 pub const REQUEST_TEXT_MAX: usize = 512;
 /// Operators, with those who were revoked.
 pub const OPERATORS_MAX: usize = 4_096;
-/// Servers of a fleet, including those that wait for approval. A hundred thousand nodes need only a
-/// few relays.
+/// Servers of a fleet, including those that wait for approval.
 pub const SERVERS_MAX: usize = 64;
 /// Servers that vote. Each one slows every command down, and nobody needs to survive more than
 /// three failures at once.

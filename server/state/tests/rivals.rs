@@ -126,7 +126,7 @@ fn a_machine_that_was_another_node_meanwhile_does_not_go_on_as_the_one_that_it_w
 
 fn first_hello(node: &NodeId, instance: u64, stream: u64) -> RecordHello {
     let stream = Some(Attachment { server: 1, start: 1, stream });
-    RecordHello { key: Some(digest(2)), instance, streams: 1, stream, ..hello(node, facts(2)) }
+    RecordHello { key: Some(digest(2)), instance, stream, ..hello(node, facts(2)) }
 }
 
 #[test]
@@ -151,7 +151,7 @@ fn a_hello_that_says_anything_new_has_no_short_form_and_one_that_was_overtaken_i
     let mut world = World::new();
     let node = world.worker(2);
     world.done(first_hello(&node, 1, 1));
-    let news: [fn(&mut RecordHello); 9] = [
+    let news: [fn(&mut RecordHello); 8] = [
         |hello| hello.boot_id.push('2'),
         |hello| hello.agent_version.push('2'),
         |hello| hello.facts = facts(3),
@@ -160,7 +160,6 @@ fn a_hello_that_says_anything_new_has_no_short_form_and_one_that_was_overtaken_i
         |hello| hello.rehearsed ^= true,
         |hello| hello.job_kinds = JobKinds::default(),
         |hello| hello.key = Some(digest(3)),
-        |hello| hello.relayed = true,
     ];
     for (number, change) in news.into_iter().enumerate() {
         let mut hello = first_hello(&node, 1, 2);

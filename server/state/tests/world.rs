@@ -328,7 +328,5 @@ pub(crate) fn hello(node: &NodeId, facts: Facts) -> RecordHello {
         job_kinds: JobKinds::EVERY,
         key: None,
         instance: 0,
-        streams: 0,
-        relayed: false,
     }
 }

@@ -164,7 +164,7 @@ impl Conversation {
     pub async fn open(server: &Server) -> Result<Self> {
         let channel = connect(server, Listener::Enrolment, None).await?;
         let (say, said) = mpsc::channel(2);
-        let hello = Hello { agent_version: "0.0.0".to_owned(), protocol: 2, has_lasting_key: false };
+        let hello = Hello { agent_version: "0.0.0".to_owned(), protocol: 2 };
         say.send(EnrolRequest { message: Some(Said::Hello(hello)) }).await?;
         let mut client = EnrolmentServiceClient::new(channel);
         let mut heard = soon("an enrolment", client.enrol(ReceiverStream::new(said))).await??.into_inner();

@@ -5,7 +5,6 @@ use muster_proto::enrolment::v1::Issued;
 use muster_proto::join::v1::join_service_client::JoinServiceClient;
 use muster_proto::join::v1::{RenewRequest, RenewResponse};
 use muster_trust::TlsIdentity;
-use muster_trust::statement::{self, Purpose};
 use rcgen::KeyPair;
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
@@ -65,8 +64,7 @@ impl Certified {
     /// As [`Certified::renew`].
     pub async fn renew_with(&self, server: &Server, csr_der: Vec<u8>) -> Result<Result<RenewResponse, tonic::Status>> {
         let channel = connect(server, Listener::Nodes, Some(self.tls())).await?;
-        let signature = statement::sign_for(Purpose::Renewal, &self.key_der, &csr_der)?;
-        let request = RenewRequest { csr_der, generation: self.generation, signature, ..RenewRequest::default() };
+        let request = RenewRequest { csr_der, generation: self.generation, lasting_key: None };
         let mut client = JoinServiceClient::new(channel);
         let answer = soon("a renewal", client.renew(request)).await?;
         Ok(answer.map(tonic::Response::into_inner))

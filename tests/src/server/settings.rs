@@ -51,8 +51,8 @@ pub struct ServerSettings {
     pub log: String,
     /// The clock of its machine, for its operator too: the true time unless told.
     pub clock: Option<Clock>,
-    /// Machines are told of this server only, as in a rack that reaches no other.
-    pub alone_for_nodes: bool,
+    /// The enrolment and node addresses that machines are given, such as those of a proxy.
+    pub machine_addresses: Option<[std::net::SocketAddr; 2]>,
     /// Where it runs: on a loopback address of its own unless told.
     pub place: Option<NetworkHost>,
     /// The folder of what it hands out to machines that boot.
@@ -68,7 +68,7 @@ impl Default for ServerSettings {
         Self {
             log: "info".to_owned(),
             clock: None,
-            alone_for_nodes: false,
+            machine_addresses: None,
             place: None,
             boot_files: None,
             traces: String::new(),
@@ -138,8 +138,10 @@ impl Server {
     pub(super) fn configure(&self, data_dir: &Path, settings: &ServerSettings) -> Result<()> {
         let listen = self.address();
         let data_dir = data_dir.display();
-        let ServerSettings { log, alone_for_nodes, boot_files, traces, .. } = settings;
-        let urls = if *alone_for_nodes { format!("node_urls = [\"{listen}:9444\"]\n") } else { String::new() };
+        let ServerSettings { log, machine_addresses, boot_files, traces, .. } = settings;
+        let urls = machine_addresses
+            .map(|[enrolment, nodes]| format!("enrolment_urls = [\"{enrolment}\"]\nnode_urls = [\"{nodes}\"]\n"))
+            .unwrap_or_default();
         let boot =
             boot_files.as_ref().map(|files| format!("[boot]\nfiles = \"{}\"\n", files.display())).unwrap_or_default();
         let text = format!(

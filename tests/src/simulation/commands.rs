@@ -228,8 +228,6 @@ fn permit(number: u32) -> Vec<Command> {
             stream: None,
             key: None,
             instance: 0,
-            streams: 0,
-            relayed: false,
         };
         commands.push(hello.into());
         commands.push(JudgePreflight { node: id, revision: 1, problem: String::new() }.into());

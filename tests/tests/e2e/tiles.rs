@@ -30,7 +30,7 @@ const TAPS_MIN: usize = 20;
 /// When how many bytes passed between browser and dashboard, in either direction, with headers.
 type Wire = Arc<Mutex<Vec<(Instant, usize)>>>;
 
-async fn relay(listener: TcpListener, port: u16, wire: Wire) -> Result<()> {
+async fn proxy(listener: TcpListener, port: u16, wire: Wire) -> Result<()> {
     async fn pass(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, wire: Wire) -> Result<()> {
         let mut buffer = vec![0; 64 * 1024];
         while let count @ 1.. = from.read(&mut buffer).await? {
@@ -112,8 +112,8 @@ async fn tap(browser: &Browser, number: usize) -> Result<Option<Duration>> {
 async fn two_thousand_tiles_fit_a_telephone_take_few_bytes_and_answer_a_tap_while_machines_join() -> Result<()> {
     let server = Arc::new(Server::founded()?);
     let (listener, wire) = (TcpListener::bind("127.0.0.1:0").await?, Wire::default());
-    let by_relay = format!("--host-resolver-rules=MAP *.localhost {}", listener.local_addr()?);
-    let browser = Browser::start_with(server.home(), &[&by_relay]).await?;
+    let by_proxy = format!("--host-resolver-rules=MAP *.localhost {}", listener.local_addr()?);
+    let browser = Browser::start_with(server.home(), &[&by_proxy]).await?;
     ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
     let made = server.json(&["token", "create", "--pool", "worker", "--uses", &(THERE + COMING).to_string()])?;
     let token: Arc<str> = made["token"].as_str().context("no token was printed")?.into();
@@ -125,7 +125,7 @@ async fn two_thousand_tiles_fit_a_telephone_take_few_bytes_and_answer_a_tap_whil
         let text = std::fs::read_to_string(&log).unwrap_or_default();
         text.split_once('\n').map(|(link, _)| link.to_owned()).ok_or(text)
     })?;
-    tokio::spawn(relay(listener, url::Url::parse(&link)?.port().context("no port")?, wire.clone()));
+    tokio::spawn(proxy(listener, url::Url::parse(&link)?.port().context("no port")?, wire.clone()));
     let telephone = json!({"width": 390, "height": 844, "deviceScaleFactor": 2, "mobile": true});
     browser.devtools("Emulation.setDeviceMetricsOverride", telephone).await?;
     browser.devtools("Emulation.setTouchEmulationEnabled", json!({"enabled": true})).await?;

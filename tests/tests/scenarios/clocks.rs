@@ -47,10 +47,10 @@ fn a_fleet_that_was_founded_in_1970_goes_on_when_its_clock_is_put_right() -> Res
 
 #[test]
 #[ignore = "e2e: slow"]
-fn after_400_days_off_a_server_its_operator_and_its_relay_are_back_by_themselves() -> Result<()> {
+fn after_400_days_off_a_server_its_operator_and_its_learner_are_back_by_themselves() -> Result<()> {
     let clock = Clock::new()?;
     let mut fleet = Fleet::with(1, &by(&clock))?;
-    let relay = fleet.add_learner(&by(&clock))?;
+    let learner = fleet.add_learner(&by(&clock))?;
     for server in &mut fleet.servers {
         server.stop()?;
     }
@@ -62,9 +62,9 @@ fn after_400_days_off_a_server_its_operator_and_its_relay_are_back_by_themselves
         server.wait_ready()?;
     }
     goes_on(&fleet.servers[0], "prod")?;
-    let id = fleet.id(relay).to_string();
+    let id = fleet.id(learner).to_string();
     let back = |server: &Value| server["id"] == id.as_str() && server["state"] == "Learner";
-    fleet.wait_server("the relay follows", back).context("400 days later")?;
+    fleet.wait_server("the learner follows", back).context("400 days later")?;
     Ok(())
 }
 

@@ -1,10 +1,8 @@
-//! A server of the fleet lies to operators, with its real key: a relay, or a voter that was
+//! A server of the fleet lies to operators, with its real key: a learner, or a voter that was
 //! removed.
 
-use std::fs;
-
 use anyhow::{Result, ensure};
-use muster_tests::{Archive, ClusterFile, Fleet, Liar, SOON, ServerSettings, eventually};
+use muster_tests::{Archive, ClusterFile, EnrolmentEndpoint, Fleet, Liar, SOON, ServerSettings, eventually};
 
 const PKI: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/vectors/cluster-rsa/pki");
 const IMPORT: &[&str] =
@@ -17,10 +15,10 @@ fn with_cluster(voters: usize) -> Result<Fleet> {
     Ok(fleet)
 }
 
-fn with_lying_relay() -> Result<(Fleet, Liar)> {
+fn with_lying_learner() -> Result<(Fleet, Liar)> {
     let mut fleet = with_cluster(1)?;
-    let relay = fleet.add_learner(&ServerSettings::default())?;
-    let liar = Liar::instead_of(&mut fleet.servers[relay])?;
+    let learner = fleet.add_learner(&ServerSettings::default())?;
+    let liar = Liar::instead_of(&mut fleet.servers[learner])?;
     Ok((fleet, liar))
 }
 
@@ -51,34 +49,14 @@ fn is_passed_over(fleet: &Fleet, liar: &Liar) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn a_relay_that_lies_is_sent_no_key_and_sends_no_machine_elsewhere() -> Result<()> {
-    let (fleet, liar) = with_lying_relay()?;
+fn a_learner_that_lies_is_sent_no_key_and_sends_no_machine_elsewhere() -> Result<()> {
+    let (fleet, liar) = with_lying_learner()?;
     is_passed_over(&fleet, &liar)?;
     let alone = fleet.muster(&["get", "nodes", "--server", &liar.url])?;
-    ensure!(alone.code == 5 && alone.stderr.contains("--stale") && !alone.stderr.contains(Liar::HOST), "{alone:?}");
-    Ok(())
-}
-
-#[test]
-#[ignore = "e2e: slow"]
-fn what_a_relay_says_takes_stale_is_marked_and_teaches_the_context_nothing() -> Result<()> {
-    let (fleet, liar) = with_lying_relay()?;
-    let stale = |command: &[&str]| fleet.muster(&[command, &["--stale", "--quiet", "--server", &liar.url]].concat());
-    let context = fs::read_to_string(fleet.operator_config())?;
-    for command in [&["status", "-o", "json"][..], &["get", "nodes"], &["server", "list"]] {
-        let read = stale(command)?;
-        let all = format!("{read:?}");
-        ensure!(
-            read.stderr.starts_with("stale: a relay") && all.contains(Liar::HOST) && !all.contains(Liar::PIN),
-            "{all}"
-        );
-    }
-    assert_eq!(fs::read_to_string(fleet.operator_config())?, context);
-    ensure!(!liar.take_calls().is_empty());
-    for command in [IMPORT, TOKEN, &["node", "approve", "--matching"], &["snippet", "ipxe"], &["dashboard", "--web"]] {
-        let refused = stale(command)?;
-        ensure!(refused.stderr.contains("asks no relay") && liar.take_calls().is_empty(), "{refused:?}");
-    }
+    ensure!(
+        alone.code == 5 && alone.stderr.contains("is a learner") && !alone.stderr.contains(Liar::HOST),
+        "{alone:?}"
+    );
     Ok(())
 }
 
@@ -92,32 +70,35 @@ fn a_voter_that_lies_never_chooses_the_pin_and_is_sent_nothing_once_it_is_remove
     fleet.done(&["server", "remove", "3", "--yes"])?;
     ensure!(!liar.take_calls().is_empty());
     is_passed_over(&fleet, &liar)?;
-    let alone = fleet.muster(&["status", "--stale", "--server", &liar.url])?;
+    let alone = fleet.muster(&["status", "--server", &liar.url])?;
     ensure!(alone.stderr.contains("server 3 was removed") && liar.take_calls().is_empty(), "{alone:?}");
     Ok(())
 }
 
 #[test]
 #[ignore = "e2e: slow"]
-fn no_machine_boots_from_a_relay_until_it_votes_and_doctor_finds_no_fault_with_it() -> Result<()> {
+fn no_machine_boots_from_or_enrols_at_a_learner_until_it_votes_and_doctor_finds_no_fault_with_it() -> Result<()> {
     const AGENT: &str = "/boot/current/SHA256SUMS";
     let archive = Archive::new(16)?;
     let settings = ServerSettings { boot_files: Some(archive.folder().to_owned()), ..ServerSettings::default() };
     let mut fleet = Fleet::with(1, &settings)?;
-    let relay = fleet.add_learner(&settings)?;
-    let (voter, second) = (&fleet.servers[0], &fleet.servers[relay]);
+    let learner = fleet.add_learner(&settings)?;
+    let (voter, second) = (&fleet.servers[0], &fleet.servers[learner]);
     let script = || voter.http("/boot/ipxe?kernel=http://a/k&initrd=http://a/i").map(|(_, script)| script);
-    let [of_voter, of_relay] = [voter, second].map(|server| format!("http://{}:", server.address()));
+    let [of_voter, of_learner] = [voter, second].map(|server| format!("http://{}:", server.address()));
     for text in [script()?, fleet.done(&["snippet", "ipxe"])?] {
-        ensure!(text.contains(&of_voter) && !text.contains(&of_relay), "{text}");
+        ensure!(text.contains(&of_voter) && !text.contains(&of_learner), "{text}");
     }
     assert_eq!(second.http(AGENT)?.0, 503);
+    let mut machine = fleet.machine("m1")?;
+    machine.run(&EnrolmentEndpoint { server: format!("{}:9443", second.address()), ..fleet.endpoint()? }, None, &[])?;
+    machine.wait_log(SOON, &["is a learner"])?;
     let doctor = fleet.muster(&["doctor"])?;
     ensure!(!doctor.stdout.contains("server 2"), "{doctor:?}");
 
-    fleet.promote(relay)?;
+    fleet.promote(learner)?;
     eventually("machines boot from the new voter", SOON, || match (script(), second.http(AGENT)) {
-        (Ok(script), Ok((200, _))) if script.contains(&of_relay) => Ok(()),
+        (Ok(script), Ok((200, _))) if script.contains(&of_learner) => Ok(()),
         other => Err(format!("{other:?}")),
     })
 }

@@ -8,8 +8,9 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::{ClusterFile, Enrolment, EnrolmentEndpoint, Fleet, Machine, ServerSettings, WHILE, eventually};
+use muster_tests::{ClusterFile, Enrolment, Fleet, Machine, ServerSettings, WHILE, eventually};
 use serde_json::Value;
+use tokio::net::{TcpListener, TcpStream};
 
 /// What befalls a server.
 #[derive(Clone, Copy, Debug)]
@@ -134,41 +135,43 @@ fn nothing_was_done_twice(fleet: &Fleet, machines: &[Machine]) -> Result<()> {
     Ok(())
 }
 
+/// Forwards each connection to `server` without terminating TLS.
+async fn proxy(listener: TcpListener, server: String) -> Result<()> {
+    loop {
+        let ((mut client, _), server) = (listener.accept().await?, server.clone());
+        tokio::spawn(async move {
+            tokio::io::copy_bidirectional(&mut client, &mut TcpStream::connect(server).await?).await
+        });
+    }
+}
+
 #[test]
 #[ignore = "e2e: slow"]
-fn workers_join_through_a_relay_that_holds_no_keys_and_control_planes_move_on_to_a_voter() -> Result<()> {
-    let mut fleet = Fleet::of(1)?;
-    let relay = fleet.add_learner(&ServerSettings { alone_for_nodes: true, ..ServerSettings::default() })?;
-    let cluster =
-        ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]).pool("worker", "worker", "token", &[]);
+fn machines_enrol_and_join_only_through_a_tcp_proxy_also_across_a_server_restart() -> Result<()> {
+    let runtime = tokio::runtime::Runtime::new()?;
+    let bind = || runtime.block_on(TcpListener::bind("127.0.0.1:0"));
+    let (enrolment, nodes) = (bind()?, bind()?);
+    let addresses = [enrolment.local_addr()?, nodes.local_addr()?];
+    let mut fleet =
+        Fleet::with(1, &ServerSettings { machine_addresses: Some(addresses), ..ServerSettings::default() })?;
+    let server = fleet.servers[0].address();
+    runtime.spawn(proxy(enrolment, format!("{server}:9443")));
+    runtime.spawn(proxy(nodes, format!("{server}:9444")));
+
+    let cluster = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]);
     let mut machines = Vec::new();
-    for enrolment in cluster.apply(&fleet.servers[0])? {
+    for enrolment in cluster.pool("worker", "worker", "bound", &["worker-1"]).apply(&fleet.servers[0])? {
+        ensure!(enrolment.line.contains(&addresses[0].to_string()), "{}", enrolment.line);
         let mut machine = fleet.machine(&enrolment.node)?;
-        let line = line_for(&enrolment, &fleet, relay)?;
-        machine.paste(&line, "")?;
-        machine.wait_log(WHILE, &["control planes attach to voters only"])?;
-        ensure!(hangs_on(&machine, &fleet).is_none(), "{}", machine.log());
-        machine.kill()?;
-        machine.paste(&line, &format!("--server {}:9443", fleet.servers[0].address()))?;
+        machine.paste(&enrolment.line, "")?;
         machines.push(machine);
     }
-    let made = fleet.json(&["token", "create", "--pool", "worker"])?;
-    let token = made["token"].as_str().context("no token was printed")?;
-    let endpoint =
-        EnrolmentEndpoint { server: format!("{}:9443", fleet.servers[relay].address()), pin: fleet.endpoint()?.pin };
-    let mut worker = fleet.machine("worker")?;
-    worker.run(&endpoint, Some(token), &[])?;
-    machines.push(worker);
-    // A relay that dies and comes back has lost nothing, for it holds nothing.
     more_begun_than(steps_begun(&machines), &machines)?;
-    fleet.servers[relay].kill_and_restart()?;
+    fleet.servers[0].kill_and_restart()?;
     let waited = fleet.muster(&["wait", "cluster/prod", "--for", "control-planes=1,workers=1", "--timeout", "1m"])?;
     ensure!(waited.code == 0, "{waited:?}\n{}", machines.iter().map(Machine::log).collect::<Vec<_>>().join("\n"));
-    for (machine, server) in machines.iter().zip([0, relay]) {
-        ensure!(hangs_on(machine, &fleet) == Some(server), "{} is elsewhere:\n{}", machine.name(), machine.log());
+    for log in machines.iter().map(Machine::log) {
+        ensure!(log.contains(&addresses[1].to_string()) && !log.contains(&format!("{server}:")), "{log}");
     }
-    let listed = fleet.list()?;
-    let found = listed.iter().find(|server| server["role"] == "learner").context("no learner")?;
-    ensure!(!found["hasDataKeys"].as_bool().unwrap_or(false), "{found}");
     nothing_was_done_twice(&fleet, &machines)
 }

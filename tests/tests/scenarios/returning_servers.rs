@@ -152,9 +152,9 @@ fn a_machine_that_founded_a_fleet_by_mistake_is_told_so_and_joins_the_real_one()
 
 #[test]
 #[ignore = "e2e: slow"]
-fn an_only_voter_that_was_put_back_to_a_snapshot_hears_it_from_its_relay() -> Result<()> {
+fn an_only_voter_that_was_put_back_to_a_snapshot_hears_it_from_its_learner() -> Result<()> {
     let mut fleet = Fleet::of(1)?;
-    let relay = fleet.add_learner(&ServerSettings::default())?;
+    let learner = fleet.add_learner(&ServerSettings::default())?;
     let (data, snapshot) = (fleet.servers[0].data_dir(), fleet.servers[0].home().join("snapshot"));
     fleet.servers[0].pause()?;
     assert!(std::process::Command::new("cp").arg("-a").args([&data, &snapshot]).status()?.success());
@@ -171,7 +171,7 @@ fn an_only_voter_that_was_put_back_to_a_snapshot_hears_it_from_its_relay() -> Re
 
     // The way on with the old data.
     fleet.servers[0].forget_process();
-    fleet.servers[relay].kill()?;
+    fleet.servers[learner].kill()?;
     fleet.servers[0].start()?;
     fleet.servers[0].wait_ready()?;
     fleet.done(&["server", "remove", "2", "--yes"]).map(drop)

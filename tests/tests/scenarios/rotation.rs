@@ -194,7 +194,7 @@ fn an_operators_certificate_is_renewed_for_the_same_key_and_commands_go_on() -> 
 #[ignore = "e2e: slow"]
 fn other_authorities_take_over_while_machines_stay_attached_and_what_the_old_ones_issued_ends() -> Result<()> {
     let (mut fleet, machine) = founded()?;
-    let relay = fleet.add_learner(&ServerSettings::default())?;
+    let learner = fleet.add_learner(&ServerSettings::default())?;
     let old = fleet.endpoint()?;
     // Whoever has the old keys can pass for a voter, and keeps that connection open.
     let runtime = tokio::runtime::Runtime::new()?;
@@ -229,7 +229,7 @@ fn other_authorities_take_over_while_machines_stay_attached_and_what_the_old_one
     let mut late = fleet.machine("late")?;
     late.run(&old, None, &[])?;
     late.wait_log(SOON, &["the pin does not match"])?;
-    for number in [0, relay] {
+    for number in [0, learner] {
         restart(&mut fleet.servers[number])?;
     }
     let nodes = fleet.json(&["get", "nodes"])?;

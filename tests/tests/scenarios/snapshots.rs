@@ -115,9 +115,9 @@ fn a_snapshot_outlives_a_bad_disk_a_lost_server_new_keys_and_the_whole_fleet() -
 
 #[test]
 #[ignore = "e2e: slow"]
-fn snapshots_come_each_hour_are_copied_to_a_relay_and_status_says_when_they_do_not() -> Result<()> {
+fn snapshots_come_each_hour_are_copied_to_a_learner_and_status_says_when_they_do_not() -> Result<()> {
     let clock = Clock::new()?;
-    let settings = ServerSettings { clock: Some(clock.clone()), alone_for_nodes: true, ..ServerSettings::default() };
+    let settings = ServerSettings { clock: Some(clock.clone()), ..ServerSettings::default() };
     let mut fleet = Fleet::with(1, &settings)?;
     fleet.add_learner(&settings)?;
     let (voter, file) = (&fleet.servers[0], cluster_file());

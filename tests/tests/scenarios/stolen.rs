@@ -1,5 +1,4 @@
-//! Somebody has a server of the fleet in hand: a relay with its disk, memory and certificate, or a
-//! voter that was removed. No machine, token, cluster or operator is theirs.
+//! An attacker controls a learner or a removed voter, and gains no machine, token, cluster or user.
 
 use std::fs;
 use std::io::{Read as _, Seek as _, SeekFrom};
@@ -19,9 +18,8 @@ fn operate_itself(server: &mut Server) -> Result<()> {
     server.wait_ready()
 }
 
-/// A fleet with a relay, to which one of two machines that joined is attached, and a token that
-/// lets others in.
-fn with_relay() -> Result<(Fleet, Vec<Machine>, String)> {
+/// Builds a fleet with a learner, two joined machines and a live token.
+fn with_learner() -> Result<(Fleet, Vec<Machine>, String)> {
     let mut fleet = Fleet::of(1)?;
     fleet.add_learner(&ServerSettings::default())?;
     operate_itself(&mut fleet.servers[1])?;
@@ -32,8 +30,7 @@ fn with_relay() -> Result<(Fleet, Vec<Machine>, String)> {
     let token = fleet.json(&["token", "create", "--cluster", "prod", "--pool", "worker", "--uses", "9"])?;
     let token = token["token"].as_str().context("no token")?.to_owned();
     let mut second = fleet.servers[0].machine("worker-1")?;
-    let at_relay = EnrolmentEndpoint { server: format!("{}:9443", fleet.servers[1].address()), ..fleet.endpoint()? };
-    second.run(&at_relay, Some(&token), &[])?;
+    second.run(&fleet.endpoint()?, Some(&token), &[])?;
     fleet.done(&["wait", "cluster/prod", "--for", "control-planes=1,workers=1", "--timeout", "2m"])?;
     Ok((fleet, vec![first, second], token))
 }
@@ -59,10 +56,10 @@ fn dump_memory(process: u32, to: &Path) -> Result<u64> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_relays_disk_and_memory_hold_no_secret_of_the_fleet_and_its_host_commands_nothing() -> Result<()> {
-    let (mut fleet, machines, token) = tokio::task::spawn_blocking(with_relay).await??;
-    let relay = &fleet.servers[1];
-    let bytes = dump_memory(relay.process_id().context("it runs")?, &relay.home().join("memory"))?;
+async fn a_learners_disk_and_memory_hold_no_secret_of_the_fleet_and_its_host_commands_nothing() -> Result<()> {
+    let (mut fleet, machines, token) = tokio::task::spawn_blocking(with_learner).await??;
+    let learner = &fleet.servers[1];
+    let bytes = dump_memory(learner.process_id().context("it runs")?, &learner.home().join("memory"))?;
     ensure!(bytes > 1_000_000, "{bytes} bytes of memory");
 
     // Whoever is root on its host has its certificate and its folder of an operator, if there is
@@ -74,14 +71,14 @@ async fn a_relays_disk_and_memory_hold_no_secret_of_the_fleet_and_its_host_comma
         &["operator", "list"],
         &["seal", "status"],
     ];
-    let relay = tokio::task::block_in_place(|| -> Result<_> {
+    let learner = tokio::task::block_in_place(|| -> Result<_> {
         for attempt in attempts {
             let refused = fleet.servers[1].muster(attempt)?;
             ensure!(refused.code != 0, "{attempt:?}: {refused:?}");
         }
         fleet.servers[1].stop()?;
         let alone = storage(&fleet.servers[1], &["lead-alone", "--yes"])?;
-        ensure!(alone.code != 0, "a relay makes itself a fleet: {alone:?}");
+        ensure!(alone.code != 0, "a learner makes itself a fleet: {alone:?}");
         fleet.servers[0].stop()?;
         Ok(fleet.servers[1].home().to_owned())
     })?;
@@ -95,7 +92,7 @@ async fn a_relays_disk_and_memory_hold_no_secret_of_the_fleet_and_its_host_comma
     }
     inventory.add_private_key("operator's key", &fs::read(voter.home().join("operator/local.key"))?)?;
     ensure!(inventory.len() > 15, "{inventory:?}");
-    assert_eq!(inventory.scan(&[&relay])?, [], "of {} secrets", inventory.len());
+    assert_eq!(inventory.scan(&[&learner])?, [], "of {} secrets", inventory.len());
     Ok(())
 }
 

@@ -149,8 +149,8 @@ pub enum VerifyError {
         /// The id that answered.
         seen: String,
     },
-    /// A relay signed or answered where a voter is required.
-    #[error("the server is a relay: it does not vote, and its word does not count")]
+    /// A learner signed or answered where a voter is required.
+    #[error("the server is a learner: only voters serve agents and users")]
     NotAVoter,
     /// The signature is not by the key of the certificate that came with it.
     #[error("the signature is not the one of the server that is named")]

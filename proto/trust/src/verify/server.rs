@@ -46,7 +46,7 @@ impl ServerVerifier {
         Self::new(anchor).expecting_fleet(fleet).refusing(removed)
     }
 
-    /// Accepts only voters. The handshake with a relay fails, so nothing is sent to it, not even
+    /// Accepts only voters. The handshake with a learner fails, so nothing is sent to it, not even
     /// the caller's certificate.
     #[must_use]
     pub fn voters_only(mut self) -> Self {

@@ -37,25 +37,18 @@ struct Accepted {
     globals: &'static [&'static str],
     formats: &'static [Format],
     cluster: bool,
-    stale: bool,
     /// Ids of the command's own options that have no effect with its other arguments.
     ignored: &'static [&'static str],
 }
 
 const fn accepts(globals: &'static [&'static str], formats: &'static [Format]) -> Accepted {
-    Accepted { globals, formats, cluster: false, stale: false, ignored: &[] }
+    Accepted { globals, formats, cluster: false, ignored: &[] }
 }
 
 impl Accepted {
     /// Accepts `--cluster` if `is_used`.
     const fn cluster(self, is_used: bool) -> Self {
         Self { cluster: is_used, ..self }
-    }
-
-    /// Accepts `--stale`. The command must send no secret, change nothing in the fleet, and print
-    /// nothing that is pasted on machines.
-    const fn stale(self) -> Self {
-        Self { stale: true, ..self }
     }
 
     const fn ignoring(self, ignored: &'static [&'static str]) -> Self {
@@ -80,7 +73,6 @@ pub fn parse(line: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Res
     let is_used = |id: &str| match id {
         "output" => cli.globals.output == Format::Table || accepted.formats.contains(&cli.globals.output),
         "cluster" => accepted.cluster,
-        "stale" => accepted.stale,
         id => accepted.globals.contains(&id),
     };
     let globals = definition.get_arguments().filter(|arg| arg.is_global_set()).map(|arg| arg.get_id().as_str());
@@ -94,7 +86,6 @@ pub fn parse(line: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Res
             let names: String = formats.map(|format| format!(", {}", format.get_name())).collect();
             format!("it supports only table{names}")
         }
-        "stale" => "it asks no relay; remove the option".to_owned(),
         _ => "the option would have no effect here; remove it".to_owned(),
     };
     let message = format!("`{name}` does not accept this --{}: {why}\n", id.replace('_', "-"));
@@ -142,9 +133,9 @@ fn accepted(command: &Command, chosen: Option<&str>) -> Accepted {
             };
             client(formats).cluster(agrees(args.name.as_deref(), chosen))
         }
-        Command::Etcd(EtcdCommand::List(args)) => client(NAMED).stale().cluster(agrees(args.name.as_deref(), chosen)),
+        Command::Etcd(EtcdCommand::List(args)) => client(NAMED).cluster(agrees(args.name.as_deref(), chosen)),
         Command::Etcd(EtcdCommand::Remove(args)) => client(NAMED).cluster(agrees(Some(&args.name), chosen)),
-        Command::Operator(OperatorCommand::List) => client(DOCUMENT).stale(),
+        Command::Operator(OperatorCommand::List) => client(DOCUMENT),
         Command::Operator(OperatorCommand::Add(_) | OperatorCommand::Revoke(_)) => client(NAMED),
         Command::Operator(OperatorCommand::Renew) => client(DOCUMENT),
         Command::Context(_) => accepts(CONFIGURED, NAMED),
@@ -153,10 +144,10 @@ fn accepted(command: &Command, chosen: Option<&str>) -> Accepted {
         Command::Pin(_) => accepts(LOCAL, DOCUMENT),
         Command::Token(TokenCommand::Revoke(_) | TokenCommand::Renew(_)) => client(NAMED),
         Command::Get(args) | Command::Nodes(args) => for_get(args, chosen),
-        Command::Describe(args) => client(NAMED).stale().cluster(describes_in_cluster(args, chosen)),
+        Command::Describe(args) => client(NAMED).cluster(describes_in_cluster(args, chosen)),
         Command::Dashboard(args) if args.link => client(DOCUMENT),
         Command::Dashboard(_) => accepts(CONNECTED, TEXT),
-        Command::Status => client(NAMED).stale(),
+        Command::Status => client(NAMED),
         Command::Doctor(_) | Command::Support(_) => accepts(CONNECTED, DOCUMENT),
         Command::Wait(args) => client(NAMED).cluster(match &args.subject {
             Subject::Node(_) => true,
@@ -166,14 +157,14 @@ fn accepted(command: &Command, chosen: Option<&str>) -> Accepted {
         | Command::Logs(_)
         | Command::Token(TokenCommand::List)
         | Command::Job(JobCommand::List { .. })
-        | Command::Permit(PermitCommand::List) => client(TABLE).stale().cluster(true),
+        | Command::Permit(PermitCommand::List) => client(TABLE).cluster(true),
         Command::Node(command) => for_node(command, chosen),
         Command::Job(JobCommand::Order { .. }) => client(TABLE).cluster(true),
         Command::Job(JobCommand::Cancel { .. }) => client(TABLE),
         Command::Permit(PermitCommand::Free(_)) => client(NAMED).cluster(true),
         Command::Completion(_) | Command::Help(_) => accepts(LOCAL, TEXT),
         Command::Version(args) if args.client => accepts(LOCAL, DOCUMENT),
-        Command::Version(_) => client(DOCUMENT).stale(),
+        Command::Version(_) => client(DOCUMENT),
     }
 }
 
@@ -187,8 +178,8 @@ fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> Accepted {
         ClusterCommand::Create(_) | ClusterCommand::Import(_) | ClusterCommand::Apply(_) => accepts(CLIENT, NAMED),
         ClusterCommand::Credentials(args) => named(&args.name, NAMED),
         ClusterCommand::Rbac { name, .. } => named(name, &[Format::Yaml]),
-        ClusterCommand::List => accepts(CLIENT, TABLE).stale(),
-        ClusterCommand::Describe { name } => named(name, NAMED).stale(),
+        ClusterCommand::List => accepts(CLIENT, TABLE),
+        ClusterCommand::Describe { name } => named(name, NAMED),
         ClusterCommand::Renew { name, .. } | ClusterCommand::Pause { name } | ClusterCommand::Resume { name } => {
             optional(name)
         }
@@ -203,9 +194,9 @@ fn for_server(command: &ServerCommand) -> Accepted {
     match command {
         ServerCommand::Init(_) => accepts(&["timeout"], TEXT),
         ServerCommand::Join(_) => accepts(HOST, TEXT),
-        ServerCommand::List(_) => accepts(CLIENT, TABLE).stale(),
+        ServerCommand::List(_) => accepts(CLIENT, TABLE),
         ServerCommand::Token(_) | ServerCommand::Ca | ServerCommand::FinishUpgrade(_) => accepts(CLIENT, DOCUMENT),
-        ServerCommand::Snapshot => accepts(CLIENT, NAMED).stale(),
+        ServerCommand::Snapshot => accepts(CLIENT, NAMED),
         ServerCommand::Approve(_)
         | ServerCommand::Promote(_)
         | ServerCommand::Remove(_)
@@ -217,7 +208,7 @@ fn for_node(command: &NodeCommand, chosen: Option<&str>) -> Accepted {
     let in_cluster = accepts(CLIENT, NAMED).cluster(true);
     match command {
         NodeCommand::List(args) => for_get(args, chosen),
-        NodeCommand::Describe { .. } => in_cluster.stale(),
+        NodeCommand::Describe { .. } => in_cluster,
         NodeCommand::Import(_) => accepts(CLIENT, DOCUMENT).cluster(true),
         NodeCommand::Remove(args) if args.waiting => accepts(CLIENT, DOCUMENT),
         NodeCommand::Retry(_) | NodeCommand::Unlock(_) => in_cluster.ignoring(&["reason"]),
@@ -234,7 +225,7 @@ fn for_node(command: &NodeCommand, chosen: Option<&str>) -> Accepted {
 }
 
 fn for_get(args: &GetArgs, chosen: Option<&str>) -> Accepted {
-    let list = accepts(CLIENT, TABLE).stale();
+    let list = accepts(CLIENT, TABLE);
     match args.kind {
         Kind::Nodes if args.id.is_some() => list.cluster(true).ignoring(&["pool", "role", "phase"]),
         Kind::Events if args.id.is_some() => list.cluster(true).ignoring(&["watch"]),

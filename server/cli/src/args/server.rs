@@ -111,9 +111,7 @@ pub enum ServerTokenCommand {
 /// A list of servers.
 #[derive(Debug, Clone, Default, Args)]
 pub struct ListServersArgs {
-    /// What the called server has, a relay too, without asking a majority: works without a leader,
-    /// and may lie in the past
-    // The same id as the global `--stale`, which it sets too.
+    /// Read the called server's local state without a quorum; the result may be outdated
     #[arg(long)]
     pub stale: bool,
     /// Also those that were removed

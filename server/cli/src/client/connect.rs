@@ -3,7 +3,6 @@
 use std::error::Error as StdError;
 use std::io::ErrorKind;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -11,7 +10,7 @@ use http::Uri;
 use muster_common::errors::{causes, in_one_line};
 use muster_dial::Fault;
 use muster_proto::Connector;
-use muster_trust::{Anchor, IdentityCell, Peer, Pin, ServerVerifier, TlsIdentity, client_config_with, successor};
+use muster_trust::{Anchor, IdentityCell, Pin, ServerVerifier, TlsIdentity, client_config_with, successor};
 use rustls::ClientConfig;
 use rustls_pki_types::pem::{self, PemObject as _};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
@@ -39,21 +38,10 @@ const KEEP_ALIVE: Duration = Duration::from_secs(20);
 /// How long the answer to a probe may take.
 const KEEP_ALIVE_MAX: Duration = Duration::from_secs(10);
 
-/// Which of the fleet's servers are accepted.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Accept {
-    /// Only voters.
-    Voters,
-    /// Relays too. For commands that send no secret and do not act on the response.
-    RelaysToo,
-}
-
 /// How a context's servers are called.
 #[derive(Debug)]
 pub(super) struct Tls {
     config: Arc<ClientConfig>,
-    verifier: ServerVerifier,
-    has_met_relay: AtomicBool,
     pin: Pin,
     /// Pin of the successor of the context's root, once a server has presented it.
     successor: OnceLock<Pin>,
@@ -70,16 +58,8 @@ impl Tls {
         self.successor().unwrap_or(self.pin)
     }
 
-    /// Whether any connection was with a relay.
-    pub(super) fn has_met_relay(&self) -> bool {
-        self.has_met_relay.load(Ordering::Relaxed)
-    }
-
     /// Notes what the certificates of a verified connection say.
     fn note(&self, shown: &[CertificateDer<'_>]) {
-        if Peer::of_certificates(shown).and_then(|peer| self.verifier.check_voter(&peer)).is_err() {
-            self.has_met_relay.store(true, Ordering::Relaxed);
-        }
         if let Some(next) = successor(self.pin, shown).and_then(|root| Pin::of_certificate(&root).ok()) {
             self.successor.get_or_init(|| next);
         }
@@ -90,7 +70,7 @@ impl Tls {
 ///
 /// # Errors
 /// If pin, certificate or key are missing or do not fit.
-pub(super) fn tls_of(context: &Context, accept: Accept) -> Result<Arc<Tls>, Failure> {
+pub(super) fn tls_of(context: &Context) -> Result<Arc<Tls>, Failure> {
     let invalid = |message: String| Failure::new(Exit::Invalid, message);
     let pin: Pin = context.ca_hash.parse().map_err(|error| invalid(format!("ca_hash of the context: {error}")))?;
     let unreadable = |what: &str, path: &Path, error: pem::Error| {
@@ -113,13 +93,9 @@ pub(super) fn tls_of(context: &Context, accept: Accept) -> Result<Arc<Tls>, Fail
     let unusable = |error| invalid(format!("{}: {error}", context.certificate.display()));
     let own = IdentityCell::new(TlsIdentity { chain, key }).map_err(unusable)?;
     let fleet = own.peer().spiffe.fleet().to_owned();
-    let verifier = ServerVerifier::of_fleet(Anchor::Pin(pin), &fleet, context.removed_from(&fleet));
-    let verifier = match accept {
-        Accept::Voters => verifier.voters_only(),
-        Accept::RelaysToo => verifier,
-    };
-    let config = Arc::new(client_config_with(verifier.clone(), Some(Arc::new(own))).map_err(unusable)?);
-    Ok(Arc::new(Tls { config, verifier, has_met_relay: AtomicBool::new(false), pin, successor: OnceLock::new() }))
+    let verifier = ServerVerifier::of_fleet(Anchor::Pin(pin), &fleet, context.removed_from(&fleet)).voters_only();
+    let config = Arc::new(client_config_with(verifier, Some(Arc::new(own))).map_err(unusable)?);
+    Ok(Arc::new(Tls { config, pin, successor: OnceLock::new() }))
 }
 
 /// Connects, handshake included, within `limit` and a bound of our own.

@@ -13,7 +13,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
 use super::told::ResponseMetadata;
-use super::{Accept, address, connect};
+use super::{address, connect};
 #[cfg(test)]
 use crate::args::Globals;
 use crate::console::Words;
@@ -32,9 +32,6 @@ const MESSAGE_MAX: usize = 64 << 20;
 /// response on a bad line a few.
 const SHARE_MIN: Duration = Duration::from_secs(5);
 
-/// The warning printed before any response from a relay, including errors.
-const FROM_RELAY: &str = "stale: a relay answers, and no voter vouches for it. It may be old or false: take no command, pin or fingerprint from it";
-
 /// A client of the admin API.
 pub type Client = AdminServiceClient<Channel>;
 
@@ -51,12 +48,10 @@ pub struct Session {
     /// When all calls must have ended, if the command has a limit.
     deadline: Cell<Option<Instant>>,
     told: RefCell<ResponseMetadata>,
-    /// Where to warn that a response may be stale or comes from a relay. With `None`, nothing is
-    /// printed.
+    /// Where to warn that a response may be stale. With `None`, nothing is printed.
     words: RefCell<Option<Words>>,
     /// Each warning is printed once.
     has_said_past: Cell<bool>,
-    has_said_relay: Cell<bool>,
     has_said_not_trusted: Cell<bool>,
 }
 
@@ -97,21 +92,9 @@ impl Session {
     /// # Errors
     /// If its servers, certificate or key can't be used.
     pub fn of_context(context: &context::Context, timeout: Option<Duration>) -> Result<Self, Failure> {
-        Self::accepting(Accept::Voters, context, timeout)
-    }
-
-    /// The same with a choice of servers.
-    ///
-    /// # Errors
-    /// As [`Session::of_context`].
-    pub(crate) fn accepting(
-        accept: Accept,
-        context: &context::Context,
-        timeout: Option<Duration>,
-    ) -> Result<Self, Failure> {
         let servers = context.all_servers();
         let servers = servers.iter().map(|server| address::parse(server)).collect::<Result<Vec<_>, _>>()?;
-        Ok(Self::new(servers, Some(connect::tls_of(context, accept)?), timeout))
+        Ok(Self::new(servers, Some(connect::tls_of(context)?), timeout))
     }
 
     pub(super) fn new(servers: Vec<Uri>, tls: Option<Arc<connect::Tls>>, timeout: Option<Duration>) -> Self {
@@ -125,7 +108,6 @@ impl Session {
             told: RefCell::default(),
             words: RefCell::default(),
             has_said_past: Cell::new(false),
-            has_said_relay: Cell::new(false),
             has_said_not_trusted: Cell::new(false),
         }
     }
@@ -152,14 +134,9 @@ impl Session {
         self.words.replace(Some(words));
     }
 
-    /// The metadata of the last response. Empty if this session has connected to a relay.
+    /// Returns the metadata of the last response.
     pub(crate) fn told(&self) -> ResponseMetadata {
-        if self.has_met_relay() { ResponseMetadata::default() } else { self.told.borrow().clone() }
-    }
-
-    /// Whether an answer may have been a relay's.
-    pub(crate) fn has_met_relay(&self) -> bool {
-        self.tls.as_ref().is_some_and(|tls| tls.has_met_relay())
+        self.told.borrow().clone()
     }
 
     /// The fleet's pin from the context, whatever responses say. `answered` is used only inside a
@@ -294,9 +271,6 @@ impl Session {
         let within = self.left_of(share.max(SHARE_MIN).min(self.timeout));
         let client = AdminServiceClient::new(channel).max_decoding_message_size(MESSAGE_MAX);
         let answer = tokio::time::timeout(within, call(client)).await;
-        if self.has_met_relay() {
-            self.warn_once(&self.has_said_relay, FROM_RELAY);
-        }
         match answer {
             Ok(Ok(metadata)) => {
                 self.hear(ResponseMetadata::of(&metadata));

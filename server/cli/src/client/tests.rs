@@ -135,7 +135,7 @@ async fn a_refused_certificate_is_heard_of_although_the_connection_ended_without
         let folder = tempfile::tempdir().unwrap();
         drop(mk_session(folder.path(), &[&url], &fleet, role).unwrap());
         let context = crate::context::current(&folder.path().join("config.toml")).unwrap();
-        let tls = super::connect::tls_of(&context, super::Accept::Voters).unwrap();
+        let tls = super::connect::tls_of(&context).unwrap();
         let heard = super::connect::refusal(&super::address::parse(&url).unwrap(), tls).await;
         assert_eq!(heard.map(|failure| failure.exit), refused, "{role:?}");
     }

@@ -14,40 +14,28 @@ use crate::verdict::{Contact, Known, Verdict, fleet_time};
 struct Answer<'a> {
     #[serde(flatten)]
     status: Option<&'a Status>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    verdict: Option<&'a Verdict>,
+    verdict: &'a Verdict,
 }
 
 pub(super) async fn run(session: &Session, console: &mut Console) -> Result<Exit, Failure> {
-    let mut status = match Box::pin(ask(session)).await {
+    let status = match Box::pin(ask(session)).await {
         Ok(status) => status,
         // A server that hangs gives `Failed`.
         Err(failure) if matches!(failure.exit, Exit::Unreachable | Exit::Failed) => {
             // The error that follows has the details.
             let verdict = Verdict::of(&Known { contact: Contact::Silent(String::new()), ..Known::default() });
-            let answer = Answer { status: None, verdict: Some(&verdict) };
+            let answer = Answer { status: None, verdict: &verdict };
             console.answer("Status", &answer, "", &show::verdict_text(&verdict))?;
             return Err(Failure { exit: Exit::Unreachable, ..failure });
         }
         Err(failure) => return Err(failure),
     };
-    // A relay may lie, so no command is made of what it says.
-    let verdict = match session.has_met_relay() {
-        true => None,
-        false => Some(Box::pin(judge(session, &status, console.now())).await?),
-    };
-    if session.has_met_relay() {
-        // Drop these values from a relay's response: people and scripts copy them to machines.
-        status.root_pin = session.pin_or("");
-        status.root_certificate.clear();
-        status.boot_urls.clear();
-        status.boot = None;
-    }
-    let top = verdict.as_ref().map(|verdict| show::verdict_text(verdict) + "\n").unwrap_or_default();
+    let verdict = Box::pin(judge(session, &status, console.now())).await?;
+    let top = show::verdict_text(&verdict) + "\n";
     let screen = top + &show::status_fields(&status, console.now()).render();
-    let answer = Answer { status: Some(&status), verdict: verdict.as_ref() };
+    let answer = Answer { status: Some(&status), verdict: &verdict };
     console.answer("Status", &answer, &format!("server/{}", status.server_id), &screen)?;
-    Ok(show::status_exit(&status, &verdict.unwrap_or_default()))
+    Ok(show::status_exit(&status, &verdict))
 }
 
 async fn ask(session: &Session) -> Result<Status, Failure> {

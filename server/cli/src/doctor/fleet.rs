@@ -174,12 +174,12 @@ impl Fleet {
             let what = format!("{name} was let in: {}", server.message);
             return Some(Finding::warning("servers", what, why, "on its host: systemctl start muster"));
         }
-        let is_relay = server.role == "learner";
-        let matters = if is_relay { LOST_LEARNER } else { LOST };
+        let is_learner = server.role == "learner";
+        let matters = if is_learner { LOST_LEARNER } else { LOST };
         if let Some(ServerProbe { answer: Err(failure), reached, .. }) = asked
             && reached.connection == Connection::Accepted
-            // A relay refuses operators' calls, so only the leader's view of it counts.
-            && !(is_relay && failure.exit == Exit::Unreachable)
+            // A learner refuses operators' calls, so only the leader's view of it counts.
+            && !(is_learner && failure.exit == Exit::Unreachable)
         {
             let fix = failure
                 .next
@@ -196,7 +196,7 @@ impl Fleet {
             let connection = connection.filter(|connection| **connection != Connection::Accepted)?;
             return Some(Finding::problem("servers", format!("{name}: {connection}"), matters, start(connection)));
         }
-        if let Some(connection) = connection.filter(|connection| !is_relay && **connection != Connection::Accepted) {
+        if let Some(connection) = connection.filter(|connection| !is_learner && **connection != Connection::Accepted) {
             let what = format!("{name} works, and this machine does not reach it: {connection}");
             let why = "commands from here can't use it when another server is lost";
             let fix = "open its port for operators (9445) to this machine, or mend its address: [server] advertise";
@@ -283,7 +283,7 @@ impl Fleet {
 /// Why a lost voter matters.
 const LOST: &str = "the fleet stops when no majority of its voters is left";
 /// Why a lost learner matters.
-const LOST_LEARNER: &str = "the machines that it served burden the others";
+const LOST_LEARNER: &str = "it cannot be promoted until it has caught up";
 
 /// What brings back a server that can't be used from here.
 fn start(connection: &Connection) -> &'static str {

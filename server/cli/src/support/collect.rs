@@ -156,12 +156,13 @@ fn server_on(fleet: &Fleet, host: &str) -> String {
     servers.find(urls).map_or_else(|| host.to_owned(), |server| server.id.to_string())
 }
 
-/// The HTTP URLs of all servers: the voters' boot URLs, and the same port on each relay.
+/// The HTTP URLs of all servers: the voters' boot URLs, and the same port on each learner.
 fn http_urls(status: &Status) -> Vec<String> {
     let port = status.boot_urls.first().and_then(|url| url.rsplit(':').next());
-    let relays = status.servers.iter().filter(|server| server.role == "learner");
-    let relays = relays.filter_map(|relay| Some(format!("http://{}:{}", relay.address.rsplit_once(':')?.0, port?)));
-    status.boot_urls.iter().cloned().chain(relays).collect()
+    let learners = status.servers.iter().filter(|server| server.role == "learner");
+    let learners =
+        learners.filter_map(|learner| Some(format!("http://{}:{}", learner.address.rsplit_once(':')?.0, port?)));
+    status.boot_urls.iter().cloned().chain(learners).collect()
 }
 
 /// Collects health and metrics of every server. They are plain HTTP, and often not reachable from

@@ -75,7 +75,7 @@ fn of_server(server: &Server) -> Option<Problem> {
         return None;
     }
     let matters = match server.role.as_str() {
-        "learner" => "its machines go to the other servers",
+        "learner" => "it cannot be promoted until it has caught up",
         _ => "the fleet stops when no majority of its voters is left",
     };
     let next = format!(

@@ -49,13 +49,13 @@ async fn one_that_was_promoted_since_is_known_by_its_certificate() {
     let peer = group.server(2).peer();
     // Of a term that has passed: it is looked at, and changes nothing.
     let ballot = |id| Ballot::new(Vote::new(0, id), None);
-    let relay = |id| Sender { id, votes: false };
+    let learner = |id| Sender { id, votes: false };
     assert!(peer.vote(voter(3), ballot(3)).await.is_ok() && peer.vote(voter(9), ballot(9)).await.is_ok());
-    assert_eq!(peer.vote(relay(3), ballot(3)).await.err(), Some(PeerError::NotAVoter { from: 3 }));
-    assert_eq!(peer.vote(relay(9), ballot(9)).await.err(), Some(PeerError::NotAMember { from: 9 }));
-    assert_eq!(peer.pre_vote(relay(3), None).await, Err(PeerError::NotAVoter { from: 3 }));
+    assert_eq!(peer.vote(learner(3), ballot(3)).await.err(), Some(PeerError::NotAVoter { from: 3 }));
+    assert_eq!(peer.vote(learner(9), ballot(9)).await.err(), Some(PeerError::NotAMember { from: 9 }));
+    assert_eq!(peer.pre_vote(learner(3), None).await, Err(PeerError::NotAVoter { from: 3 }));
     // Its own log says of server 1 that it votes.
-    assert!(peer.vote(relay(1), ballot(1)).await.is_ok());
+    assert!(peer.vote(learner(1), ballot(1)).await.is_ok());
     assert_eq!(peer.vote(voter(1), ballot(3)).await.err(), Some(PeerError::NotItsOwn { from: 1 }));
     group.stop().await;
 }

@@ -63,9 +63,9 @@ fn a_line_that_was_edited_deleted_moved_added_or_cut_off_is_found() {
 #[test]
 fn the_last_line_counts_from_a_voter_of_that_fleet_alone() {
     let other = mk_fleet(&LeafTerms::voter("2", Vec::new()));
-    let relay = mk_fleet(&LeafTerms::server("3", Vec::new()));
+    let learner = mk_fleet(&LeafTerms::server("3", Vec::new()));
     let node = mk_fleet(&LeafTerms { votes: true, role: Role::Node, ..LeafTerms::node("4") });
-    for (pins, lines) in [(&relay, &relay.lines), (&node, &node.lines), (&relay, &other.lines)] {
+    for (pins, lines) in [(&learner, &learner.lines), (&node, &node.lines), (&learner, &other.lines)] {
         assert!(matches!(check(pins, lines), Err(AuditError::Signature(_))));
     }
 }

@@ -1,4 +1,4 @@
-//! The certificates of a fleet's CAs, used to verify peers. Every server has them, relays included.
+//! The certificates of a fleet's CAs, used to verify peers. Learners have them too.
 
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 

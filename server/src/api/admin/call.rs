@@ -20,10 +20,6 @@ pub(super) trait Changing: Message {
     /// What was asked for, for the audit trail.
     const CALL: &'static str;
 
-    /// Whether the call goes through the log. A non-voter never proposes an operator's command. Any
-    /// server may serve a call that is purely local.
-    const NEEDS_A_VOTER: bool = true;
-
     /// Chosen by the caller, the same for each retry.
     fn request_id(&self) -> &str;
 }
@@ -70,20 +66,12 @@ changing!(
     RemoveServerRequest,
     TransferLeaderRequest,
     TakeBackupRequest,
+    TakeSnapshotRequest,
     RotateDataKeyRequest,
     RenewOperatorRequest,
     AddOperatorRequest,
     RevokeOperatorRequest,
 );
-
-impl Changing for wire::TakeSnapshotRequest {
-    const CALL: &'static str = "TakeSnapshotRequest";
-    const NEEDS_A_VOTER: bool = false;
-
-    fn request_id(&self) -> &str {
-        &self.request_id
-    }
-}
 
 /// What the caller may do; the least if that is not known.
 pub(super) fn role<T>(server: &Server, request: &Request<T>) -> OperatorRole {
@@ -105,12 +93,11 @@ pub(super) fn reading<T>(request: Request<T>) -> Result<T, Status> {
     Ok(request.into_inner())
 }
 
-/// The body of an operator's call that changes something, and its idempotency key. A relay refuses
-/// the call at once: the leader would refuse it only together with the commands of the relay's own
-/// machines.
+/// Returns the idempotency key and body of a call that changes something. A server that is being
+/// promoted refuses it, because the leader would reject its commands.
 pub(super) fn changing<T: Changing>(server: &Server, request: Request<T>) -> Result<(StateRequest, T), Status> {
     let identified = identified(request)?;
-    if T::NEEDS_A_VOTER && !server.ledger.votes() {
+    if !server.ledger.votes() {
         return Err(status::of_operation(NotAVoter.into()));
     }
     Ok(identified)

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// What a node must do now, and what is needed to finish it for the wire.
-pub(in crate::api) struct Current {
+pub(super) struct Current {
     pub(super) instruction: Instruction,
     revision: u64,
     sealing_key: Bytes,
@@ -25,7 +25,7 @@ pub(in crate::api) struct Current {
 
 /// The instruction of a node that shows this key. `None` if it is not a key of that node, or the
 /// node was not admitted.
-pub(in crate::api) fn current(state: &State, id: &NodeId, key: &Digest) -> Option<Current> {
+pub(super) fn current(state: &State, id: &NodeId, key: &Digest) -> Option<Current> {
     // A renewal moves the identity on; the old key is then no longer this node's.
     let node = state.nodes.get(id).filter(|node| node.owns_key(key) && node.placement().is_some())?;
     let (revision, sealing_key) = (node.revision, node.identity.sealing_key.clone());
@@ -37,7 +37,7 @@ pub(in crate::api) fn current(state: &State, id: &NodeId, key: &Digest) -> Optio
 ///
 /// # Errors
 /// [`SignError::Moved`] if the state has gone on meanwhile; [`SignError::Unavailable`].
-pub(in crate::api) async fn finish(
+pub(super) async fn finish(
     server: &Server,
     (node, key): (&NodeId, Digest),
     current: &Current,

@@ -9,11 +9,11 @@ use std::{
 };
 
 use muster_proto::join::v1::{
-    AgentMessage, Goodbye, Hello, LogLines, Probe, Report, ReportAck, ServerMessage, SignedInstruction as WireSigned,
-    Welcome, agent_message::Message as FromAgent, server_message::Message as ToAgent,
+    AgentMessage, Goodbye, Hello, LogLines, Probe, Report, ReportAck, ServerMessage, Welcome,
+    agent_message::Message as FromAgent, server_message::Message as ToAgent,
 };
 use muster_state::{
-    Bytes, Refusal,
+    Refusal,
     command::{JobOutcome, RecordDetached, RecordHello, RecordSameHello},
     facts::Preflight,
     limits::{CLAIM_MAX, PROBE_MS, clip_to},
@@ -30,8 +30,8 @@ use crate::{
     api::{caller::NodeCaller, listener::LastHeard, status, wire},
     clock::now_ms,
     ledger::ProposeError,
-    operations::{Server, instruction::Instruction, signing, urls::Urls},
-    peers::backend::{AttachmentAsk, InstructionAsk, SignError, SignedInstruction},
+    operations::{Server, instruction::Instruction, urls::Urls},
+    peers::backend::SignError,
     sessions::Session,
     web::metrics::{self, AuthenticationFailure},
 };
@@ -61,14 +61,8 @@ impl NodeStream {
     /// agents that reconnect at once cost only one command each.
     async fn attach(&self, hello: Box<Hello>) -> Result<(), Status> {
         safety::check_position(self, &hello.log_position).await?;
-        let (streams, signature) = (hello.streams, Bytes(hello.signature.clone()));
-        let command =
-            RecordHello { key: Some(self.node.key), instance: self.instance, streams, ..self.command_of(*hello)? };
-        let recorded = match self.server.keys() {
-            Ok(_) => self.record(command).await.map_err(SignError::from),
-            Err(_) => Box::pin(signing::attach(&self.server, AttachmentAsk { hello: command, signature })).await,
-        };
-        recorded.map_err(super::of_identity)?;
+        let command = RecordHello { key: Some(self.node.key), instance: self.instance, ..self.command_of(*hello)? };
+        self.record(command).await.map_err(|error| super::of_identity(error.into()))?;
         // A copied key is noticed by its use, and locks the node.
         let locked = self.server.ledger.read(|state| state.nodes.get(&self.node.id)?.locked.clone());
         locked.map_or(Ok(()), |reason| Err(status::of_propose(Refusal::Locked(reason).into())))
@@ -101,8 +95,6 @@ impl NodeStream {
             stream: Some(self.attachment()),
             key: None,
             instance: 0,
-            streams: 0,
-            relayed: false,
         })
     }
 
@@ -162,7 +154,6 @@ async fn serve(stream: &NodeStream, mut from_agent: Up) -> StreamEnd {
     let (mut told, mut sent, mut probe) = (None, None, SentProbe::default());
     loop {
         let up_to_date = Box::pin(async {
-            super::require_voter(server, &node.id)?;
             probe.pass_on(stream).await?;
             stay_attached(stream).await?;
             welcome(stream, &mut told).await?;
@@ -270,16 +261,10 @@ async fn instruct(stream: &NodeStream, sent: &mut Option<Box<Instruction>>) -> R
     if sent.as_deref() == Some(&current.instruction) {
         return Ok(());
     }
-    let message = if server.speaks_to_machines() {
-        instruction::finish(server, (&node.id, node.key), &current).await.map(ToAgent::Instruction)
-    } else {
-        let ask = InstructionAsk { node: node.id.clone(), key: node.key };
-        Box::pin(signing::instruction(server, ask)).await.map(signed)
-    };
-    match message {
+    match instruction::finish(server, (&node.id, node.key), &current).await {
         Ok(message) => {
             safety::send_position(stream).await?;
-            stream.send(message).await?;
+            stream.send(ToAgent::Instruction(message)).await?;
             *sent = Some(Box::new(current.instruction));
             Ok(())
         }
@@ -287,10 +272,6 @@ async fn instruct(stream: &NodeStream, sent: &mut Option<Box<Instruction>>) -> R
         Err(SignError::Moved | SignError::Refused(_)) => Ok(()),
         Err(error) => Err(status::of_signing(error)),
     }
-}
-
-fn signed(SignedInstruction { instruction, by }: SignedInstruction) -> ToAgent {
-    ToAgent::Signed(WireSigned { instruction: instruction.0, signature: by.signature, chain: by.chain })
 }
 
 async fn take(stream: &NodeStream, message: FromAgent) -> Result<(), Status> {
@@ -332,11 +313,6 @@ async fn stay_attached(stream: &NodeStream) -> Result<(), Status> {
         node.is_some_and(|node| node.attached.is_none() && node.locked.is_none())
     });
     let Some(known) = is_forgotten.then(|| last_hello(stream)).flatten() else { return Ok(()) };
-    if stream.server.keys().is_err() {
-        return Err(Status::unavailable(
-            "the fleet has forgotten this stream, and a relay can't remind it: attach again",
-        ));
-    }
     stream.server.ledger.propose(known).await.map_err(status::of_propose)
 }
 
@@ -356,8 +332,6 @@ fn last_hello(stream: &NodeStream) -> Option<RecordHello> {
             stream: Some(stream.attachment()),
             key: None,
             instance: 0,
-            streams: 0,
-            relayed: false,
         })
     })
 }

@@ -10,13 +10,13 @@ use muster_state::{
 };
 
 use super::time::timestamp;
-use crate::{api::caller::NodeCaller, peers::backend::SnapshotPiece};
+use crate::{api::caller::NodeCaller, operations::snapshots::SnapshotPiece};
 
 /// A piece, and who has sent it.
 pub fn parse_piece(NodeCaller { id: node, key }: NodeCaller, wire: WirePiece) -> SnapshotPiece {
-    let WirePiece { id, offset, total_bytes, data, revision, rehearsed, signature } = wire;
-    let (data, signature) = (Bytes(data), Bytes(signature));
-    SnapshotPiece { node, key, id, offset, total_bytes, data, revision, rehearsed, signature }
+    let WirePiece { id, offset, total_bytes, data, revision, rehearsed } = wire;
+    let data = Bytes(data);
+    SnapshotPiece { node, key, id, offset, total_bytes, data, revision, rehearsed }
 }
 
 /// A snapshot as it is shown: never its key.

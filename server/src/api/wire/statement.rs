@@ -10,10 +10,7 @@ use muster_state::{
 };
 use prost::Message as _;
 
-use crate::{
-    operations::{admit_server, enrol_machine},
-    peers::backend::ProofAsk,
-};
+use crate::operations::{admit_server, enrol_machine, proof::ProofAsk};
 
 /// What was proved, as it came from that address.
 pub fn proof(wire: Proof, from: &str) -> ProofAsk {

@@ -153,8 +153,6 @@ impl World {
             stream: None,
             key: None,
             instance: 0,
-            streams: 0,
-            relayed: false,
         };
         self.state.apply_command(self.now_ms, hello).expect("hello");
         self.attached.insert(node);

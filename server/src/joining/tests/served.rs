@@ -26,9 +26,10 @@ use crate::{
         Server,
         founded::Founded,
         keyring::{Keyring, Keys},
+        proof::ProofAsk,
         urls,
     },
-    peers::backend::{ProofAsk, SignError},
+    peers::backend::SignError,
 };
 
 const SOON: Duration = Duration::from_secs(20);
@@ -193,13 +194,13 @@ async fn a_server_without_the_fleets_keys_sends_the_host_to_another_one() {
     let served = Served::start().await;
     let (host, token) = (Host::new(), served.token("aaaaaaaa").await);
     let keys = served.server.keys().unwrap();
-    let relay = Server { keyring: Keyring::new(9, Arc::new(mk_own())), ..served.server.clone() };
-    let relay = Served { url: listen(&relay, &keys).await, server: relay, ..served };
-    match host.join(&relay, Some(&token)).await {
+    let learner = Server { keyring: Keyring::new(9, Arc::new(mk_own())), ..served.server.clone() };
+    let learner = Served { url: listen(&learner, &keys).await, server: learner, ..served };
+    match host.join(&learner, Some(&token)).await {
         Err(JoinError::Refused { reason, retryable: true, .. }) => assert_eq!(reason, "Unavailable"),
         other => panic!("{other:?}"),
     }
-    relay.stop().await;
+    learner.stop().await;
 }
 
 #[tokio::test]

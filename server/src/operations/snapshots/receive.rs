@@ -1,50 +1,63 @@
 //! Takes the pieces of a snapshot from its custodian.
 
-use muster_secrets::pki::CertificateRequest;
-use muster_state::{ClusterId, Digest, State, command::RecordSnapshot, record::SnapshotContent};
-use muster_trust::{
-    sealing::SealingPrivateKey,
-    snapshot::statement,
-    statement::{Purpose, verify_for},
-};
+use muster_state::{Bytes, ClusterId, Digest, NodeId, State, command::RecordSnapshot, record::SnapshotContent};
+use muster_trust::sealing::SealingPrivateKey;
 
 use super::verify::Verifier;
 use crate::{
-    operations::{Server, sealed_secret::Secret, signing},
-    peers::backend::{SignError, SnapshotPiece},
+    operations::{Server, sealed_secret::Secret},
+    peers::backend::SignError,
 };
+
+/// A piece of an encrypted snapshot, as its custodian has sent it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SnapshotPiece {
+    /// The custodian.
+    pub node: NodeId,
+    /// Fingerprint of the identity key that it showed.
+    pub key: Digest,
+    /// The id of the snapshot's key.
+    pub id: String,
+    /// Bytes of all pieces before this one.
+    pub offset: u64,
+    /// Bytes of all pieces together.
+    pub total_bytes: u64,
+    /// The piece.
+    pub data: Bytes,
+    /// The revision of etcd.
+    pub revision: u64,
+    /// A rehearsed machine made it up.
+    pub rehearsed: bool,
+}
 
 /// Writes one piece. With the last one the snapshot is on this disk and in the state.
 ///
 /// # Errors
-/// [`SignError`]: it is not asked for, has no room, is out of order, does not decrypt, or is not
-/// signed by its node.
+/// [`SignError`]: it is not asked for, has no room, is out of order, or does not decrypt.
 pub async fn receive(server: &Server, piece: SnapshotPiece) -> Result<(), SignError> {
     server.keys()?;
-    let SnapshotPiece { node, key, id, offset, total_bytes: bytes, data, revision, rehearsed, signature } = piece;
+    let SnapshotPiece { node, key, id, offset, total_bytes: bytes, data, revision, rehearsed } = piece;
     let (store, ceiling_bytes) = (&server.snapshots, server.snapshots.ceiling_bytes());
     let check = |state: &State| {
         let cluster = state.check_snapshot(&node, &id, bytes, ceiling_bytes)?.cluster.clone();
-        let request = state.node(&node)?.identity.request_of(&key).cloned();
-        request.map(|request| (cluster, request)).ok_or_else(|| muster_state::Refusal::not_found("key", key))
+        state
+            .node(&node)?
+            .identity
+            .request_of(&key)
+            .map(|_| cluster)
+            .ok_or_else(|| muster_state::Refusal::not_found("key", key))
     };
     // The server that told the machine may be ahead of this one.
     if server.ledger.read(check).is_err() {
-        signing::catch_up(server).await?;
+        server.ledger.confirm().await.map_err(|error| SignError::Unavailable(error.to_string()))?;
     }
-    let (cluster, request) = server.ledger.read(check)?;
+    let cluster = server.ledger.read(check)?;
     let verifier = (offset == 0).then(|| verifier(server, &cluster, &id)).transpose()?;
     let unstored = |error: std::io::Error| SignError::Request(format!("server {}: {error}", server.id));
     let name = id.clone();
     let written = store.work(move |disk| disk.append_verified(&name, (offset, bytes), &data.0, verifier)).await;
     let Some(whole) = written.map_err(unstored)? else { return Ok(()) };
     let sha256: Digest = whole.sha256;
-    let sent = statement(&id, &sha256.0, revision, rehearsed);
-    let is_signed = CertificateRequest::parse(&request.0)
-        .is_ok_and(|request| verify_for(Purpose::Snapshot, request.spki_der(), &sent, &signature.0).is_ok());
-    if !is_signed {
-        return Err(SignError::Statement("what has arrived is not what the node has signed".to_owned()));
-    }
     // A rehearsed machine has no PKI.
     let verified = whole.verifier.as_ref().filter(|_| !rehearsed);
     let stale_pki = server.ledger.read(|state| Some(verified?.stale_pki(state.clusters.get(&cluster)?)));

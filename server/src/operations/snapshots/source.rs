@@ -7,10 +7,7 @@ use tokio::time::Duration;
 
 use crate::{
     operations::Server,
-    peers::{
-        ask::MemberAsk,
-        backend::{SignError, SnapshotAsk},
-    },
+    peers::backend::{SignError, SnapshotAsk},
 };
 
 /// How long another server may take for one piece.
@@ -76,8 +73,8 @@ impl Source {
         }
         let peer = server.ledger.status().members.get(&self.holder).map(|member| member.peer.clone());
         let Some(peer) = peer else { bail!("it is no member of the fleet") };
-        let ask = MemberAsk::Snapshot(SnapshotAsk::Read { id, offset });
-        Ok(server.peers.ask_voter::<Bytes>(self.holder, &peer, &ask, PIECE_WITHIN).await??.0)
+        let ask = SnapshotAsk::Read { id, offset };
+        Ok(server.peers.read_snapshot(self.holder, &peer, ask, PIECE_WITHIN).await??.0)
     }
 }
 

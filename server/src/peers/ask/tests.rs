@@ -3,13 +3,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use muster_consensus::machine::test_machine::{TestMachine, mk_batch, mk_proposal};
 use muster_consensus::types::{Membership, StoredMembership};
 use muster_consensus::{ForwardError, Forwarded, MembershipError, PreVote, ProposalId, ReadError};
-use muster_state::{Bytes, Refusal, version::Version};
+use muster_state::{Refusal, version::Version};
 use openraft::raft::{AppendEntriesResponse, InstallSnapshotResponse, VoteResponse};
 use openraft::{CommittedLeaderId, EntryPayload, LeaderId};
 use serde::de::DeserializeOwned;
 
 use super::*;
-use crate::peers::backend::{Renewal, SignError};
+use crate::peers::backend::SignError;
 use crate::peers::logs::Cursor;
 use crate::peers::start_check::{Refused, StartAnswer};
 
@@ -44,8 +44,7 @@ fn frozen<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(value: 
 
 #[test]
 fn questions_are_written_as_they_always_were() {
-    let (start, node, key) = (Start { generation: 3, number: 7 }, muster_state::NodeId::from("n"), Digest([5; 32]));
-    let sha = hex::encode([5; 32]);
+    let start = Start { generation: 3, number: 7 };
     let (append, _) = render_append(&append());
     let ballot = r#"{"leader_id":{"term":3,"voted_for":1},"committed":true}"#;
     let place = |term: u64, index: u64| format!(r#"{{"leader_id":{term},"index":{index}}}"#);
@@ -67,18 +66,7 @@ fn questions_are_written_as_they_always_were() {
         &Ask::AnnounceStart(announcement),
         r#"{"AnnounceStart":{"start":{"generation":3,"number":7},"fresh":true,"last_index":2,"vote":null,"knows":5}}"#,
     );
-    let instruction = InstructionAsk { node: node.clone(), key };
-    frozen(
-        &Ask::Member(MemberAsk::Instruct(instruction)),
-        &format!(r#"{{"Member":{{"Instruct":{{"node":"n","key":"{sha}"}}}}}}"#),
-    );
-    let renewal =
-        Some(Renewal { key, generation: 4, csr: Bytes(vec![1, 2]), signature: Bytes(vec![3]), lasting_key: None });
-    let renewed = format!(r#"{{"key":"{sha}","generation":4,"csr":"AQI=","signature":"Aw=="}}"#);
-    frozen(
-        &Ask::Member(MemberAsk::Certify(CertificateAsk { node, renewal })),
-        &format!(r#"{{"Member":{{"Certify":{{"node":"n","renewal":{renewed}}}}}}}"#),
-    );
+    frozen(&Ask::Member(MemberAsk::HandOver(2)), r#"{"Member":{"HandOver":2}}"#);
 }
 
 #[test]

@@ -1,16 +1,14 @@
-//! Requests outside Raft: start announcements, a relay's requests to a voter, and requests on
-//! behalf of an operator.
+//! Requests outside Raft: start announcements, etcd snapshots, and requests on behalf of a user.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use muster_consensus::{MembershipError, Peer, ServerId, TransportError};
-use muster_state::record::AuditRecord;
-use serde::de::DeserializeOwned;
+use muster_state::{Bytes, record::AuditRecord};
 
 use super::{Client, lane};
 use crate::peers::ask::{Ask, MemberAsk};
-use crate::peers::backend::SignError;
+use crate::peers::backend::{SignError, SnapshotAsk};
 use crate::peers::dial;
 use crate::peers::leader::Progress;
 use crate::peers::logs::{LogAsk, LogPart, WAIT_MAX};
@@ -66,16 +64,15 @@ impl Client {
         dial::identify(peer, &credentials).await
     }
 
-    /// Sends a request that only a voter can handle. `A` is the result type of the matching
-    /// [`Backend`](crate::peers::backend::Backend) method.
-    pub async fn ask_voter<A: DeserializeOwned>(
+    /// Reads a chunk of a stored etcd snapshot.
+    pub async fn read_snapshot(
         &self,
         to: ServerId,
         peer: &Peer,
-        ask: &MemberAsk,
+        ask: SnapshotAsk,
         within: Duration,
-    ) -> Result<Result<A, SignError>, TransportError> {
-        self.ask((to, peer, within), &Ask::Member(ask.clone()), Vec::new()).await
+    ) -> Result<Result<Bytes, SignError>, TransportError> {
+        self.ask((to, peer, within), &Ask::Member(MemberAsk::Snapshot(ask)), Vec::new()).await
     }
 
     /// Asks for lines that another server keeps. Takes as long as the question lets it wait.

@@ -248,8 +248,8 @@ impl<M: Machine> Context<M> {
         Ok(false)
     }
 
-    /// Whether a refusal from that peer stops this server. A relay's refusal counts only if there
-    /// are no other voters, so that a compromised relay cannot keep voters from starting.
+    /// Checks whether a refusal from that peer stops this server. A learner's counts only if there
+    /// are no other voters, so that a compromised learner cannot keep voters from starting.
     fn must_obey(&self, id: ServerId, at: &Peer) -> bool {
         !self.consensus.others_vote() || self.client.has_announced_to_voter(id, at)
     }

@@ -9,9 +9,7 @@ use muster_consensus::machine::test_machine::{TestMachine, Write};
 use muster_consensus::types::ServerId;
 use muster_consensus::{Consensus, MembershipError, Options, Peer};
 use muster_secrets::pki::{CurrentAnchors, FleetPki, LeafTerms};
-use muster_state::NodeId;
-use muster_state::command::{Enrolled, ServerRequested};
-use muster_state::record::{AuditRecord, Certificate};
+use muster_state::record::AuditRecord;
 use muster_storage::directory::DataDirectory;
 use muster_trust::{CurrentVerifier, IdentityCell};
 use rustls::time_provider::DefaultTimeProvider;
@@ -22,11 +20,8 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use crate::clock::now_ms;
-use crate::peers::backend::{
-    AttachmentAsk, Backend, CertificateAsk, InstructionAsk, ProofAsk, ServerInfo, SignError, SignedInstruction,
-};
+use crate::peers::backend::{Backend, ServerInfo, SignError};
 use crate::peers::leader::{Progress, has_known_leader};
-use crate::peers::relay_rights::Right;
 use crate::peers::service::{PeerServer, service};
 use crate::peers::start_check::{Announcer, Memory, Start};
 use crate::peers::{Client, Credentials, RaftAccess};
@@ -78,37 +73,6 @@ impl Backend for Members {
         self.consensus.hand_over_leadership(to).await
     }
 
-    fn nonce(&self) -> Result<[u8; 32], SignError> {
-        Ok([0; 32])
-    }
-
-    async fn enrol(&self, _: ServerId, _: ProofAsk) -> Result<Enrolled, SignError> {
-        Err(SignError::Moved)
-    }
-
-    async fn request_server(&self, _: ServerId, _: ProofAsk) -> Result<ServerRequested, SignError> {
-        Err(SignError::Moved)
-    }
-
-    async fn certify_kubelet(
-        &self,
-        _: crate::peers::backend::KubeletCertificateAsk,
-    ) -> Result<muster_state::Bytes, SignError> {
-        Err(SignError::Moved)
-    }
-
-    async fn certify(&self, _: ServerId, _: CertificateAsk) -> Result<(u64, Certificate), SignError> {
-        Err(SignError::Moved)
-    }
-
-    async fn attach(&self, _: ServerId, _: AttachmentAsk) -> Result<(), SignError> {
-        Err(SignError::Moved)
-    }
-
-    async fn is_attached(&self, _: ServerId, _: &NodeId) -> bool {
-        false
-    }
-
     async fn audit_records(&self, _: u64) -> std::io::Result<Vec<AuditRecord>> {
         Ok(Vec::new())
     }
@@ -120,15 +84,11 @@ impl Backend for Members {
     ) -> Result<muster_state::Bytes, SignError> {
         Err(SignError::Moved)
     }
-
-    async fn instruct(&self, from: ServerId, ask: InstructionAsk) -> Result<SignedInstruction, SignError> {
-        Err(SignError::Request(format!("server {from} asks for the instruction of {}", ask.node)))
-    }
 }
 
-/// What a relay may forward, among notes: those that machines write.
-fn may_forward(_: ServerId, votes: bool, command: &Write) -> Right {
-    if votes || command.text.starts_with("machine") { Right::Yes } else { Right::For("n".into()) }
+/// Lets a learner forward only notes about itself.
+fn may_forward(_: ServerId, votes: bool, command: &Write) -> bool {
+    votes || command.text.starts_with("learner")
 }
 
 impl Member {
@@ -184,7 +144,7 @@ pub(super) struct Fleet {
     addresses: BTreeMap<ServerId, Peer>,
     pub(super) snapshot_every: u64,
     /// Servers that are not certified as voters.
-    pub(super) relays: BTreeSet<ServerId>,
+    pub(super) learners: BTreeSet<ServerId>,
     /// Servers that were removed, as those that start from now on know.
     pub(super) removed: BTreeSet<ServerId>,
 }
@@ -197,8 +157,8 @@ impl Fleet {
     pub(super) fn new() -> Self {
         let home = tempfile::tempdir().unwrap();
         let (starts, copies, addresses) = Default::default();
-        let (relays, removed) = Default::default();
-        Self { pki: mk_pki(FLEET), home, starts, copies, addresses, snapshot_every: 100_000, relays, removed }
+        let (learners, removed) = Default::default();
+        Self { pki: mk_pki(FLEET), home, starts, copies, addresses, snapshot_every: 100_000, learners, removed }
     }
 
     pub(super) fn directory(&self, id: ServerId) -> PathBuf {
@@ -208,8 +168,8 @@ impl Fleet {
     /// Those of a server in its latest start.
     pub(super) fn credentials(&self, id: ServerId) -> Credentials {
         let id_text = id.to_string();
-        let is_relay = self.relays.contains(&id);
-        let terms = if is_relay { LeafTerms::server(&id_text, vec![]) } else { LeafTerms::voter(&id_text, vec![]) };
+        let is_learner = self.learners.contains(&id);
+        let terms = if is_learner { LeafTerms::server(&id_text, vec![]) } else { LeafTerms::voter(&id_text, vec![]) };
         let identity = self.pki.issue(&terms, now_ms()).unwrap().to_tls();
         let identity = Arc::new(IdentityCell::new(identity).unwrap());
         let start = mk_start(id, self.starts.get(&id).copied().unwrap_or(1));

@@ -8,7 +8,7 @@ use group::*;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn a_voter_reads_the_lines_that_another_server_keeps_and_waits_for_more_and_a_relay_reads_none() {
+async fn a_voter_reads_the_lines_that_another_server_keeps_and_waits_for_more_and_a_learner_reads_none() {
     let mut fleet = Fleet::new();
     let members = fleet.three().await;
     let [leader, second, third] = &members;

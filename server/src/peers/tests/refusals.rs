@@ -10,7 +10,6 @@ use muster_consensus::types::Vote;
 use muster_consensus::{Peer, ProposalId, ProposeError};
 use muster_proto::internal::raft::v1::{Answer, Envelope, Question, peer_service_client::PeerServiceClient};
 use muster_secrets::pki::{FleetPki, LeafTerms};
-use muster_state::record::Certificate;
 use muster_trust::{Anchor, IdentityCell, ServerVerifier, client_config_with};
 use openraft::raft::VoteRequest as Candidacy;
 use rustls_pki_types::ServerName;
@@ -22,8 +21,8 @@ use tonic::{Code, Status};
 use super::*;
 use crate::clock::now_ms;
 use crate::peers::MESSAGE_BYTES_MAX;
-use crate::peers::ask::{Ask, MemberAsk, RaftAsk};
-use crate::peers::backend::{CertificateAsk, InstructionAsk, SignError, SignedInstruction};
+use crate::peers::ask::{Ask, RaftAsk};
+use crate::peers::backend::{SignError, SnapshotAsk};
 
 /// A way to a server for somebody with this certificate; what the client of the product checks is
 /// not checked.
@@ -199,17 +198,17 @@ async fn a_damaged_piece_of_a_snapshot_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_relay_forwards_what_machines_ask_for_and_nothing_else() {
+async fn a_learner_forwards_only_commands_about_itself() {
     let mut fleet = Fleet::new();
     let founder = alone(&mut fleet).await;
-    let relay = fleet.start(2).await;
-    founder.consensus.add_learner(2, relay.peer.clone()).await.unwrap();
-    relay.consensus.wait_ready(LONG).await.unwrap();
-    assert_eq!(relay.write("machine n has joined").await, 1);
-    let refused = relay.consensus.propose(Write::new("operator's word"), LONG).await;
+    let learner = fleet.start(2).await;
+    founder.consensus.add_learner(2, learner.peer.clone()).await.unwrap();
+    learner.consensus.wait_ready(LONG).await.unwrap();
+    assert_eq!(learner.write("learner 2 has started").await, 1);
+    let refused = learner.consensus.propose(Write::new("operator's word"), LONG).await;
     assert_eq!(refused, Err(ProposeError::Malformed), "at once, and not when its time is up");
-    assert_eq!(founder.texts(), ["machine n has joined"]);
-    relay.stop().await;
+    assert_eq!(founder.texts(), ["learner 2 has started"]);
+    learner.stop().await;
     founder.stop().await;
 }
 
@@ -250,20 +249,13 @@ async fn a_client_that_does_not_know_itself_reaches_nobody() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
-async fn only_a_member_may_ask_a_voter_for_what_needs_keys() {
+async fn only_a_member_may_ask_for_an_etcd_snapshot() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
-    let ask = MemberAsk::Instruct(InstructionAsk { node: "n".into(), key: muster_state::Digest([0; 32]) });
-    let asked = third.client.ask_voter::<SignedInstruction>(1, &leader.peer, &ask, LONG).await;
-    assert_eq!(asked, Ok(Err(SignError::Request("server 3 asks for the instruction of n".to_owned()))));
-    let certificate = MemberAsk::Certify(CertificateAsk { node: "n".into(), renewal: None });
-    let issued = third.client.ask_voter::<(u64, Certificate)>(1, &leader.peer, &certificate, LONG).await;
-    assert_eq!(issued, Ok(Err(SignError::Moved)));
+    let ask = SnapshotAsk::Read { id: "a".into(), offset: 0 };
+    assert_eq!(third.client.read_snapshot(1, &leader.peer, ask.clone(), LONG).await, Ok(Err(SignError::Moved)));
     let refused = TransportError::Refused("server 9 is no member of this fleet's group".to_owned());
-    let stranger = fleet.client(9);
-    for ask in [ask, certificate] {
-        assert_eq!(stranger.ask_voter::<()>(1, &leader.peer, &ask, LONG).await, Err(refused.clone()));
-    }
+    assert_eq!(fleet.client(9).read_snapshot(1, &leader.peer, ask, LONG).await, Err(refused));
     for member in [leader, second, third] {
         member.stop().await;
     }

@@ -39,12 +39,12 @@ fn assert_refused(answers: [Result<(), Status>; 3], words: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_relay_neither_stands_for_election_nor_leads_nor_sends_a_state() {
+async fn a_learner_neither_stands_for_election_nor_leads_nor_sends_a_state() {
     let mut fleet = Fleet::new();
     let founder = alone(&mut fleet).await;
-    fleet.relays.insert(2);
-    let relay = fleet.start(2).await;
-    founder.consensus.add_learner(2, relay.peer.clone()).await.unwrap();
+    fleet.learners.insert(2);
+    let learner = fleet.start(2).await;
+    founder.consensus.add_learner(2, learner.peer.clone()).await.unwrap();
     let term = founder.consensus.status().term;
     assert_refused(answers(&fleet, &server(2), Some(2)).await, "server 2 does not vote in this group");
     let mut client = raw(&fleet.pki, &server(2), &fleet, fleet.peer(1)).await;
@@ -52,7 +52,7 @@ async fn a_relay_neither_stands_for_election_nor_leads_nor_sends_a_state() {
     assert_eq!(refused.message(), "server 2 does not vote in this group");
     assert!(founder.leads() && founder.consensus.status().term == term);
     founder.write("it still leads").await;
-    relay.stop().await;
+    learner.stop().await;
     founder.stop().await;
 }
 
@@ -73,37 +73,37 @@ async fn a_voter_speaks_in_its_own_name_only() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_does_not_step_down_because_a_relay_knows_of_a_later_one() {
+async fn a_leader_does_not_step_down_because_a_learner_knows_of_a_later_one() {
     let mut fleet = Fleet::new();
-    fleet.relays.insert(2);
+    fleet.learners.insert(2);
     let founder = alone(&mut fleet).await;
-    let relay = fleet.start(2).await;
-    founder.consensus.add_learner(2, relay.peer.clone()).await.unwrap();
-    relay.consensus.wait_ready(LONG).await.unwrap();
+    let learner = fleet.start(2).await;
+    founder.consensus.add_learner(2, learner.peer.clone()).await.unwrap();
+    learner.consensus.wait_ready(LONG).await.unwrap();
     let term = founder.consensus.status().term;
     // What it says is true here: it has heard of one. It might as well have made that up.
     let mut client = raw(&fleet.pki, &LeafTerms::voter("9", vec![]), &fleet, fleet.peer(2)).await;
     append(&mut client, entries(envelope(9, 2), Vote::new_committed(99, 9), Vec::new())).await.unwrap();
-    until("the relay's later vote", || (relay.consensus.status().term == 99).then_some(())).await;
+    until("the learner's later vote", || (learner.consensus.status().term == 99).then_some(())).await;
     for text in ["while it is told", "that there is another"] {
         founder.write(text).await;
         tokio::time::sleep(std::time::Duration::from_millis(300)).await;
     }
     assert!(founder.leads() && founder.consensus.status().term == term);
-    relay.stop().await;
+    learner.stop().await;
     founder.stop().await;
 }
 
-/// Two voters and a relay that has seen a later start of both than there ever was.
-async fn with_a_relay_that_lies(fleet: &mut Fleet) -> [Member; 3] {
-    fleet.relays.insert(3);
+/// Two voters and a learner that has seen a later start of both than there ever was.
+async fn with_a_learner_that_lies(fleet: &mut Fleet) -> [Member; 3] {
+    fleet.learners.insert(3);
     let members = [fleet.start(1).await, fleet.start(2).await, fleet.start(3).await];
-    let [first, second, relay] = &members;
+    let [first, second, learner] = &members;
     first.consensus.initialize(first.peer.clone()).await.unwrap();
     first.consensus.wait_ready(LONG).await.unwrap();
     first.consensus.add_learner(2, second.peer.clone()).await.unwrap();
     first.consensus.change_voters(BTreeSet::from([1, 2])).await.unwrap();
-    first.consensus.add_learner(3, relay.peer.clone()).await.unwrap();
+    first.consensus.add_learner(3, learner.peer.clone()).await.unwrap();
     for voter in [1, 2] {
         let start = Some(ask::render_start(mk_start(voter, 99)));
         let envelope = envelope(voter, 3).map(|envelope| Envelope { start, ..envelope });
@@ -115,13 +115,13 @@ async fn with_a_relay_that_lies(fleet: &mut Fleet) -> [Member; 3] {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_relay_ends_no_leader_that_other_voters_follow() {
+async fn a_learner_ends_no_leader_that_other_voters_follow() {
     let mut fleet = Fleet::new();
-    let members = with_a_relay_that_lies(&mut fleet).await;
+    let members = with_a_learner_that_lies(&mut fleet).await;
     let leader = &members[0].client;
     leader.until_over(|| false).await;
     let heeded = tokio::time::timeout(Duration::ZERO, leader.until_over(|| true)).await;
-    assert!(heeded.is_err(), "it has heard the relay, and goes on");
+    assert!(heeded.is_err(), "it has heard the learner, and goes on");
     assert!(members[0].consensus.peer().others_vote());
     for member in members {
         member.stop().await;
@@ -129,14 +129,14 @@ async fn a_relay_ends_no_leader_that_other_voters_follow() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_relay_keeps_no_voter_from_starting_that_another_voter_accepts() {
+async fn a_learner_keeps_no_voter_from_starting_that_another_voter_accepts() {
     let mut fleet = Fleet::new();
-    let [first, second, relay] = with_a_relay_that_lies(&mut fleet).await;
+    let [first, second, learner] = with_a_learner_that_lies(&mut fleet).await;
     second.stop().await;
     let second = fleet.start_shut(2).await;
     second.announcer().until_accepted().await.unwrap();
     assert!(second.access.allows(1) && !second.access.allows(3));
-    for member in [first, second, relay] {
+    for member in [first, second, learner] {
         member.stop().await;
     }
 }

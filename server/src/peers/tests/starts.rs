@@ -238,14 +238,14 @@ async fn servers_that_all_moved_find_each_other_through_one_address() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_relay_whose_voters_were_replaced_while_it_was_off_hears_the_new_ones() {
+async fn a_learner_whose_voters_were_replaced_while_it_was_off_hears_the_new_ones() {
     let mut fleet = Fleet::new();
-    let [first, second, relay] = [fleet.start(1).await, fleet.start(2).await, fleet.start(3).await];
+    let [first, second, learner] = [fleet.start(1).await, fleet.start(2).await, fleet.start(3).await];
     first.consensus.initialize(first.peer.clone()).await.unwrap();
     first.consensus.wait_ready(LONG).await.unwrap();
-    first.consensus.add_learner(3, relay.peer.clone()).await.unwrap();
-    relay.consensus.wait_ready(LONG).await.unwrap();
-    relay.stop().await;
+    first.consensus.add_learner(3, learner.peer.clone()).await.unwrap();
+    learner.consensus.wait_ready(LONG).await.unwrap();
+    learner.stop().await;
     first.consensus.add_learner(2, second.peer.clone()).await.unwrap();
     first.consensus.change_voters(BTreeSet::from([1, 2])).await.unwrap();
     hand_over(&[&first, &second], &second).await;
@@ -255,12 +255,12 @@ async fn a_relay_whose_voters_were_replaced_while_it_was_off_hears_the_new_ones(
     }
     first.stop().await;
 
-    let relay = fleet.start_shut(3).await;
-    assert_eq!(relay.consensus.peer().members().keys().copied().collect::<Vec<_>>(), [1, 3]);
-    relay.announcer().until_accepted().await.unwrap();
+    let learner = fleet.start_shut(3).await;
+    assert_eq!(learner.consensus.peer().members().keys().copied().collect::<Vec<_>>(), [1, 3]);
+    learner.announcer().until_accepted().await.unwrap();
     second.write("it hears this").await;
-    until("the note", || (relay.texts().len() == 1).then_some(())).await;
-    for member in [second, relay] {
+    until("the note", || (learner.texts().len() == 1).then_some(())).await;
+    for member in [second, learner] {
         member.stop().await;
     }
 }

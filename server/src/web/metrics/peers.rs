@@ -33,14 +33,6 @@ pub enum PeerCall {
     AnnounceStart,
     /// Whether a process still runs before another takes its place.
     ConfirmStart,
-    /// Somebody asks a relay to be let in.
-    Enrol,
-    /// A relay wants a certificate for a node.
-    Certify,
-    /// A machine has attached to a relay.
-    Attach,
-    /// A relay wants a node's instruction.
-    Instruct,
     /// An operator wants to know how the group is doing.
     Progress,
     /// An operator wants another leader.

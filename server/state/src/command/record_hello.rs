@@ -37,10 +37,6 @@ pub struct RecordHello {
     pub key: Option<Digest>,
     /// The id of this run of the agent. 0 except at the start of a stream.
     pub instance: u64,
-    /// How many streams that run has opened, including this one.
-    pub streams: u64,
-    /// The hello came through a relay, signed by the machine. It may be a replay of an old one.
-    pub relayed: bool,
 }
 
 impl RecordHello {
@@ -50,13 +46,10 @@ impl RecordHello {
         if node.placement().is_none() {
             return Err(Refusal::WrongPhase { phase: node.phase, problem: "it has not been admitted".into() });
         }
-        if self.relayed && node.instances.are_past(self.instance, self.streams) {
-            return Err(Refusal::invalid("hello", "is older than what its agent said since"));
-        }
         if let Some(key) = &self.key {
             rivals::check_hardware(state, &self.node, &self.facts, self.instance)?;
             confirm::confirm(state, &self.node, key)?;
-            rivals::notice(state, &self.node, &self.facts, (self.instance, self.streams))?;
+            rivals::notice(state, &self.node, &self.facts, self.instance)?;
             if state.node(&self.node)?.locked.is_some() {
                 return Ok(());
             }

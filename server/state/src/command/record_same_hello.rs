@@ -35,8 +35,6 @@ pub struct RecordSameHello {
     pub key: Digest,
     /// The id of this run of the agent.
     pub instance: u64,
-    /// How many streams that run has opened, including this one.
-    pub streams: u64,
 }
 
 impl RecordSameHello {
@@ -54,10 +52,8 @@ impl RecordSameHello {
             stream,
             key,
             instance,
-            streams,
-            relayed,
         } = hello;
-        let node = state.nodes.get(id).filter(|_| !relayed)?;
+        let node = state.nodes.get(id)?;
         let is_same = !node.instances.is_empty()
             && !boot_id.is_empty()
             && (&node.boot_id, &node.agent_version) == (boot_id, agent_version)
@@ -68,16 +64,7 @@ impl RecordSameHello {
             && !lacks_authority(preflight);
         let key = key.filter(|key| is_same && *key == node.identity.key)?;
         let (boot_id, agent_version) = (boot_id.clone(), agent_version.clone());
-        Some(Self {
-            node: id.clone(),
-            seen: revisions(node),
-            boot_id,
-            agent_version,
-            stream: stream?,
-            key,
-            instance,
-            streams,
-        })
+        Some(Self { node: id.clone(), seen: revisions(node), boot_id, agent_version, stream: stream?, key, instance })
     }
 
     pub(super) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
@@ -86,7 +73,7 @@ impl RecordSameHello {
             return Err(Refusal::SeenDiffers { what: "the node's last hello".into() });
         }
         confirm(state, &self.node, &self.key)?;
-        rivals::notice_instance(state, &self.node, None, (self.instance, self.streams));
+        rivals::notice_instance(state, &self.node, None, self.instance);
         let Some(node) = state.nodes.get_mut(&self.node).filter(|node| node.locked.is_none()) else { return Ok(()) };
         note_seen(node, Some(self.stream), context);
         note_present(state, &self.node);

@@ -145,32 +145,19 @@ pub struct Instances {
     pub before: u64,
     /// How often in a row the one before has taken its place back.
     pub returns: u32,
-    /// How many streams the newest had begun.
-    pub streams: u64,
 }
 
 impl Instances {
-    /// Whether a hello with these values is older than one that was already recorded.
-    pub fn are_past(&self, instance: u64, streams: u64) -> bool {
-        let is_of_before = instance == self.before && self.before != 0;
-        is_of_before || (instance == self.last && streams < self.streams)
-    }
-
     /// None was seen.
     pub fn is_empty(&self) -> bool {
         self.last == 0
     }
 
     /// Records that a run attached. Returns how often in a row a replaced run has come back.
-    pub fn note(&mut self, instance: u64, streams: u64) -> u32 {
-        if instance == 0 {
+    pub fn note(&mut self, instance: u64) -> u32 {
+        if instance == 0 || instance == self.last {
             return 0;
         }
-        if instance == self.last {
-            self.streams = self.streams.max(streams);
-            return 0;
-        }
-        self.streams = streams;
         self.returns = if instance == self.before { self.returns + 1 } else { 0 };
         self.before = std::mem::replace(&mut self.last, instance);
         self.returns

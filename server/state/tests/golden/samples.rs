@@ -166,7 +166,6 @@ fn machines() -> Vec<(&'static str, CommandEnvelope)> {
                 stream: stream(),
                 key,
                 instance: 7,
-                streams: 2,
             }),
         ),
         ("RecordDetached", plain(RecordDetached { node: node(), stream: stream(), how: StreamEnd::Unseen })),

@@ -64,13 +64,11 @@ fn places(server: &Server) -> Result<Vec<[Value; 4]>> {
 #[test]
 #[ignore = "e2e: needs swtpm"]
 fn twenty_workers_and_their_control_plane_lose_power_and_are_ready_again_with_nothing_typed() -> Result<()> {
-    let mut fleet = Fleet::of(1)?;
-    let relay = fleet.add_learner(&ServerSettings::default())?;
+    let fleet = Fleet::of(3)?;
     let (server, voter) = (&fleet.servers[0], fleet.endpoint()?);
-    // Every second one asks at a relay.
-    let at_relay =
-        EnrolmentEndpoint { server: format!("{}:9443", fleet.servers[relay].address()), pin: voter.pin.clone() };
-    let endpoints = [&voter, &at_relay];
+    // Every second one enrols at a follower.
+    let follower = EnrolmentEndpoint { server: format!("{}:9443", fleet.servers[1].address()), pin: voter.pin.clone() };
+    let endpoints = [&voter, &follower];
     let file =
         ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).pool("w", "worker", "token", &[]);
     let mut control_plane = server.machine("cp1")?;

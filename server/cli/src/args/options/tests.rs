@@ -47,13 +47,6 @@ fn only_commands_that_select_by_cluster_accept_it() {
 }
 
 #[test]
-fn only_commands_that_read_accept_stale() {
-    let reading = "cluster describe, cluster list, describe, etcd list, events, get, job list, logs, node describe, \
-        node list, operator list, permit list, server list, server snapshot, status, token list, version";
-    check("--stale", true, reading);
-}
-
-#[test]
 fn commands_that_call_no_server_refuse_the_options_of_a_client() {
     let without_config = "backup verify, cluster import, completion, help, manual, pin, demo, server init";
     let without_context = format!(

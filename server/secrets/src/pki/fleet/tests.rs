@@ -344,7 +344,7 @@ fn a_server_of_new_authorities_is_believed_by_either_pin_and_the_old_root_names_
     assert!(new.anchors().unwrap().server_verifier().check(&server[0], &server[1..], at(NOW_MS)).is_err());
 }
 
-/// A removed relay, or whoever has an intermediate's key, can make a root of its own and show the
+/// A removed learner, or whoever has an intermediate's key, can make a root of its own and show the
 /// old one beside it.
 #[test]
 fn nobody_but_the_old_root_names_a_new_one() {

@@ -59,7 +59,7 @@ impl Served {
     }
 
     /// Another server of the fleet, one that does not vote: it belongs to no group yet.
-    pub(super) async fn relay(&self, home: &std::path::Path) -> (Admin, Consensus<muster_state::State>) {
+    pub(super) async fn learner(&self, home: &std::path::Path) -> (Admin, Consensus<muster_state::State>) {
         let consensus =
             muster_consensus::open(muster_consensus::Options::new(home, 2), Arc::new(NoPeers)).await.unwrap();
         let server = Server { ledger: Ledger::new(consensus.clone()), ..self.server().clone() };

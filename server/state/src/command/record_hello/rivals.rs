@@ -25,12 +25,7 @@ pub(super) fn check_hardware(state: &State, id: &NodeId, facts: &Facts, instance
 
 /// Locks the node if its key is used on other hardware and the right machine can't be told, or if
 /// two agents keep displacing each other.
-pub(super) fn notice(
-    state: &mut State,
-    id: &NodeId,
-    facts: &Facts,
-    (instance, streams): (u64, u64),
-) -> Result<(), Refusal> {
+pub(super) fn notice(state: &mut State, id: &NodeId, facts: &Facts, instance: u64) -> Result<(), Refusal> {
     let node = state.node(id)?;
     if let Some(differs) = other_hardware(&node.facts, facts) {
         // After an unlock the key belongs to this hardware.
@@ -46,20 +41,15 @@ pub(super) fn notice(
         lock_as_copied(state, id, &reason);
         return Ok(());
     }
-    notice_instance(state, id, Some(&facts.hostname), (instance, streams));
+    notice_instance(state, id, Some(&facts.hostname), instance);
     Ok(())
 }
 
 /// Records which run of the agent has attached, and locks the node if two keep displacing each
 /// other. `hostname` is what the run claims; `None` if it is the node's.
-pub(in crate::command) fn notice_instance(
-    state: &mut State,
-    id: &NodeId,
-    hostname: Option<&str>,
-    (instance, streams): (u64, u64),
-) {
+pub(in crate::command) fn notice_instance(state: &mut State, id: &NodeId, hostname: Option<&str>, instance: u64) {
     let Some(node) = state.nodes.get_mut(id) else { return };
-    let returns = node.instances.note(instance, streams);
+    let returns = node.instances.note(instance);
     if returns == 0 {
         return;
     }

@@ -1,4 +1,4 @@
-//! What a relay can't do with lasting keys: sign ahead, or have its own bound to a node.
+//! A lasting key's signature cannot be replayed or made in advance.
 
 use aws_lc_rs::{
     rand::SystemRandom,
@@ -30,32 +30,25 @@ fn enrolment(server: &Server, machine: &Machine, key: &EcdsaKeyPair, [nonce, sig
 }
 
 #[tokio::test]
-async fn a_lasting_key_counts_only_over_a_voters_nonce_and_at_renewal_over_the_present_certificate() {
+async fn a_lasting_key_counts_only_over_the_streams_nonce_and_at_renewal_over_the_present_certificate() {
     let founded = fleet_with_a_token().await;
     let (server, machine, next, key) = (&founded.server, Machine::new(), Machine::new(), mk_key());
-    let (earlier, nonce) = (server.nonce().unwrap(), server.nonce().unwrap());
-    let of_relay = server.enrol(RELAY, enrolment(server, &machine, &key, [[7; 32]; 2])).await;
-    assert!(matches!(of_relay, Err(SignError::Unavailable(_))), "{of_relay:?}");
-    let reused = server.enrol(RELAY, enrolment(server, &machine, &key, [nonce, earlier])).await;
-    assert!(matches!(reused, Err(SignError::Statement(_))), "{reused:?}");
-    let node = server.enrol(RELAY, enrolment(server, &machine, &key, [nonce; 2])).await.unwrap().node;
+    let earlier = [8; 32];
+    for nonces in [[earlier; 2], [NONCE, earlier]] {
+        let replayed = enrol(server, enrolment(server, &machine, &key, nonces)).await;
+        assert!(matches!(replayed, Err(SignError::Statement(_))), "{replayed:?}");
+    }
+    let node = enrol(server, enrolment(server, &machine, &key, [NONCE; 2])).await.unwrap().node;
 
-    let (_, issued) = server.certify(RELAY, CertificateAsk { node: node.clone(), renewal: None }).await.unwrap();
+    let (_, issued) = signing::certify(server, node.clone(), None).await.unwrap();
     let (csr, leaf) = (Bytes(next.request()), issued.chain[0].0.as_slice());
-    let renew = |certificate: &[u8], owner: &Machine| {
+    let renew = |certificate: &[u8]| {
         let proof = statement::lasting_key_proof(sign(&key, Subject::Renewal { certificate, csr: &csr.0 }));
-        let is_mine = owner.sign(Purpose::LastingKeyIsMine, &proof.public_key);
-        let renewal = Renewal {
-            key: server.ledger.read(|state| state.nodes[&node].identity.key),
-            generation: 1,
-            csr: csr.clone(),
-            signature: machine.sign(Purpose::Renewal, &csr.0),
-            lasting_key: Some((proof, is_mine)),
-        };
-        server.certify(RELAY, CertificateAsk { node: node.clone(), renewal: Some(renewal) })
+        let key = server.ledger.read(|state| state.nodes[&node].identity.key);
+        let renewal = Renewal { key, generation: 1, csr: csr.clone(), lasting_key: Some(proof) };
+        signing::certify(server, node.clone(), Some(renewal))
     };
-    assert!(matches!(renew(b"an earlier certificate", &machine).await, Err(SignError::Statement(_))));
-    assert!(matches!(renew(leaf, &next).await, Err(SignError::Statement(_))), "the node has not called it its own");
-    assert_eq!(renew(leaf, &machine).await.unwrap().0, 2);
+    assert!(matches!(renew(b"an earlier certificate").await, Err(SignError::Statement(_))));
+    assert_eq!(renew(leaf).await.unwrap().0, 2);
     founded.stop().await;
 }

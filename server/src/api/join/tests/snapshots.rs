@@ -1,20 +1,20 @@
-//! Control planes, which no relay may speak for, and their snapshots of etcd.
+//! Snapshots of etcd that control planes upload.
 
 use muster_state::{
     command::{ApproveNode, BeginSnapshot, Enrol, GrantPermit, Instruct, JudgePreflight, Report},
     fixture::{done, mk_approval, mk_enrol},
     record::{JobKind, PermitKind, SnapshotKey},
 };
-use muster_trust::snapshot::{Encryptor, Preamble, public_keys_digest, statement};
+use muster_trust::snapshot::{Encryptor, Preamble, public_keys_digest};
 use sha2::{Digest as _, Sha256};
 
 use super::*;
 use crate::{
     operations::{
         sealed_secret::Secret,
-        snapshots::{Export, receive},
+        snapshots::{Export, SnapshotPiece, receive},
     },
-    peers::backend::SnapshotPiece,
+    peers::backend::{Backend as _, SnapshotAsk},
 };
 
 /// The private key of the snapshot that is asked for.
@@ -30,8 +30,8 @@ fn database() -> Vec<u8> {
     vec![1; 200_000]
 }
 
-/// Builds the only piece of a snapshot, signed by `machine`.
-fn signed_piece(server: &Server, machine: &Machine, node: &NodeId, id: &str, data: Vec<u8>) -> SnapshotPiece {
+/// Builds the only piece of a snapshot.
+fn mk_piece(server: &Server, node: &NodeId, id: &str, data: Vec<u8>) -> SnapshotPiece {
     SnapshotPiece {
         key: server.ledger.read(|state| state.nodes[node].identity.key),
         node: node.clone(),
@@ -40,7 +40,6 @@ fn signed_piece(server: &Server, machine: &Machine, node: &NodeId, id: &str, dat
         total_bytes: data.len() as u64,
         revision: 7,
         rehearsed: false,
-        signature: machine.sign(Purpose::Snapshot, &statement(id, &Sha256::digest(&data).into(), 7, false)),
         data: Bytes(data),
     }
 }
@@ -52,7 +51,7 @@ async fn asked(server: &Server, machine: &Machine, id: &str) -> NodeId {
     let cluster = ledger.read(|state| state.cluster_named("prod").unwrap().id.clone());
     let approval = ledger.read(|state| mk_approval(state, &node, "cp", "cp1"));
     ledger.propose(ApproveNode { cluster: Some(cluster.clone()), ..approval }).await.unwrap();
-    ledger.propose(machine.hello(server, &node, (1, 1)).hello).await.unwrap();
+    ledger.propose(hello(server, &node)).await.unwrap();
     let revision = ledger.read(|state| state.nodes[&node].preflight_revision);
     ledger.propose(JudgePreflight { node: node.clone(), revision, problem: String::new() }).await.unwrap();
     ledger.propose(GrantPermit { cluster: cluster.clone(), kind: PermitKind::Init, node: node.clone() }).await.unwrap();
@@ -68,45 +67,27 @@ async fn asked(server: &Server, machine: &Machine, id: &str) -> NodeId {
 }
 
 #[tokio::test]
-async fn a_voter_refuses_relayed_hellos_reports_and_instructions_of_a_control_plane() {
-    let founded = fleet_with_a_token().await;
-    let (server, machine) = (&founded.server, Machine::new());
-    let node = asked(server, &machine, &"a".repeat(64)).await;
-    let signed = machine.hello(server, &node, (RELAY, 2));
-    assert_eq!(server.attach(RELAY, signed.clone()).await, Err(SignError::Request(VOTERS_ONLY.to_owned())));
-    // As if it had attached while that server was still a voter.
-    server.ledger.propose(signed.hello).await.unwrap();
-    let (key, attached) = server.ledger.read(|state| (state.nodes[&node].identity.key, state.nodes[&node].attached));
-    assert_eq!(attached.unwrap().server, RELAY);
-    assert!(!server.is_attached(RELAY, &node).await, "its forwarded reports and hellos would be accepted");
-    assert_eq!(server.instruct(RELAY, InstructionAsk { node, key }).await, Err(SignError::Moved));
-    founded.stop().await;
-}
-
-#[tokio::test]
 async fn a_snapshot_that_was_changed_or_forged_is_refused() {
     let founded = fleet_with_a_token().await;
     let (server, machine, id) = (&founded.server, Machine::new(), "a".repeat(64));
     let node = asked(server, &machine, &id).await;
     let data = || encrypted(KEY, &Preamble::default(), &database());
-    let honest = signed_piece(server, &machine, &node, &id, data());
+    let honest = mk_piece(server, &node, &id, data());
     let put = |piece| receive(server, piece);
-    for forged in [
-        SnapshotPiece { data: Bytes(data()), ..honest.clone() },
-        SnapshotPiece { revision: 8, ..honest.clone() },
-        signed_piece(server, &Machine::new(), &node, &id, data()),
-    ] {
-        assert!(matches!(put(forged).await, Err(SignError::Statement(_))));
-    }
+    let forged = put(SnapshotPiece { key: Digest([9; 32]), ..honest.clone() }).await;
+    assert!(matches!(forged, Err(SignError::Refused(Refusal::NotFound { .. }))), "{forged:?}");
+    let mut changed = honest.clone();
+    changed.data.0[100_000] ^= 1;
+    assert!(put(changed).await.is_err());
     assert!(!server.snapshots.disk().path(&id).unwrap().exists());
     put(honest.clone()).await.unwrap();
     assert!(matches!(put(honest).await, Err(SignError::Refused(_))), "twice");
-    assert!(server.snapshot(RELAY, SnapshotAsk::Read { id, offset: 0 }).await.is_err(), "it is no keeper");
+    assert!(server.snapshot(2, SnapshotAsk::Read { id, offset: 0 }).await.is_err(), "it is no keeper");
     founded.stop().await;
 }
 
 #[tokio::test]
-async fn a_signed_snapshot_that_does_not_decrypt_to_a_whole_database_is_refused() {
+async fn a_snapshot_that_does_not_decrypt_to_a_whole_database_is_refused() {
     let founded = fleet_with_a_token().await;
     let (server, machine, id) = (&founded.server, Machine::new(), "a".repeat(64));
     let node = asked(server, &machine, &id).await;
@@ -114,7 +95,7 @@ async fn a_signed_snapshot_that_does_not_decrypt_to_a_whole_database_is_refused(
         (encrypted([8; 32], &Preamble::default(), &database()), "another key"),
         (encrypted(KEY, &Preamble::default(), b"other"), "checksum"),
     ] {
-        let refused = receive(server, signed_piece(server, &machine, &node, &id, data)).await.unwrap_err();
+        let refused = receive(server, mk_piece(server, &node, &id, data)).await.unwrap_err();
         assert!(refused.to_string().contains(words), "{refused}");
     }
     assert!(!server.snapshots.disk().path(&id).unwrap().exists());
@@ -131,7 +112,7 @@ async fn an_export_names_the_keys_that_were_rotated_and_has_no_path_that_the_mac
     let in_use = [stored("ca.crt"), stored("front-proxy-ca.crt"), stored("etcd/ca.crt"), machine.key.public_key_pem()];
     let key_digests = in_use.map(|pem| public_keys_digest(pem.as_bytes())).into();
     let preamble = Preamble { encryption_configuration: b"keys".to_vec().into(), key_digests };
-    let whole = signed_piece(server, &machine, &node, &id, encrypted(KEY, &preamble, &database()));
+    let whole = mk_piece(server, &node, &id, encrypted(KEY, &preamble, &database()));
     for (number, data) in whole.data.0.chunks(50_000).enumerate() {
         let piece = SnapshotPiece { offset: number as u64 * 50_000, data: Bytes(data.to_vec()), ..whole.clone() };
         receive(server, piece).await.unwrap();

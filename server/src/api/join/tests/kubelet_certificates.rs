@@ -1,4 +1,4 @@
-//! Kubelet client certificates, as a relay requests them for a machine.
+//! Kubelet client certificates.
 
 use muster_state::{
     ClusterId, TokenId,
@@ -23,7 +23,7 @@ async fn approve(
     let node = ledger.propose(Enrol { csr: Bytes(machine.request()), ..mk_enrol(name, None) }).await.unwrap().node;
     let approval = ledger.read(|state| mk_approval(state, &node, pool, name));
     ledger.propose(ApproveNode { cluster: Some(cluster.clone()), ..approval }).await.unwrap();
-    ledger.propose(RecordHello { preflight, ..machine.hello(server, &node, (1, 1)).hello }).await.unwrap();
+    ledger.propose(RecordHello { preflight, ..hello(server, &node) }).await.unwrap();
     let revision = ledger.read(|state| state.nodes[&node].preflight_revision);
     ledger.propose(JudgePreflight { node: node.clone(), revision, problem: String::new() }).await.unwrap();
     node
@@ -54,14 +54,13 @@ async fn joining(server: &Server, machine: &Machine, signing_duration: &str, app
     node
 }
 
-/// Returns a request, signed by `machine`, that asks for another node's name.
-fn request(server: &Server, node: &NodeId, machine: &Machine) -> KubeletCertificateAsk {
+/// Returns a request that asks for another node's name.
+fn request(server: &Server, node: &NodeId) -> KubeletCertificateAsk {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(rcgen::DnType::CommonName, "system:node:cp1");
     let csr = params.serialize_request(&KeyPair::generate().unwrap()).unwrap().der().to_vec();
-    let (key, signature) =
-        (server.ledger.read(|state| state.nodes[node].identity.key), machine.sign(Purpose::KubeletCertificate, &csr));
-    KubeletCertificateAsk { node: node.clone(), key, attempt: 1, csr: Bytes(csr), signature }
+    let key = server.ledger.read(|state| state.nodes[node].identity.key);
+    KubeletCertificateAsk { node: node.clone(), key, attempt: 1, csr: Bytes(csr) }
 }
 
 fn audited(server: &Server) -> usize {
@@ -74,7 +73,7 @@ async fn the_certificate_has_the_nodes_name_and_no_longer_a_lifetime_than_the_cl
         let (founded, machine) = (fleet_with_a_token().await, Machine::new());
         let server = &founded.server;
         let node = joining(server, &machine, flag, done(None)).await;
-        let der = server.certify_kubelet(request(server, &node, &machine)).await.unwrap();
+        let der = kubelet_certificate::issue(server, request(server, &node)).await.unwrap();
         let (_, certificate) = parse_x509_certificate(&der.0).unwrap();
         assert_eq!(certificate.subject().to_string(), "CN=system:node:w1, O=system:nodes");
         assert!(certificate.subject_alternative_name().unwrap().is_none() && !certificate.is_ca());
@@ -90,18 +89,21 @@ async fn only_the_unlocked_node_itself_gets_a_few_certificates_in_its_current_at
     let (founded, machine) = (fleet_with_a_token().await, Machine::new());
     let server = &founded.server;
     let node = joining(server, &machine, "", done(None)).await;
-    let forged = server.certify_kubelet(request(server, &node, &Machine::new())).await;
-    assert!(matches!(forged, Err(SignError::Statement(_))), "{forged:?}");
-    let stale = server.certify_kubelet(KubeletCertificateAsk { attempt: 2, ..request(server, &node, &machine) }).await;
+    let forged =
+        kubelet_certificate::issue(server, KubeletCertificateAsk { key: Digest([9; 32]), ..request(server, &node) })
+            .await;
+    assert!(matches!(forged, Err(SignError::Refused(Refusal::NotFound { .. }))), "{forged:?}");
+    let stale =
+        kubelet_certificate::issue(server, KubeletCertificateAsk { attempt: 2, ..request(server, &node) }).await;
     assert!(matches!(stale, Err(SignError::Refused(Refusal::WrongPhase { .. }))), "{stale:?}");
     assert_eq!(audited(server), 0);
     for _ in 0..3 {
-        server.certify_kubelet(request(server, &node, &machine)).await.unwrap();
+        kubelet_certificate::issue(server, request(server, &node)).await.unwrap();
     }
-    let fourth = server.certify_kubelet(request(server, &node, &machine)).await;
+    let fourth = kubelet_certificate::issue(server, request(server, &node)).await;
     assert!(matches!(fourth, Err(SignError::Refused(Refusal::Full { .. }))), "{fourth:?}");
     server.ledger.propose(LockNode { node: node.clone(), reason: String::new() }).await.unwrap();
-    let locked = server.certify_kubelet(request(server, &node, &machine)).await;
+    let locked = kubelet_certificate::issue(server, request(server, &node)).await;
     assert!(matches!(locked, Err(SignError::Refused(Refusal::Locked(_)))), "{locked:?}");
     founded.stop().await;
 }
@@ -111,7 +113,7 @@ async fn no_certificate_is_issued_for_the_name_of_a_ready_node() {
     let (founded, machine) = (fleet_with_a_token().await, Machine::new());
     let server = &founded.server;
     let node = joining(server, &machine, "", JobOutcome::Found(r#"["w1"]"#.into())).await;
-    let refused = server.certify_kubelet(request(server, &node, &machine)).await;
+    let refused = kubelet_certificate::issue(server, request(server, &node)).await;
     assert!(matches!(refused, Err(SignError::Refused(Refusal::Exists { .. }))), "{refused:?}");
     founded.stop().await;
 }
