@@ -25,10 +25,12 @@ fn advice_for_denied(id: &NodeId) -> String {
 /// The text of the event for a node that has entered its phase. The reason of a lock or a denial is
 /// left out, because it has an event of its own.
 pub(crate) fn event_text(node: &Node) -> String {
-    let message = match node.phase {
-        Phase::Locked => &advice_for_locked(&node.id),
-        Phase::Denied => &advice_for_denied(&node.id),
-        _ => &node.message,
+    let message = if node.phase == Phase::Locked {
+        &advice_for_locked(&node.id)
+    } else if node.phase == Phase::Denied {
+        &advice_for_denied(&node.id)
+    } else {
+        &node.message
     };
     format!("{}: {message}", node.phase)
 }
