@@ -150,11 +150,13 @@ fn tell(
     if context.now_ms.saturating_sub(told.since_ms) >= MINUTE_MS {
         *told = RequestsTold { since_ms: context.now_ms, count: 0 };
     }
-    told.count = told.count.saturating_add(1);
-    let count = told.count;
-    if count <= limits::REQUESTS_TOLD_MAX {
+    if told.count > limits::REQUESTS_TOLD_MAX {
+        return;
+    }
+    told.count += 1;
+    if told.count <= limits::REQUESTS_TOLD_MAX {
         state.event(warning, reason, text, Some(id.clone()), node);
-    } else if count == limits::REQUESTS_TOLD_MAX + 1 {
+    } else {
         let text =
             format!("more than {} certificate requests in a minute; not all are told", limits::REQUESTS_TOLD_MAX);
         state.event(true, Reason::CsrFlood, text, Some(id.clone()), None);
