@@ -154,7 +154,7 @@ pub enum Command {
     Cluster(ClusterCommand),
     /// Set kubectl up for a cluster; it then gets short-lived certificates by itself
     Kubeconfig(KubeconfigArgs),
-    /// List the members of a linked cluster's etcd, and take one out
+    /// List the members of a cluster's etcd, and take one out
     #[command(subcommand)]
     Etcd(EtcdCommand),
     /// The keys that secrets are sealed with: look at them, start a new one

@@ -81,8 +81,6 @@ pub(crate) enum Kind {
     ManifestsFailed,
     /// Several machines of one pool are away.
     PoolAway,
-    /// Machines can't join, because no control plane's agent is connected.
-    NoCustodian,
     /// A machine fell silent: it lost its power or its network.
     Silent,
     /// A machine's agent closed its connection without a word: it was killed, or crashed.

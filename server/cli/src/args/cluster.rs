@@ -235,7 +235,7 @@ pub struct JoinCommandArgs {
     pub ttl: Duration,
 }
 
-/// Commands on the members of a linked cluster's etcd.
+/// Commands on the members of a cluster's etcd.
 #[derive(Debug, Clone, Subcommand)]
 pub enum EtcdCommand {
     /// List its members as the leader last saw them: voter or learner, started, healthy

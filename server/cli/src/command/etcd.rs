@@ -1,4 +1,4 @@
-//! `muster etcd`: the members of a linked cluster's etcd.
+//! `muster etcd`: the members of a cluster's etcd.
 
 use muster_proto::admin::v1::{Cluster, Etcd, EtcdMember, RemoveEtcdMemberRequest};
 
@@ -77,11 +77,7 @@ fn name(member: &EtcdMember) -> String {
 fn seen(cluster: &Cluster) -> Result<&Etcd, Failure> {
     cluster.etcd.as_ref().ok_or_else(|| {
         let name = plain(&show::cluster_name(cluster));
-        let why = if cluster.mode == "Linked" {
-            "its leader has not looked yet, or the key of etcd's authority is not here (external etcd)"
-        } else {
-            "it is detached"
-        };
+        let why = "its members have not been observed yet, or its etcd is external";
         Failure::new(Exit::Conflict, format!("nothing is known of the etcd of {name}: {why}"))
             .with_next(format!("muster cluster describe {name}"))
     })

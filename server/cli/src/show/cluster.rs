@@ -2,13 +2,13 @@
 
 use jiff::Timestamp;
 use muster_cluster::ClusterSpec;
-use muster_proto::admin::v1::{Cluster, cluster::Link, manifests_status::State as ManifestsState};
+use muster_proto::admin::v1::{Cluster, manifests_status::State as ManifestsState};
 
 use super::{Columns, Fields, etcd_problem, etcd_table, pool};
 use crate::console::{Table, age, plain, stamp};
 
 const COLUMNS: Columns = Columns {
-    all: "NAME VERSION ENDPOINT CONTROL-PLANES WORKERS AGE ID ORIGIN MODE CUSTODIAN REVISION PIN",
+    all: "NAME VERSION ENDPOINT CONTROL-PLANES WORKERS AGE ID ORIGIN REVISION PIN",
     narrow: 6,
 };
 
@@ -48,8 +48,6 @@ pub(crate) fn cluster_table(clusters: &[Cluster], wide: bool, now: Timestamp) ->
             age(cluster.created.as_ref(), now),
             cluster.id.clone(),
             cluster.origin.clone(),
-            cluster.mode.clone(),
-            cluster.custodian.clone(),
             cluster.revision.to_string(),
             cluster.ca_pins.join(","),
         ];
@@ -100,19 +98,6 @@ fn manifests(cluster: &Cluster) -> String {
     format!("{} ({} objects): {outcome}", manifests.files.join(", "), manifests.objects)
 }
 
-/// `Unreachable since …: why`; nothing for a detached cluster.
-fn link(cluster: &Cluster) -> String {
-    match cluster.link() {
-        Link::Unspecified if cluster.mode == "Linked" => "not tried yet".into(),
-        Link::Unspecified => String::new(),
-        link => {
-            let why =
-                if cluster.link_message.is_empty() { String::new() } else { format!(": {}", cluster.link_message) };
-            format!("{} since {}{why}", link.as_str_name(), stamp(cluster.link_since.as_ref()))
-        }
-    }
-}
-
 /// Who may read `cluster-info`, and who should if that differs.
 fn cluster_info(cluster: &Cluster, spec: &ClusterSpec) -> String {
     match (cluster.cluster_info.as_str(), spec.has_closed_cluster_info()) {
@@ -143,12 +128,9 @@ pub(crate) fn cluster_fields(cluster: &Cluster, now: Timestamp) -> Fields {
         .add("Name", spec.name.clone())
         .add("Id", cluster.id.clone())
         .add("Origin", cluster.origin.clone())
-        .add("Mode", cluster.mode.clone())
-        .add("Link", link(cluster))
         .add("Credentials", credentials(cluster))
         .add("CSR approval", word(spec.kubernetes.csr_approval))
         .add("cluster-info", cluster_info(cluster, &spec))
-        .add("Custodian", cluster.custodian.clone())
         .add("Kubernetes", versions(cluster, &spec.kubernetes.version))
         .add("Endpoint", spec.kubernetes.endpoint.clone())
         .add("Pod subnet", spec.kubernetes.pod_subnet.clone())

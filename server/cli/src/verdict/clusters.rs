@@ -1,13 +1,10 @@
 //! What is wrong with clusters: the leader's link to their API, their manifests, and their etcd.
 
-use muster_proto::admin::v1::{Cluster, EtcdMember, cluster::Link, manifests_status::State as Manifests};
+use muster_proto::admin::v1::{Cluster, EtcdMember, manifests_status::State as Manifests};
 
 use super::{Kind, Known, Problem, Severity, control_planes, maintenance};
 use crate::show::cluster_name;
 
-/// A link that is down for less than this needs nobody, in seconds. An API server is away for a
-/// moment whenever it restarts.
-const LINK_PATIENCE_S: i64 = 60;
 /// Manifests that have failed for less than this need nobody, in seconds. The next try may work,
 /// for example when a webhook has started.
 const MANIFESTS_PATIENCE_S: i64 = 60;
@@ -17,7 +14,6 @@ const SNAPSHOT_AGE_MAX_S: i64 = 3 * 3_600;
 pub(super) fn problems(known: &Known<'_>) -> Vec<Problem> {
     let mut problems = Vec::new();
     for cluster in &known.clusters {
-        problems.extend(link(known, cluster));
         problems.extend(manifests(known, cluster));
         problems.extend(super::certificates::problems(known, cluster));
         problems.extend(snapshot(known, cluster));
@@ -25,32 +21,10 @@ pub(super) fn problems(known: &Known<'_>) -> Vec<Problem> {
         problems.extend(maintenance::safety_pauses(cluster));
         problems.extend(maintenance::problem(known, cluster));
         let members = cluster.etcd.iter().flat_map(|etcd| &etcd.members);
-        let has_node = |member: &&EtcdMember| cluster.lost_members.iter().all(|it| it.has_node || it.id != member.id);
-        let down = members.filter(|it| !it.healthy && !it.removing).filter(has_node);
+        let down = members.filter(|it| !it.healthy && !it.removing);
         problems.extend(down.map(|member| etcd(known, cluster, member)));
-        problems.extend(control_planes::problems(known, cluster));
     }
     problems
-}
-
-fn link(known: &Known<'_>, cluster: &Cluster) -> Option<Problem> {
-    let name = cluster_name(cluster);
-    let next = match cluster.link() {
-        Link::Unspecified | Link::Connected => return None,
-        Link::Unreachable => {
-            format!("open the API's port to all servers; muster cluster describe {name} shows the endpoint")
-        }
-        Link::Unauthorized | Link::Forbidden => format!(
-            "muster cluster rbac {name} --link prints the rights that it needs; muster cluster credentials {name} \
-             --kubeconfig FILE exchanges who it is"
-        ),
-        _ => format!("muster cluster describe {name}"),
-    };
-    let what = format!("the leader can't work with the API of {name}");
-    let reason = format!("joins there wait until it can. {}: {}", cluster.link().as_str_name(), cluster.link_message);
-    let is_new = cluster.link_since.is_some() && known.since(cluster.link_since.as_ref()) < LINK_PATIENCE_S;
-    let severity = if is_new { Severity::Notice } else { Severity::Broken };
-    Some(Problem { severity, ..Problem::new(Kind::LinkDown, &name, &what, &reason, &next) })
 }
 
 fn manifests(known: &Known<'_>, cluster: &Cluster) -> Option<Problem> {

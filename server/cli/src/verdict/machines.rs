@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::{Role, claim};
+use muster_cluster::claim;
 use muster_proto::admin::v1::{Node, manifests_status::State as Manifests, node::Trouble, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
 
@@ -23,11 +23,10 @@ pub(super) fn judge(known: &Known<'_>) -> (BTreeMap<String, MachineState>, Vec<P
         pools.entry((&node.cluster, &node.pool)).or_default().push(node);
     }
     let mut problems: Vec<Problem> = pools.values().flat_map(|pool| away::of_pool(known, pool)).collect();
-    let (custodian_soon, plugin_soon) = (with_custodian_soon(known, &problems), with_plugin_soon(known));
+    let plugin_soon = with_plugin_soon(known);
     let (mut states, mut kinds) = (BTreeMap::new(), BTreeMap::<Kind, Vec<&Node>>::new());
     for node in &known.nodes {
         let kind = kind(known, node, plugin_soon.contains(&node.cluster));
-        let kind = kind.filter(|kind| *kind != Kind::NoCustodian || !custodian_soon.contains(&*node.cluster));
         let state = match (kind, node.phase()) {
             _ if node.away.is_some() => MachineState::Away,
             (Some(kind), _) => {
@@ -67,16 +66,6 @@ fn coming_back(nodes: &[&Node]) -> Option<Problem> {
     Some(Problem { severity: Severity::Notice, nodes: nodes.iter().map(|node| node.id.clone()).collect(), ..problem })
 }
 
-/// The clusters of which a control plane is joining, or is away and needs nobody yet.
-fn with_custodian_soon<'a>(known: &Known<'a>, away: &[Problem]) -> BTreeSet<&'a str> {
-    let is_expected = |node: &Node| {
-        let is_joining = node.connected && matches!(node.phase(), Phase::Initialising | Phase::Joining);
-        is_joining || away.iter().any(|it| it.severity == Severity::Notice && it.nodes.contains(&node.id))
-    };
-    let expected = known.nodes.iter().filter(|node| node.role == Role::ControlPlane.word() && is_expected(node));
-    expected.map(|node| node.cluster.as_str()).collect()
-}
-
 fn in_phase_s(known: &Known<'_>, node: &Node) -> i64 {
     known.since(node.phase_since.as_ref().or(node.created.as_ref()))
 }
@@ -90,8 +79,6 @@ fn kind(known: &Known<'_>, node: &Node, has_plugin_soon: bool) -> Option<Kind> {
         (Phase::Failed, _) => Some(Kind::Failed),
         _ if super::maintenance::is_rebooting(known, node) => None,
         (_, Trouble::Unfit) => Some(Kind::Unfit),
-        // The control plane that is away has a line of its own.
-        (_, Trouble::NoCustodian) if !node.comes_back => Some(Kind::NoCustodian),
         (_, Trouble::KubeletDown) => Some(Kind::KubeletDown),
         (_, Trouble::NotReady) => (in_phase_s(known, node) >= API_LAG_S).then_some(Kind::NotReady),
         (_, Trouble::NoNetworkPlugin) => {
@@ -135,7 +122,6 @@ fn words(kind: Kind) -> (&'static str, &'static str) {
         Kind::Locked => ("is locked", "are locked"),
         Kind::Failed => ("has failed to join", "have failed to join"),
         Kind::Unfit => ("is not fit to join", "are not fit to join"),
-        Kind::NoCustodian => ("can't join without a control plane", "can't join without a control plane"),
         Kind::KubeletDown => ("has no running kubelet", "have no running kubelet"),
         Kind::NotReady => ("is not Ready any more", "are not Ready any more"),
         Kind::NoNetworkPlugin => ("has no network plugin", "have no network plugin"),
@@ -144,14 +130,11 @@ fn words(kind: Kind) -> (&'static str, &'static str) {
 }
 
 fn next(known: &Known<'_>, kind: Kind, node: &Node) -> String {
-    let (name, cluster) = (argument(known, node), &node.cluster);
+    let name = argument(known, node);
     match kind {
         Kind::Unfit => "on the machine: muster-agent preflight, and mend what it names; its agent looks again within \
                         half a minute"
             .to_owned(),
-        Kind::NoCustodian => format!(
-            "muster get nodes --cluster {cluster} --role control-plane; bring one of them back, and the join goes on"
-        ),
         Kind::KubeletDown => "on the machine: systemctl restart kubelet; journalctl -u kubelet -n 50".to_owned(),
         Kind::Locked => format!("muster describe node {name}; if all is right with it: muster node unlock {name}"),
         _ if !node.next.is_empty() => node.next.clone(),

@@ -2,7 +2,7 @@
 
 use muster_kubeadm::rbac::renewals_command;
 use muster_proto::admin::v1::{
-    Cluster, DeleteClusterRequest, ListNodesRequest, ListTokensRequest, Node, Token, cluster::Link,
+    Cluster, DeleteClusterRequest, ListNodesRequest, ListTokensRequest, Node, Token,
     token::State as TokenState,
 };
 use muster_proto::enrolment::v1::Phase;
@@ -33,7 +33,7 @@ pub(super) async fn run(args: &DeleteClusterArgs, session: &Session, console: &m
     if deleted.renewals_restored {
         console.say("The cluster approves the renewals of its kubelets' certificates itself again.");
     } else if cluster.needs_muster_for_renewals {
-        let message = "the cluster is deleted here, but no agent of a control plane gave it back its own approval of renewals. \
+        let message = "the cluster is deleted here, but its own approval of renewals could not be restored. \
                        If it goes on, its nodes drop out within a year, unless an administrator of it runs this";
         return Err(Failure::new(Exit::Failed, message).with_next(renewals_command()));
     }
@@ -57,7 +57,7 @@ fn what_goes(cluster: &Cluster, nodes: &[Node], tokens: &[Token]) -> String {
          Its machines and what runs on them are left as they are.",
         nodes.len(),
     );
-    if cluster.link() != Link::Unspecified {
+    if cluster.initialised {
         text += " So is what Muster installed through the cluster's API.";
     }
     text

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use muster_cluster::{Access, ClusterSpec, Kubernetes, names::check_label};
+use muster_cluster::{ClusterSpec, Kubernetes, names::check_label};
 use muster_kubeadm::kubeadm_file::{self, FromKubeadm};
 use muster_proto::admin::v1::{ImportClusterRequest, PkiFile, SetClusterCredentialsRequest};
 use muster_secrets::pki;
@@ -50,7 +50,7 @@ pub(super) async fn run(args: ImportArgs, session: &Session, console: &mut Conso
     let name = args.name.clone().unwrap_or_default();
     let request = ImportClusterRequest {
         request_id: request_id(),
-        spec: Some((&spec(args, kubeconfig.is_some())).into()),
+        spec: Some((&spec(args)).into()),
         pki,
         kubeconfig: kubeconfig.map(|given| given.render().expose().to_owned()).unwrap_or_default(),
     };
@@ -123,14 +123,13 @@ pub(super) async fn replace_credentials(
 }
 
 /// The spec has no pools: the server adds the ones that the cluster supports.
-fn spec(args: ImportArgs, is_linked: bool) -> ClusterSpec {
+fn spec(args: ImportArgs) -> ClusterSpec {
     let kubernetes = Kubernetes {
         version: args.kubernetes.unwrap_or_default(),
         endpoint: args.endpoint.unwrap_or_default(),
         pod_subnet: args.pod_subnet.unwrap_or_default(),
         service_subnet: args.service_subnet.unwrap_or_default(),
         dns_domain: args.dns_domain.unwrap_or_default(),
-        access: is_linked.then_some(Access::Linked),
         csr_approval: args.csr_approval,
         cluster_info: None,
     };
