@@ -2,11 +2,53 @@
 rule_files: [muster.rules.yaml]
 evaluation_interval: 1m
 tests:
+  - name: conditions stay unhealthy for 25 minutes, and the endpoint only during a reboot
+    interval: 1m
+    input_series:
+      - {series: 'muster_cluster_condition{job="muster", instance="a", cluster="prod", type="EtcdQuorum", status="false"}', values: '1x25 0x10'}
+      - {series: 'muster_cluster_condition{job="muster", instance="b", cluster="prod", type="EtcdQuorum", status="false"}', values: '1x25 0x10'}
+      - {series: 'muster_cluster_condition{job="muster", instance="a", cluster="prod", type="EndpointReady", status="false"}', values: '0x16 1x3 0x15'}
+      - {series: 'muster_cluster_condition{job="muster", instance="a", cluster="prod", type="APIServersReady", status="false"}', values: '1x25 0x10'}
+      - {series: 'muster_cluster_condition{job="muster", instance="a", cluster="prod", type="SchedulerReady", status="true"}', values: '1x35'}
+      - {series: 'muster_cluster_condition{job="muster", instance="a", cluster="prod", type="DNSReady", status="unknown"}', values: '1x25 0x10'}
+      - {series: 'muster_cluster_condition{job="muster", instance="a", cluster="prod", type="NodesReady", status="unknown"}', values: '1x25 0x10'}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: MusterClusterDown
+        exp_alerts:
+          - exp_labels: {job: muster, cluster: prod, type: EtcdQuorum, severity: critical}
+            exp_annotations:
+              summary: "EtcdQuorum is False in cluster prod of muster"
+              action: "muster status names the cause and the fix."
+              runbook: "docs/operations.md#musterclusterdown"
+      - eval_time: 20m
+        alertname: MusterClusterDegraded
+        exp_alerts:
+          - exp_labels: {job: muster, cluster: prod, type: APIServersReady, severity: warning}
+            exp_annotations:
+              summary: "APIServersReady is False in cluster prod of muster"
+              action: "muster status names the cause and the fix."
+              runbook: "docs/operations.md#musterclusterdegraded"
+      - eval_time: 20m
+        alertname: MusterClusterUnknown
+        exp_alerts:
+          - exp_labels: {job: muster, cluster: prod, severity: warning}
+            exp_annotations:
+              summary: "The health of cluster prod of muster is unknown"
+              action: "muster cluster describe shows what cannot be observed, and why."
+              runbook: "docs/operations.md#musterclusterunknown"
+      - {eval_time: 4m, alertname: MusterClusterDown}
+      - {eval_time: 4m, alertname: MusterClusterDegraded}
+      - {eval_time: 4m, alertname: MusterClusterUnknown}
+      - {eval_time: 30m, alertname: MusterClusterDown}
+      - {eval_time: 30m, alertname: MusterClusterDegraded}
+      - {eval_time: 30m, alertname: MusterClusterUnknown}
+
   - name: snapshots of etcd stop, and the last one stays on one server
     interval: 1m
     input_series:
-      - {series: 'muster_etcd_snapshot_oldest_timestamp_seconds{job="muster", instance="a"}', values: '3600x300'}
-      - {series: 'muster_etcd_snapshot_oldest_timestamp_seconds{job="muster-without-clusters"}', values: '0x300'}
+      - {series: 'muster_cluster_condition{job="muster", instance="a", cluster="prod", type="SnapshotRecent", status="false"}', values: '0x239 1x60'}
+      - {series: 'muster_cluster_condition{job="muster", instance="a", cluster="dev", type="SnapshotRecent", status="not_applicable"}', values: '1x300'}
       - {series: 'muster_etcd_snapshots_lacking_copies{job="muster", instance="a"}', values: '0x60 1x240'}
     alert_rule_test:
       - {eval_time: 4h, alertname: MusterEtcdSnapshotOld}
@@ -14,10 +56,10 @@ tests:
       - eval_time: 5h
         alertname: MusterEtcdSnapshotOld
         exp_alerts:
-          - exp_labels: {job: muster, severity: warning}
+          - exp_labels: {job: muster, cluster: prod, severity: warning}
             exp_annotations:
-              summary: "A cluster of muster has had no snapshot of its etcd for 4h 0m 0s"
-              action: "muster status names it, and says why."
+              summary: "Cluster prod of muster has had no snapshot of its etcd for hours"
+              action: "muster status says why."
               runbook: "docs/operations.md#musteretcdsnapshotold"
       - eval_time: 2h
         alertname: MusterEtcdSnapshotLacksCopies
@@ -318,7 +360,6 @@ tests:
       - {series: 'muster_nodes_in_trouble{job="muster", instance="a", trouble="KubeletDown"}', values: '2x30'}
       - {series: 'muster_nodes_in_trouble{job="muster", instance="a", trouble="NotReady"}', values: '3x30'}
       - {series: 'muster_nodes_in_trouble{job="muster", instance="a", trouble="Unfit"}', values: '4x30'}
-      - {series: 'muster_nodes_in_trouble{job="muster", instance="a", trouble="NoCustodian"}', values: '5x30'}
       - {series: 'muster_nodes{job="muster", instance="a", role="worker", phase="Locked"}', values: '6x30'}
       - {series: 'muster_nodes{job="muster", instance="b", role="worker", phase="Locked"}', values: '6x30'}
     alert_rule_test:
@@ -363,14 +404,6 @@ tests:
               action: "muster status says what they lack. On each: muster-agent preflight."
               runbook: "docs/operations.md#mustermachineunfit"
       - eval_time: 20m
-        alertname: MusterNoCustodian
-        exp_alerts:
-          - exp_labels: {job: muster, severity: warning}
-            exp_annotations:
-              summary: "5 machines of muster can't join, because no control plane's agent is connected"
-              action: "muster get nodes --role control-plane. Bring one of them back."
-              runbook: "docs/operations.md#musternocustodian"
-      - eval_time: 20m
         alertname: MusterMachineLocked
         exp_alerts:
           - exp_labels: {job: muster, severity: warning}
@@ -391,7 +424,6 @@ tests:
       - {series: 'muster_nodes_in_trouble{job="muster", instance="a", trouble="KubeletDown"}', values: '0x30'}
       - {series: 'muster_nodes_in_trouble{job="muster", instance="a", trouble="NotReady"}', values: '0x30'}
       - {series: 'muster_nodes_in_trouble{job="muster", instance="a", trouble="Unfit"}', values: '0x30'}
-      - {series: 'muster_nodes_in_trouble{job="muster", instance="a", trouble="NoCustodian"}', values: '0x9 1 1 0x10'}
       - {series: 'muster_nodes{job="muster", instance="a", role="worker", phase="Locked"}', values: '0x30'}
     alert_rule_test:
       - {eval_time: 11m, alertname: MusterAllServersDown}
@@ -401,5 +433,4 @@ tests:
       - {eval_time: 11m, alertname: MusterKubeletDown}
       - {eval_time: 11m, alertname: MusterMachineNotReady}
       - {eval_time: 11m, alertname: MusterMachineUnfit}
-      - {eval_time: 11m, alertname: MusterNoCustodian}
       - {eval_time: 11m, alertname: MusterMachineLocked}

@@ -141,14 +141,33 @@ groups:
           action: "muster status says what they lack. On each: muster-agent preflight."
           runbook: "docs/operations.md#mustermachineunfit"
 
-      - alert: MusterNoCustodian
-        expr: max by (job) (muster_nodes_in_trouble{trouble="NoCustodian"}) > 0
-        for: 2m
+      - alert: MusterClusterDown
+        expr: max by (job, cluster, type) (muster_cluster_condition{status="false", type=~"EtcdQuorum|EtcdWritable|EndpointReady|DNSReady"}) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.type }} is False in cluster {{ $labels.cluster }} of {{ $labels.job }}"
+          action: "muster status names the cause and the fix."
+          runbook: "docs/operations.md#musterclusterdown"
+
+      - alert: MusterClusterDegraded
+        expr: >-
+          max by (job, cluster, type) (muster_cluster_condition{status="false", type!~"EtcdQuorum|EtcdWritable|EndpointReady|DNSReady|SnapshotRecent"}) == 1
+        for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} machines of {{ $labels.job }} can't join, because no control plane's agent is connected"
-          action: "muster get nodes --role control-plane. Bring one of them back."
-          runbook: "docs/operations.md#musternocustodian"
+          summary: "{{ $labels.type }} is False in cluster {{ $labels.cluster }} of {{ $labels.job }}"
+          action: "muster status names the cause and the fix."
+          runbook: "docs/operations.md#musterclusterdegraded"
+
+      - alert: MusterClusterUnknown
+        expr: max by (job, cluster) (muster_cluster_condition{status="unknown"}) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The health of cluster {{ $labels.cluster }} of {{ $labels.job }} is unknown"
+          action: "muster cluster describe shows what cannot be observed, and why."
+          runbook: "docs/operations.md#musterclusterunknown"
 
       - alert: MusterMaintenanceStopped
         expr: max by (job) (muster_maintenance_stopped) > 0
@@ -169,12 +188,12 @@ groups:
           runbook: "docs/operations.md#mustermaintenanceslow"
 
       - alert: MusterEtcdSnapshotOld
-        expr: time() - min by (job) (muster_etcd_snapshot_oldest_timestamp_seconds > 0) > 3 * 3600
+        expr: max by (job, cluster) (muster_cluster_condition{status="false", type="SnapshotRecent"}) == 1
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "A cluster of {{ $labels.job }} has had no snapshot of its etcd for {{ $value | humanizeDuration }}"
-          action: "muster status names it, and says why."
+          summary: "Cluster {{ $labels.cluster }} of {{ $labels.job }} has had no snapshot of its etcd for hours"
+          action: "muster status says why."
           runbook: "docs/operations.md#musteretcdsnapshotold"
 
       - alert: MusterEtcdSnapshotLacksCopies

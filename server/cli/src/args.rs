@@ -187,8 +187,7 @@ pub enum Command {
     Nodes(GetArgs),
     /// One thing in full, with its last events and the next action
     Describe(DescribeArgs),
-    /// The fleet in this terminal, a browser or a telephone: who is how far, who needs you, and the
-    /// actions that help
+    /// Watch the fleet in this terminal, or watch and manage it in a browser
     Dashboard(DashboardArgs),
     /// Whether all is well, and one screen of the fleet; ends with 9 if something needs a person
     Status,

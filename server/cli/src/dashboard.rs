@@ -5,7 +5,7 @@
 //!
 //! Reading order: `board` holds and updates the fleet's records; `machines`, `racks`, `pace` and
 //! `timeline` derive views from them; `choices` lists what an operator can choose, `actions`
-//! carries it out, and `notices` keeps the result for the next page; `terminal` is the terminal UI;
+//! carries it out, and `notices` keeps the result for the next page; `terminal` is the read-only TUI;
 //! `pages` renders HTML that works without scripts; `gate` controls access, and `sign_in` is the
 //! gate of this command.
 //!

@@ -3,6 +3,7 @@
 
 mod certificates;
 mod cluster;
+mod condition;
 mod etcd;
 mod event;
 mod fields;
@@ -16,10 +17,11 @@ mod status;
 mod token;
 mod voters;
 
-pub(super) use certificates::{authorities, certificate_rows, certificates_until, end_s, renewal};
+pub(super) use certificates::{certificate_rows, certificates_until, control_plane_rows, renewal};
 pub(super) use cluster::{
-    cluster_fields, cluster_name, cluster_table, heading_version, kubeconfig_command, running_version, spec,
+    cluster_fields, cluster_name, cluster_table, heading_version, kubeconfig_command, running_version, spec, versions,
 };
+pub(super) use condition::{condition_summary, find_condition, health, is_healthy, unhealthy};
 pub(super) use etcd::{etcd_problem, etcd_table};
 pub(super) use event::{event_table, events_below};
 pub(super) use fields::Fields;
@@ -28,7 +30,7 @@ pub(super) use maintenance::{maintenance_lines, running_upgrade, step, upgrade_p
 pub(super) use node::{claims, label, node_fields, node_name, node_table, other_host_name, phase_reason, shown_phase};
 pub(super) use pool::{PoolItem, permit_table, pool_table};
 pub(super) use server::{server_fields, server_name, server_table};
-pub(super) use snapshot::snapshot_table;
+pub(super) use snapshot::{snapshot_summary, snapshot_table};
 pub(super) use status::{status_exit, status_fields, verdict_text};
 pub(super) use token::{token_table, uses};
 pub(super) use voters::Voters;

@@ -4,14 +4,14 @@
 //! Absent on purpose: I/O, a clock, and colours. What only `doctor` can measure (its own host,
 //! ports, certificates) stays there.
 
+mod advice;
 mod away;
-mod certificates;
 mod clusters;
+mod conditions;
 mod control_planes;
 mod machines;
 mod maintenance;
 mod servers;
-mod static_pods;
 
 use std::collections::BTreeMap;
 
@@ -69,14 +69,11 @@ pub(crate) enum Kind {
     DataWentBack,
     /// Muster has paused a cluster because its records or its clock are in doubt.
     SafetyPause,
-    /// Certificates of control planes have run out, or will unless a person acts.
-    CertificatesEnd,
-    /// A member of a cluster's etcd does not answer, or has no Node.
-    EtcdMemberDown,
-    /// A control plane's agent reports a static Pod as stopped or not ready.
+    /// A condition of a cluster is False or Unknown.
+    ClusterUnhealthy,
+    /// A static Pod of a control plane is stopped or not ready, and no condition of its cluster
+    /// shows that yet.
     ControlPlaneDown,
-    /// The leader can't use the API of a linked cluster.
-    LinkDown,
     /// A cluster's manifests could not be applied.
     ManifestsFailed,
     /// Several machines of one pool are away.
@@ -89,6 +86,8 @@ pub(crate) enum Kind {
     AgentStopped,
     /// A machine is away, and nobody saw how it went.
     Away,
+    /// The Node of a joined machine was deleted.
+    NodeMissing,
     /// A machine's agent lives, and its kubelet does not.
     KubeletDown,
     /// A machine that had joined is not Ready any more.
@@ -115,8 +114,8 @@ pub(crate) enum Kind {
     Approval,
     /// Workers without a disk are coming back by themselves.
     ComingBack,
-    /// An authority of a cluster ends in less than two years.
-    AuthorityEnds,
+    /// Certificates of a cluster are valid, and will need attention.
+    CertificatesEnd,
 }
 
 /// How much a problem matters.
@@ -137,6 +136,9 @@ pub(crate) enum Severity {
 pub(crate) struct Problem {
     pub(crate) kind: Kind,
     pub(crate) severity: Severity,
+    /// The type of the cluster's condition that it reports, if any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) condition: Option<&'static str>,
     /// Who it is about: a machine's name, `server 2`, a pool, a cluster, or `the fleet`.
     pub(crate) subject: String,
     /// What is wrong, in a few words that include the subject. No machine's own text is in it.
@@ -155,7 +157,7 @@ impl Problem {
     fn new(kind: Kind, subject: &str, what: &str, reason: &str, next: &str) -> Self {
         // The servers mark commands with backticks.
         let [subject, what, reason, next] = [subject, what, reason, next].map(|text| plain(text).replace('`', ""));
-        Self { kind, severity: Severity::Broken, subject, what, reason, next, nodes: Vec::new() }
+        Self { kind, severity: Severity::Broken, condition: None, subject, what, reason, next, nodes: Vec::new() }
     }
 
     /// Its heading in a list. One that the sentence does not count says so.
@@ -199,12 +201,12 @@ pub(crate) struct Verdict {
 impl Verdict {
     /// Judges a fleet. Takes time in proportion to its machines: call it once for a screen.
     pub(crate) fn of(known: &Known<'_>) -> Self {
-        let (states, of_machines) = machines::judge(known);
+        let (states, mut of_machines) = machines::judge(known);
+        let of_conditions = conditions::problems(known, &mut of_machines);
         // Without a majority the other records may be old, and nothing can be done about them.
         let mut problems = match servers::outage(known) {
             Some(outage) => vec![outage],
-            None => [servers::problems(known), clusters::problems(known), static_pods::problems(known), of_machines]
-                .concat(),
+            None => [servers::problems(known), of_conditions, clusters::problems(known), of_machines].concat(),
         };
         problems.sort_by_key(|problem| (problem.severity, problem.kind));
         let sentence = sentence(known, &problems, &states);
@@ -280,4 +282,4 @@ impl Known<'_> {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

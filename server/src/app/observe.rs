@@ -8,6 +8,7 @@ use muster_trust::{IdentityCell, Peer};
 use tokio::{sync::watch, time::interval};
 
 use crate::{
+    api::wire::condition,
     clock::now_ms,
     ledger::Ledger,
     sessions::Sessions,
@@ -100,7 +101,13 @@ pub(super) async fn run(stage: Stage, sessions: Sessions, reporter: HealthReport
             let apart = ledger.read(|state| 1 + state.nodes.len() / NODES_PER_LOOK).min(LOOKS_APART_MAX);
             if look.is_multiple_of(apart) {
                 let fleet_ms = ledger.now_ms();
-                ledger.read(|state| sampler.sample(state, fleet_ms));
+                ledger.read(|state| {
+                    sampler.sample(state, fleet_ms);
+                    let clusters = state.clusters.values();
+                    sampler.record_conditions(
+                        clusters.map(|it| (it.spec.name.as_str(), condition::of_cluster(state, it, fleet_ms))),
+                    );
+                });
                 connected(&ledger, &sessions);
             } else {
                 ledger.read(|state| sampler.count_events(state));

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use metrics::{counter, gauge, histogram};
 use muster_cluster::certificates::CertificateKind;
+use muster_proto::admin::v1::{Condition, condition::Status};
 use muster_state::record::{BootstrapTokenState, Node, PermitKind, Role, TokenStanding};
 use muster_state::{NodeId, Phase, State, Trouble};
 use strum::VariantArray as _;
@@ -23,11 +24,19 @@ const TOKEN_STATES: [(BootstrapTokenState, &str); 4] = [
     (BootstrapTokenState::Ending, "ending"),
     (BootstrapTokenState::Deleted, "deleted"),
 ];
+const STATUSES: [(Status, &str); 4] = [
+    (Status::True, "true"),
+    (Status::False, "false"),
+    (Status::Unknown, "unknown"),
+    (Status::NotApplicable, "not_applicable"),
+];
 
 /// Turns the state into figures. Counters start with what happens after the first look.
 #[derive(Debug, Default)]
 pub struct FleetSampler {
     last: Option<Last>,
+    /// The status that was last recorded, by cluster name and condition type.
+    conditions: BTreeMap<(String, String), Status>,
 }
 
 #[derive(Debug)]
@@ -54,6 +63,25 @@ impl FleetSampler {
         }
         let phases = state.nodes.values().map(|node| (node.id.clone(), node.phase)).collect();
         self.last = Some(Last { event: state.last_event, phases });
+    }
+
+    /// Records the conditions of all clusters, each given with its name. The recorder cannot drop a
+    /// series, so those of a deleted cluster are set to 0.
+    pub fn record_conditions<'a>(&mut self, clusters: impl IntoIterator<Item = (&'a str, Vec<Condition>)>) {
+        let of_cluster = |(name, all): (&'a str, Vec<Condition>)| {
+            all.into_iter().map(move |it| ((name.to_owned(), it.r#type.clone()), it.status()))
+        };
+        let before = std::mem::replace(&mut self.conditions, clusters.into_iter().flat_map(of_cluster).collect());
+        for key in before.keys().chain(self.conditions.keys()) {
+            let current = self.conditions.get(key);
+            if before.get(key) == current {
+                continue;
+            }
+            for (status, word) in STATUSES {
+                gauge!(names::CLUSTER_CONDITION, "cluster" => key.0.clone(), "type" => key.1.clone(), "status" => word)
+                    .set(f64::from(current == Some(&status)));
+            }
+        }
     }
 
     /// Counts the new events alone. Call it between samples: the state keeps only the latest.
@@ -134,8 +162,6 @@ fn maintenance(state: &State, now_ms: u64) {
 }
 
 fn snapshots(state: &State) {
-    let oldest_ms = state.clusters.values().filter_map(|cluster| state.snapshot_waited_since(cluster)).min();
-    gauge!(names::SNAPSHOT_OLDEST).set(seconds(oldest_ms.unwrap_or_default()));
     let wanted = state.snapshot_keepers().len().min(muster_state::etcd_snapshots::COPIES);
     let newest = state.clusters.values().filter_map(|cluster| cluster.snapshots.kept.last());
     let lacking = newest.filter(|snapshot| state.holders(snapshot).count() < wanted).count();

@@ -1,8 +1,8 @@
 //! Every metric of the server: its name, what it means, and the one function that records it.
 //!
-//! Labels come from small closed sets only (types, not text): no machine, token or address ever
-//! becomes a label. Histogram buckets are fixed here, so that every server of a fleet can be summed
-//! with the others.
+//! Labels come from small closed sets only (types, not text), and from the names of clusters: no
+//! machine, token or address ever becomes a label. Histogram buckets are fixed here, so that every
+//! server of a fleet can be summed with the others.
 //!
 //! Absent on purpose: names for what is not measured. A series that never moves looks like good
 //! news.
@@ -78,8 +78,8 @@ pub const NODES_CORDONED: &str = "muster_nodes_cordoned";
 pub const MAINTENANCE_STOPPED: &str = "muster_maintenance_stopped";
 /// The last progress of the cluster whose maintenance has waited longest.
 pub const MAINTENANCE_MOVED: &str = "muster_maintenance_progress_timestamp_seconds";
-/// Since when the cluster that has waited longest is without a new snapshot of etcd.
-pub const SNAPSHOT_OLDEST: &str = "muster_etcd_snapshot_oldest_timestamp_seconds";
+/// 1 for the current status of each condition of each cluster, and 0 for the other statuses.
+pub const CLUSTER_CONDITION: &str = "muster_cluster_condition";
 /// Clusters whose newest snapshot of etcd is on too few servers.
 pub const SNAPSHOTS_LACKING_COPIES: &str = "muster_etcd_snapshots_lacking_copies";
 /// Joins that ended, by how.
@@ -179,11 +179,7 @@ fn describe() {
         (NODE_AWAY_SINCE, Unit::Seconds, "Since when the machine that left first is away; 0 while none is."),
         (POOL_AWAY_RATIO, Unit::Count, "The largest share of any pool that is away, from 0 to 1."),
         (NODES_IN_TROUBLE, Unit::Count, "Machines whose agent is there, by what is wrong with them."),
-        (
-            SNAPSHOT_OLDEST,
-            Unit::Seconds,
-            "The oldest of the clusters' newest snapshots of etcd; 0 if none is expected.",
-        ),
+        (CLUSTER_CONDITION, Unit::Count, "1 for the current status of a condition of a cluster, otherwise 0."),
         (SNAPSHOTS_LACKING_COPIES, Unit::Count, "Clusters whose newest snapshot of etcd is on too few servers."),
         (CLUSTER_UPGRADES, Unit::Count, "Clusters whose Kubernetes is being upgraded."),
         (NODES_CORDONED, Unit::Count, "Machines that Muster has cordoned."),

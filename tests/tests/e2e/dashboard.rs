@@ -112,8 +112,18 @@ async fn an_operator_sees_machines_come_while_the_leader_is_killed_and_lets_one_
 
 /// Starts `muster dashboard --web`, and signs the browser in.
 async fn open_dashboard(server: &Server, browser: &Browser) -> Result<muster_tests::Background> {
-    let log = server.home().join("dashboard.log");
-    let dashboard = server.begin(&["dashboard", "--web"], &log)?;
+    open_dashboard_with(server, browser, "dashboard.log", &[]).await
+}
+
+/// Does the same with further options, and writes the command's output to the file `log`.
+async fn open_dashboard_with(
+    server: &Server,
+    browser: &Browser,
+    log: &str,
+    options: &[&str],
+) -> Result<muster_tests::Background> {
+    let log = server.home().join(log);
+    let dashboard = server.begin(&[&["dashboard", "--web"], options].concat(), &log)?;
     let link = eventually("a link", WHILE, || {
         let text = std::fs::read_to_string(&log).unwrap_or_default();
         text.split_once('\n').map(|(link, _)| link.to_owned()).ok_or(text)
@@ -175,6 +185,74 @@ async fn forty_machines_are_let_in_on_one_page_and_each_decision_can_be_taken_ba
     drop(dashboard);
     sees(&browser, WHILE, &["This page has lost its dashboard", " UTC."]).await?;
     ensure!(browser.run(colour).await? != fresh, "an old page is grey");
+    browser.close().await
+}
+
+/// Waits until an element of the page, which nobody reloads, contains all of `words`.
+async fn sees_in(browser: &Browser, selector: &str, words: &[&str]) -> Result<()> {
+    let script = format!("arguments[0](document.querySelector('{selector}')?.textContent ?? '')");
+    eventually_async(&format!("{words:?} in {selector}"), 2 * WHILE, async || {
+        let text = browser.run(&script).await.map_err(|error| error.to_string())?.to_string();
+        if words.iter().all(|word| text.contains(word)) { Ok(()) } else { Err(text) }
+    })
+    .await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "e2e: needs Chromium"]
+async fn the_cluster_page_follows_conditions_and_offers_maintenance_to_administrators_only() -> Result<()> {
+    let server = Server::founded()?;
+    let browser = Browser::start(server.home()).await?;
+    let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]);
+    let lines = file.pool("w", "worker", "bound", &["w1"]).apply(&server)?;
+    let mut machines = lines.iter().map(|it| server.machine(&it.node)).collect::<Result<Vec<_>>>()?;
+    for (machine, line) in machines.iter_mut().zip(&lines) {
+        machine.paste(&line.line, "")?;
+    }
+    server.done(&["wait", "cluster/prod", "--for", "control-planes=1,workers=1", "--timeout", "2m"])?;
+    let plane = machines.iter().find(|machine| machine.name() == "cp1").context("no control plane")?;
+    let worker = server.nodes()?.into_iter().find(|node| node["name"] == "w1").context("no worker")?;
+    let worker = worker["id"].as_str().context("it has an id")?;
+
+    let _dashboard = open_dashboard(&server, &browser).await?;
+    sees_in(&browser, "#cluster-prod", &["Healthy"]).await?;
+    browser.press("#cluster-prod h2 a").await?;
+    sees_in(&browser, "#condition-DNSReady", &["True"]).await?;
+    sees_in(&browser, "#versions tbody", &["cp1", "v1.36.2"]).await?;
+    sees_in(&browser, "#etcd tbody", &["cp1", "voter"]).await?;
+    sees_in(&browser, "#certificates", &["ca.crt"]).await?;
+
+    plane.set_fault("DnsDown")?;
+    sees_in(&browser, "#condition-DNSReady", &["False", "NoEndpoints"]).await?;
+    sees(&browser, MOMENT, &["1 thing needs you: the DNS of prod has no ready endpoints", "k8s-app=kube-dns"]).await?;
+    check_access(&browser, "cluster").await?;
+    browser.picture("cluster.png").await?;
+    plane.set_fault("")?;
+    sees_in(&browser, "#condition-DNSReady", &["True"]).await?;
+    sees(&browser, MOMENT, &["All is well"]).await?;
+
+    confirms(&browser, &format!("#do-drain-{worker}"), "The drain was requested.").await?;
+    sees_in(&browser, &format!("#m-{worker}"), &["Drained: ", "Uncordon"]).await?;
+    confirms(&browser, &format!("#do-uncordon-{worker}"), "The uncordon was requested.").await?;
+    sees_in(&browser, &format!("#do-drain-{worker}"), &["Drain"]).await?;
+    confirms(&browser, "#steering", "Maintenance was paused.").await?;
+    sees_in(&browser, "#maintenance", &["Paused by an operator.", "Resume"]).await?;
+    ensure!(server.json(&["get", "clusters"])?["items"][0]["maintenance"]["paused"] == true);
+    confirms(&browser, "#steering", "Maintenance was resumed.").await?;
+    sees_in(&browser, "#steering", &["Pause"]).await?;
+
+    let directory = server.home().join("ann").display().to_string();
+    server.done(&["operator", "add", "ann", "--role", "look", "--to", &directory])?;
+    let config = format!("--config={directory}/config.toml");
+    let _as_viewer = open_dashboard_with(&server, &browser, "viewer.log", &[&config]).await?;
+    sees_in(&browser, "#cluster-prod", &["Healthy"]).await?;
+    browser.press("#cluster-prod h2 a").await?;
+    sees_in(&browser, "#nodes", &["cp1", "w1"]).await?;
+    let buttons =
+        browser.run("arguments[0](document.querySelectorAll('#content :is(button, summary)').length)").await?;
+    ensure!(buttons == 0, "a viewer has {buttons} buttons");
+    let said = browser.console().await?;
+    ensure!(said.is_empty(), "{said:#?}");
     browser.close().await
 }
 

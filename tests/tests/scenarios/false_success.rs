@@ -67,7 +67,7 @@ fn a_stopped_api_server_or_an_etcd_without_quorum_ends_all_is_well() -> Result<(
     machine.paste(&lines[0].line, "")?;
     wait_for_status(&server, "All is well: 1 machine Ready")?;
     machine.set_fault("ApiServerDown EtcdNoQuorum")?;
-    assert_eq!(wait_for_status(&server, "on cp1, kube-apiserver is stopped, etcd is not ready")?, 9);
+    assert_eq!(wait_for_status(&server, "1 thing needs you: the etcd of prod has lost its quorum")?, 9);
     machine.set_fault("")?;
     assert_eq!(wait_for_status(&server, "All is well")?, 0);
     Ok(())

@@ -1,11 +1,11 @@
 //! The fleet in a real terminal, as somebody sees it who types.
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use muster_tests::{ClusterFile, MOMENT, SOON, Server, Terminal, WHILE};
 
 #[test]
 #[ignore = "e2e: slow"]
-fn somebody_lets_a_machine_in_by_keys_and_gets_the_terminal_back_as_it_was() -> Result<()> {
+fn somebody_watches_a_machine_join_and_gets_the_terminal_back_as_it_was() -> Result<()> {
     let server = Server::founded()?;
     ClusterFile::new("prod").pool("cp", "control-plane", "approve", &[]).apply(&server)?;
     let mut terminal = Terminal::of(&server, &["dashboard"])?;
@@ -14,9 +14,8 @@ fn somebody_lets_a_machine_in_by_keys_and_gets_the_terminal_back_as_it_was() -> 
     let mut machine = server.machine("host-1")?;
     machine.run(&server.endpoint()?, None, &[])?;
     terminal.sees(WHILE, &["Needs you", "host-1", "PendingApproval"])?;
-    terminal.press("a")?;
-    terminal.sees(MOMENT, &["Let host-1 in", &machine.fingerprint()?])?;
-    terminal.press("\r")?;
+    let id = server.nodes()?[0]["id"].as_str().context("it has an id")?.to_owned();
+    server.done(&["node", "approve", &id, "--pool", "cp", "--yes"])?;
     terminal.sees(WHILE, &["✓ Ready", "control planes █████ 1 of 1"])?;
     terminal.press("\r")?;
     terminal.sees(MOMENT, &["Steps", "Done", "Time"])?;
@@ -26,8 +25,8 @@ fn somebody_lets_a_machine_in_by_keys_and_gets_the_terminal_back_as_it_was() -> 
     // Whatever was open: Ctrl-C ends it.
     let mut terminal = Terminal::of(&server, &["dashboard"])?;
     terminal.sees(WHILE, &["Ready"])?;
-    terminal.press("x")?;
-    terminal.sees(MOMENT, &["Remove "])?;
+    terminal.press("?")?;
+    terminal.sees(MOMENT, &[" Keys "])?;
     terminal.press("\u{3}")?;
     terminal.is_left_as_it_was(SOON)
 }

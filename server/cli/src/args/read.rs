@@ -81,7 +81,8 @@ pub struct WaitArgs {
     /// node/ID or cluster/NAME
     #[arg(value_parser = Subject::parse)]
     pub subject: Subject,
-    /// phase=Ready for a node; control-planes=3,workers=40 or version=v1.34.3 for a cluster
+    /// phase=Ready for a node; ready, control-planes=3,workers=40 or version=v1.34.3 for a cluster;
+    /// condition=TYPE for both
     #[arg(long = "for", value_parser = Condition::parse, value_name = "CONDITION")]
     pub condition: Condition,
 }

@@ -95,7 +95,10 @@ pub enum Condition {
     Phase(String),
     /// A cluster's upgrade to this version has ended.
     Version(String),
-    /// At least so many nodes of a cluster are Ready.
+    /// The condition of this type is healthy, for a node or a cluster.
+    Healthy(String),
+    /// At least so many nodes of a cluster are Ready, and its control plane and DNS work. Without
+    /// either number: as many as its pools want.
     Ready {
         /// Control planes; `None`: any number.
         control_planes: Option<u32>,
@@ -107,8 +110,13 @@ pub enum Condition {
 impl Condition {
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let wrong = || {
-            "a condition is phase=Ready (node), or control-planes=3,workers=40 or version=v1.34.3 (cluster)".to_owned()
+            "a condition is condition=TYPE, or phase=Ready (node), or ready, control-planes=3,workers=40 or \
+             version=v1.34.3 (cluster)"
+                .to_owned()
         };
+        if text == "ready" {
+            return Ok(Condition::Ready { control_planes: None, workers: None });
+        }
         let mut terms = BTreeMap::new();
         for term in text.split(',') {
             let (key, value) = term.split_once('=').ok_or_else(wrong)?;
@@ -118,6 +126,9 @@ impl Condition {
         }
         if let (Some(version), 1) = (terms.get("version"), terms.len()) {
             return Ok(Condition::Version(format!("v{}", version.trim_start_matches('v'))));
+        }
+        if let (Some(kind), 1) = (terms.get("condition"), terms.len()) {
+            return Ok(Condition::Healthy((*kind).to_owned()));
         }
         match terms.remove("phase") {
             Some(phase) if terms.is_empty() => return Ok(Condition::Phase(phase.to_owned())),

@@ -8,7 +8,7 @@ const FILE: &str = r#"apiVersion: muster/v1
 kind: Cluster
 metadata: { name: prod }
 spec:
-  kubernetes: { version: v1.36.2, endpoint: "k8s.prod:6443", podSubnet: 10.244.0.0/16, access: linked, csrApproval: auto }
+  kubernetes: { version: v1.36.2, endpoint: "k8s.prod:6443", podSubnet: 10.244.0.0/16, csrApproval: auto }
   keyAlgorithm: ECDSA-P256          # or RSA-2048
   admission: approve
   pools:
@@ -38,7 +38,7 @@ fn every_field_of_the_file_is_in_the_spec() {
     let expected = json!({
         "name": "prod",
         "kubernetes": {
-            "version": "v1.36.2", "endpoint": "k8s.prod:6443", "podSubnet": "10.244.0.0/16", "access": "linked", "csrApproval": "auto",
+            "version": "v1.36.2", "endpoint": "k8s.prod:6443", "podSubnet": "10.244.0.0/16", "csrApproval": "auto",
         },
         "keyAlgorithm": "ECDSA-P256",
         "admission": "approve",

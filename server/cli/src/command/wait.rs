@@ -4,8 +4,10 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use muster_cluster::condition::{ClusterCondition, NodeCondition};
 use muster_proto::admin::v1::{Cluster, Kind, ListNodesRequest, Node, WatchRequest, node::Trouble, put::Item};
 use muster_proto::enrolment::v1::Phase;
+use strum::VariantArray;
 
 use crate::args::{Condition, Globals, Subject, WaitArgs};
 use crate::client::{Patience, Session, Update, Watch, one_node};
@@ -29,12 +31,19 @@ pub(super) async fn run(
     let waiting = async {
         match (&args.subject, &args.condition) {
             (Subject::Node(id), Condition::Phase(phase)) => {
-                let (id, phase) = (id.strip_prefix("node/").unwrap_or(id), super::phase::parse(phase)?);
-                Box::pin(node(id, phase, globals.cluster.as_deref(), session, &seen, console)).await
+                let goal = NodeGoal::Phase(super::phase::parse(phase)?);
+                Box::pin(node(id, goal, globals.cluster.as_deref(), session, &seen, console)).await
+            }
+            (Subject::Node(id), Condition::Healthy(kind)) => {
+                let goal = NodeGoal::Healthy(parse_type(kind)?);
+                Box::pin(node(id, goal, globals.cluster.as_deref(), session, &seen, console)).await
             }
             (Subject::Cluster(name), Condition::Ready { control_planes, workers }) => {
-                let wanted = NodeCounts { control_planes: control_planes.unwrap_or(0), workers: workers.unwrap_or(0) };
-                Box::pin(cluster(name, wanted, session, &seen, console)).await
+                let goal = ClusterGoal::Ready { control_planes: *control_planes, workers: *workers };
+                Box::pin(cluster(name, goal, session, &seen, console)).await
+            }
+            (Subject::Cluster(name), Condition::Healthy(kind)) => {
+                Box::pin(cluster(name, ClusterGoal::Healthy(parse_type(kind)?), session, &seen, console)).await
             }
             (Subject::Cluster(name), Condition::Version(version)) => {
                 Box::pin(super::cluster::upgrade::wait(name, version, session, &seen, console)).await
@@ -55,7 +64,7 @@ pub(super) async fn run(
         )
         .with_next(match &args.subject {
             Subject::Node(id) => format!("muster describe node {id}"),
-            Subject::Cluster(name) => format!("muster get nodes --cluster {name}"),
+            Subject::Cluster(name) => format!("muster cluster describe {name}; muster get nodes --cluster {name}"),
         })),
     }
 }
@@ -64,15 +73,56 @@ fn wrong(message: &str) -> Failure {
     Failure::new(Exit::Usage, message)
 }
 
-/// Waits for a phase of a node, which need not exist yet: named nodes enrol when they boot.
+/// Parses the type of a condition, ignoring case.
+fn parse_type<T: VariantArray + Copy + Into<&'static str>>(text: &str) -> Result<T, Failure> {
+    T::VARIANTS.iter().copied().find(|kind| text.eq_ignore_ascii_case((*kind).into())).ok_or_else(|| {
+        let all: Vec<&str> = T::VARIANTS.iter().map(|kind| (*kind).into()).collect();
+        Failure::new(
+            Exit::Invalid,
+            format!("there is no condition {:?}; the types are {}", plain(text), all.join(", ")),
+        )
+    })
+}
+
+/// Describes a condition: `Ok` if it is healthy, `Err` if it is not or does not exist yet.
+fn check(all: &[muster_proto::admin::v1::Condition], kind: &'static str) -> Result<String, String> {
+    match show::find_condition(all, kind) {
+        Some(condition) if show::is_healthy(condition) => Ok(show::condition_summary(condition)),
+        Some(condition) => Err(show::condition_summary(condition)),
+        None => Err(format!("{kind} is not reported yet")),
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum NodeGoal {
+    Phase(Phase),
+    Healthy(NodeCondition),
+}
+
+impl NodeGoal {
+    /// Returns the end of the success message, or else the progress.
+    fn check(self, node: &Node) -> Result<String, String> {
+        match self {
+            // The last phase of a machine that is away may long be untrue.
+            Self::Phase(phase) if node.phase() == phase && (phase != Phase::Ready || node.away.is_none()) => {
+                Ok(format!(" is {}", show::shown_phase(node)))
+            }
+            Self::Phase(_) => Err(progress_of(node)),
+            Self::Healthy(kind) => check(&node.conditions, kind.into()).map(|summary| format!(": {summary}")),
+        }
+    }
+}
+
+/// Waits for a node, which need not exist yet: named nodes enrol when they boot.
 async fn node(
     id: &str,
-    phase: Phase,
+    goal: NodeGoal,
     cluster: Option<&str>,
     session: &Session,
     seen: &RefCell<String>,
     console: &mut Console,
 ) -> Result<(), Failure> {
+    let id = id.strip_prefix("node/").unwrap_or(id);
     let (node, cluster) = (id.to_owned(), cluster.unwrap_or_default().to_owned());
     let nodes = Some(ListNodesRequest { node, cluster, ..ListNodesRequest::default() });
     let begin = || Watch::new(&[Kind::Node], WatchRequest { nodes: nodes.clone(), ..WatchRequest::default() });
@@ -101,21 +151,21 @@ async fn node(
             }
             Update::Synced => {
                 let node = one_node(id, found.values().cloned().collect())?;
-                // The last phase of a machine that is away may long be untrue.
-                if node.phase() == phase && (phase != Phase::Ready || node.away.is_none()) {
-                    let name = plain(&show::node_name(&node));
-                    console.answer("Node", &node, &name, &format!("{name} is {}", show::shown_phase(&node)))?;
-                    // Only advice: the wait has succeeded, whatever this call says.
-                    if !node.rehearsed
-                        && phase == Phase::Ready
-                        && let Ok(cluster) = session.cluster(&node.cluster).await
-                    {
-                        console.next(&show::kubeconfig_command(&cluster).unwrap_or_default());
+                match goal.check(&node) {
+                    Ok(result) => {
+                        let name = plain(&show::node_name(&node));
+                        console.answer("Node", &node, &name, &format!("{name}{result}"))?;
+                        // Only advice: the wait has succeeded, whatever this call says.
+                        if !node.rehearsed
+                            && goal == NodeGoal::Phase(Phase::Ready)
+                            && let Ok(cluster) = session.cluster(&node.cluster).await
+                        {
+                            console.next(&show::kubeconfig_command(&cluster).unwrap_or_default());
+                        }
+                        return Ok(());
                     }
-                    return Ok(());
-                }
-                if seen.replace(progress_of(&node)) != progress_of(&node) {
-                    console.say(&progress_of(&node));
+                    Err(progress) if seen.replace(progress.clone()) != progress => console.say(&progress),
+                    Err(_) => {}
                 }
                 found.retain(|key, _| *key == node.id);
                 meant = Some(node.id);
@@ -132,29 +182,46 @@ fn progress_of(node: &Node) -> String {
 }
 
 #[derive(Debug, Clone, Copy)]
-struct NodeCounts {
-    control_planes: u32,
-    workers: u32,
+enum ClusterGoal {
+    Ready { control_planes: Option<u32>, workers: Option<u32> },
+    Healthy(ClusterCondition),
 }
 
-impl NodeCounts {
-    fn is_met_by(self, cluster: &Cluster) -> bool {
-        cluster.control_planes_ready >= self.control_planes && cluster.workers_ready >= self.workers
-    }
+/// What a cluster still lacks.
+enum Pending {
+    /// Ready nodes, as `control planes 1/3, workers 0/40`.
+    Nodes(String),
+    /// A healthy condition, as a sentence.
+    Condition(String),
+}
 
-    fn progress(self, cluster: &Cluster) -> String {
-        format!(
-            "control planes {}/{}, workers {}/{}",
-            cluster.control_planes_ready, self.control_planes, cluster.workers_ready, self.workers
-        )
+impl ClusterGoal {
+    /// Returns what was reached, or else what is pending.
+    fn check(self, cluster: &Cluster) -> Result<String, Pending> {
+        let healthy = |kind: ClusterCondition| check(&cluster.conditions, kind.into()).map_err(Pending::Condition);
+        let (control_planes, workers) = match self {
+            Self::Healthy(kind) => return healthy(kind),
+            Self::Ready { control_planes: None, workers: None } => {
+                (cluster.control_planes_wanted, cluster.workers_wanted)
+            }
+            Self::Ready { control_planes, workers } => (control_planes.unwrap_or(0), workers.unwrap_or(0)),
+        };
+        let (planes_ready, workers_ready) = (cluster.control_planes_ready, cluster.workers_ready);
+        let counts = format!("control planes {planes_ready}/{control_planes}, workers {workers_ready}/{workers}");
+        if planes_ready < control_planes || workers_ready < workers {
+            return Err(Pending::Nodes(counts));
+        }
+        let mut needed = ClusterCondition::VARIANTS.iter().copied().filter(|kind| {
+            kind.is_of_control_plane() || matches!(kind, ClusterCondition::ApiAccess | ClusterCondition::DnsReady)
+        });
+        needed.try_for_each(|kind| healthy(kind).map(drop)).map(|()| counts)
     }
 }
 
-/// Waits until so many nodes are Ready. The server's own count decides; the nodes only show
-/// what moves.
+/// Waits for a cluster. The server's own counts and conditions decide; the nodes only show progress.
 async fn cluster(
     name: &str,
-    wanted: NodeCounts,
+    goal: ClusterGoal,
     session: &Session,
     seen: &RefCell<String>,
     console: &mut Console,
@@ -186,23 +253,25 @@ async fn cluster(
                     return Err(Failure::new(Exit::Conflict, format!("{name} was deleted")));
                 }
                 Update::Removed(..) => {}
-                Update::Synced if wanted.is_met_by(&cluster) => return Ok(()),
-                Update::Synced => {
-                    bar.set_message(wanted.progress(&cluster));
-                    seen.replace(wanted.progress(&cluster));
-                }
+                Update::Synced => match goal.check(&cluster) {
+                    Ok(reached) => return Ok(reached),
+                    Err(Pending::Nodes(counts)) => {
+                        bar.set_message(counts.clone());
+                        seen.replace(counts);
+                    }
+                    Err(Pending::Condition(summary)) => {
+                        if seen.replace(summary.clone()) != summary {
+                            bar.suspend(|| console.say(&format!("waiting: {summary}")));
+                        }
+                    }
+                },
             }
         }
     };
     let ended = watching.await;
     bar.finish_and_clear();
-    ended?;
-    console.answer(
-        "Cluster",
-        &cluster,
-        &name,
-        &format!("{name} is Ready{rehearsed}: {}", wanted.progress(&cluster)),
-    )?;
+    let ready = if matches!(goal, ClusterGoal::Ready { .. }) { " is Ready" } else { "" };
+    console.answer("Cluster", &cluster, &name, &format!("{name}{ready}{rehearsed}: {}", ended?))?;
     console.next(&show::kubeconfig_command(&cluster).filter(|_| rehearsed.is_empty()).unwrap_or_default());
     Ok(())
 }

@@ -4,8 +4,9 @@
 use std::rc::Rc;
 
 use muster_proto::admin::v1::{
-    ApproveNodeRequest, CreateJoinCommandRequest, CreateTokenRequest, FollowLogsRequest, Node, NodeRequest,
-    RevokeTokenRequest,
+    ApproveNodeRequest, CreateJoinCommandRequest, CreateTokenRequest, FollowLogsRequest, MaintainNodesRequest, Node,
+    NodeRequest, RevokeTokenRequest, SteerMaintenanceRequest, maintain_nodes_request::Action as Maintain,
+    steer_maintenance_request::Action as Steer,
 };
 use tokio::sync::{mpsc, oneshot};
 
@@ -27,6 +28,10 @@ pub(super) enum Action {
     /// Lets these machines in.
     Approve(Vec<ApproveNodeRequest>),
     Decide(NodeAction, Vec<NodeRequest>),
+    /// Drains, reboots or uncordons machines.
+    Maintain(MaintainNodesRequest),
+    /// Pauses or resumes a cluster's maintenance.
+    Steer(SteerMaintenanceRequest),
     /// Revokes the token with that id.
     Revoke(String),
     /// Makes an enrolment token, and the line that uses it.
@@ -42,6 +47,21 @@ impl Action {
         let request =
             |id: &str| NodeRequest { request_id: request_id(), node: id.into(), reason: reason.into(), force: false };
         Self::Decide(operation, ids.map(request).collect())
+    }
+
+    /// Parses a maintenance operation of a form. `id` is that of a machine or of a cluster.
+    pub(super) fn maintenance(operation: &str, id: String) -> Option<Self> {
+        let request_id = request_id();
+        match (Maintain::from_str_name(operation), Steer::from_str_name(operation)) {
+            (Some(action @ (Maintain::Drain | Maintain::Reboot | Maintain::Uncordon)), _) => {
+                let (nodes, action) = (vec![id], action.into());
+                Some(Self::Maintain(MaintainNodesRequest { request_id, nodes, action, force: false, now: false }))
+            }
+            (_, Some(action @ (Steer::Pause | Steer::Resume))) => {
+                Some(Self::Steer(SteerMaintenanceRequest { request_id, cluster: id, action: action.into() }))
+            }
+            _ => None,
+        }
     }
 }
 
@@ -170,6 +190,15 @@ async fn perform(session: &Session, action: Action) -> Result<ActionOutcome, Fai
     match action {
         Action::Approve(all) => approve(session, all).await,
         Action::Decide(operation, all) => decide(session, operation, all).await,
+        Action::Maintain(request) => {
+            session.call(async |mut client| client.maintain_nodes(request.clone()).await).await?;
+            Ok(ActionOutcome::new(format!("The {} was requested.", request.action().as_str_name().to_lowercase())))
+        }
+        Action::Steer(request) => {
+            session.call(async |mut client| client.steer_maintenance(request.clone()).await).await?;
+            let done = if request.action() == Steer::Pause { "paused" } else { "resumed" };
+            Ok(ActionOutcome::new(format!("Maintenance was {done}.")))
+        }
         Action::Revoke(id) => {
             let request = RevokeTokenRequest { request_id: request_id(), id: id.clone() };
             session.call(async |mut client| client.revoke_token(request.clone()).await).await?;

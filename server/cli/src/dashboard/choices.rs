@@ -1,4 +1,4 @@
-//! What an operator can choose from: the same in the terminal and on the pages.
+//! What an operator can choose from on the pages.
 
 use muster_cluster::ClusterSpec;
 use muster_proto::admin::v1::{Node, node_maintenance::Step};

@@ -6,6 +6,7 @@
 
 mod access;
 mod approve;
+mod cluster;
 mod fleet;
 mod forms;
 mod machine;
@@ -121,6 +122,7 @@ impl Deref for View<'_> {
 pub fn router<G: Gate>(gate: G) -> Router {
     Router::new()
         .route("/", get(async |it: Visit, Query(asked)| fleet::page(&it.view(), &asked)))
+        .route("/cluster/{name}", get(async |it: Visit, Path(name): Path<String>| cluster::page(&it.view(), &name)))
         .route("/machine/{id}", get(show_machine))
         .route("/time", get(async |it: Visit, Query(asked)| time::page(&it.view(), &asked)))
         .route("/time.svg", get(picture))

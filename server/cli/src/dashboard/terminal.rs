@@ -1,20 +1,17 @@
-//! `muster dashboard`: the fleet in a terminal, with the same records, calculations and actions as
-//! the pages.
+//! `muster dashboard`: a read-only view of the fleet in a terminal, with the same records and
+//! calculations as the pages.
 //!
 //! Reading order: `screen` is what is shown and what keys do; `fleet` and `list`, `machine`,
-//! `tiles`, `time`, `access`, `known` and `strangers` are its parts; `form` asks before an action.
+//! `tiles`, `time` and `access` are its parts.
 //! All of them are tested without a terminal. This file handles the terminal itself.
 
 mod access;
 mod fleet;
-mod form;
 mod help;
-mod known;
 mod list;
 mod machine;
 mod needs;
 mod screen;
-mod strangers;
 mod text;
 mod tiles;
 mod time;
@@ -48,8 +45,8 @@ const AGES_EVERY: Duration = Duration::from_secs(1);
 /// The capacity of the queues of keys and answers. People press one key at a time.
 const WAITING: usize = 64;
 
-/// The result of an action or, if a machine is named, that machine's log.
-type ActionResult = (Option<String>, Result<ActionOutcome, Failure>);
+/// A machine's id, and its log.
+type LogResult = (String, Result<ActionOutcome, Failure>);
 
 /// # Errors
 /// If the terminal can't show the dashboard. The failure names the alternatives.
@@ -78,7 +75,7 @@ pub(super) async fn run(fleet: Rc<Fleet>, colour: bool) -> Result<Exit, Failure>
             ended = show(&mut terminal, &board, &actions, colour) => ended,
             // These tasks end only by a panic, whose hook has already restored the terminal.
             _ = kept => Err(Failure::new(Exit::Failed, "the dashboard has lost its view of the fleet")),
-            _ = done => Err(Failure::new(Exit::Failed, "the dashboard can do nothing any more")),
+            _ = done => Err(Failure::new(Exit::Failed, "the dashboard can no longer fetch logs")),
         }
     });
     ended.await
@@ -138,12 +135,13 @@ fn keys() -> mpsc::Receiver<io::Result<Event>> {
 
 async fn show(terminal: &mut TerminalGuard, board: &Board, actions: &Actions, colour: bool) -> Result<Exit, Failure> {
     let (mut screen, mut keys, mut changes) = (Screen::new(colour), keys(), board.watch());
-    let (tell, mut answers) = mpsc::channel::<ActionResult>(WAITING);
-    let ask = |machine: Option<String>, action: Action| {
+    let (tell, mut answers) = mpsc::channel::<LogResult>(WAITING);
+    let fetch_log = |machine: String| {
         let (actions, tell) = (actions.clone(), tell.clone());
         spawn_local(async move {
+            let log = actions.ask(Action::ReadLog(machine.clone())).await;
             // The receiver is gone when the dashboard ends.
-            let _ = tell.send((machine, actions.ask(action).await)).await;
+            let _ = tell.send((machine, log)).await;
         });
     };
     let mut beat = interval(BEAT);
@@ -161,10 +159,7 @@ async fn show(terminal: &mut TerminalGuard, board: &Board, actions: &Actions, co
                 None => return Ok(Exit::Done),
             },
             Some((machine, answer)) = answers.recv() => {
-                match machine {
-                    Some(machine) => screen.take_log(&machine, answer),
-                    None => screen.take(answer),
-                }
+                screen.take_log(&machine, answer);
                 None
             }
             _ = beat.tick() => {
@@ -180,11 +175,10 @@ async fn show(terminal: &mut TerminalGuard, board: &Board, actions: &Actions, co
         };
         if let Some(id) = screen.wants_log().filter(|id| *id != logged.0 || logged.1.elapsed() >= LOG_EVERY) {
             logged = (id.to_owned(), Instant::now());
-            ask(Some(id.to_owned()), Action::ReadLog(id.to_owned()));
+            fetch_log(id.to_owned());
         }
         match wish {
             Some(Wish::End) => return Ok(Exit::Done),
-            Some(Wish::Do(action)) => ask(None, action),
             Some(Wish::Pause) => pause(terminal)?,
             None => {}
         }

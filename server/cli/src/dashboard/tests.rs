@@ -2,6 +2,7 @@
 //! text does there, and ten thousand machines.
 
 mod acting;
+mod cluster;
 mod looks;
 mod maintenance;
 

@@ -1,4 +1,4 @@
-//! Clusters: their endpoints, whether their etcd can be seen, and certificate expiry.
+//! Clusters: their endpoints and certificate expiry.
 
 use std::net::IpAddr;
 
@@ -8,7 +8,7 @@ use super::fleet::{Endpoint, Fleet};
 use super::{Finding, Severity};
 use crate::client::reach::Connection;
 use crate::console::span;
-use crate::show::{cluster_name, etcd_problem};
+use crate::show::cluster_name;
 
 /// Replacing a CA takes weeks of planning.
 const AUTHORITY_SOON_S: i64 = 180 * 86_400;
@@ -22,10 +22,7 @@ impl Fleet {
 
     pub(super) fn clusters(&self) -> Vec<Finding> {
         let mut findings: Vec<Finding> = self.endpoints.iter().filter_map(endpoint).collect();
-        for cluster in &self.clusters {
-            findings.extend(self.credentials(cluster));
-            findings.extend(etcd_unseen(cluster));
-        }
+        findings.extend(self.clusters.iter().filter_map(|cluster| self.credentials(cluster)));
         findings
     }
 
@@ -81,13 +78,4 @@ fn endpoint(endpoint: &Endpoint) -> Option<Finding> {
             Some(Finding::warning("clusters", what, why, fix))
         }
     }
-}
-
-/// Warns if etcd's members can't be listed: a member that fails now would not be noticed.
-fn etcd_unseen(cluster: &Cluster) -> Option<Finding> {
-    let problem = etcd_problem(cluster.etcd.as_ref()?)?;
-    let name = cluster_name(cluster);
-    let why = "a member that is lost now is not noticed, and none can be taken out";
-    let fix = "see that its control planes run, and open their port 2379 to all servers";
-    Some(Finding::warning("clusters", format!("{name}: {problem}"), why, fix))
 }

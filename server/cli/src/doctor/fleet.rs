@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use jiff::Timestamp;
+use muster_cluster::condition::ClusterCondition;
 use muster_proto::admin::v1::{Cluster, Event, Node, Server, Status, event::Reason, server::State as ServerState};
 
 use super::ask::{ServerProbe, is_same};
@@ -115,10 +116,8 @@ impl Fleet {
         let about = match problem.kind {
             _ if !problem.nodes.is_empty() => "machines",
             Kind::NoMajority | Kind::NoLeader => "quorum",
-            Kind::CertificatesEnd | Kind::AuthorityEnds => "certificates",
-            Kind::LinkDown | Kind::EtcdMemberDown | Kind::ManifestsFailed | Kind::SnapshotOld | Kind::StalePki => {
-                "clusters"
-            }
+            _ if problem.condition == Some(ClusterCondition::CertificatesValid.into()) => "certificates",
+            Kind::ClusterUnhealthy | Kind::ManifestsFailed | Kind::SnapshotOld | Kind::StalePki => "clusters",
             Kind::MaintenanceStopped | Kind::MaintenanceWaits | Kind::SafetyPause => "clusters",
             _ => "servers",
         };

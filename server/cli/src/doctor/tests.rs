@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use muster_proto::Timestamp as At;
 use muster_proto::admin::v1::*;
-use muster_proto::admin::v1::{cluster::Link, event::Reason, server::State as ServerState};
+use muster_proto::admin::v1::{event::Reason, server::State as ServerState};
 use muster_proto::enrolment::v1::Phase;
 
 use super::Severity::{Problem, Warning};
@@ -12,6 +12,7 @@ use super::fleet::Endpoint;
 use super::*;
 use crate::client::reach::{Connection, Reachability};
 use crate::console::testing::noon;
+use crate::verdict::tests::mk_condition;
 
 fn in_days(days: i64) -> Option<At> {
     Some(At { seconds: noon().as_second() + days * 86_400, nanos: 0 })
@@ -184,16 +185,16 @@ fn what_ends_soon_is_said_while_there_is_time() {
         let end = CertificateExpiry { name, not_after: in_days(days) };
         move |fleet: &mut Fleet| fleet.status.as_mut().unwrap().certificates = vec![end]
     };
-    let of_prod = |days| {
-        let certificates = vec![CertificateExpiry { name: "ca.crt".into(), not_after: in_days(days) }];
-        move |fleet: &mut Fleet| {
-            fleet.clusters = vec![Cluster { id: "prod".into(), certificates, ..Cluster::default() }]
-        }
+    let of_prod = |status, reason| {
+        let conditions = vec![mk_condition("CertificatesValid", status, reason, &[])];
+        move |fleet: &mut Fleet| fleet.clusters = vec![Cluster { id: "prod".into(), conditions, ..Cluster::default() }]
     };
-    check(of_prod(729), "certificates", Warning, "the authority prod/ca.crt ends in 729d", "Manual Rotation");
-    check(of_prod(-1), "certificates", Problem, "the authority prod/ca.crt has run out", "Manual Rotation");
+    let (soon, expired) =
+        (of_prod(condition::Status::True, "CAExpiresSoon"), of_prod(condition::Status::False, "CAExpired"));
+    check(soon, "certificates", Warning, "a CA of prod is going to expire", "Manual Rotation");
+    check(expired, "certificates", Problem, "a CA of prod has expired", "Manual Rotation");
     check(authority("fleet/root", 90), "certificates", Problem, "fleet/root ends in 90d", "muster authority rotate");
-    assert_eq!(found(of_prod(731)), []);
+    assert_eq!(found(of_prod(condition::Status::True, "Valid")), []);
     let own = |fleet: &mut Fleet| {
         fleet.operator.certificate_end = Some(Timestamp::from_second(in_days(9).unwrap().seconds).unwrap());
         fleet.operator.key_is_open = true;
@@ -239,7 +240,7 @@ fn an_endpoint_must_resolve_and_answer_once_there_is_a_control_plane() {
 }
 
 #[test]
-fn links_members_of_etcd_and_machines_that_need_somebody_are_named() {
+fn conditions_members_of_etcd_and_machines_that_need_somebody_are_named() {
     let cluster = |change: fn(&mut Cluster)| {
         move |fleet: &mut Fleet| {
             let mut cluster = Cluster { id: "c1".into(), ..Cluster::default() };
@@ -247,16 +248,18 @@ fn links_members_of_etcd_and_machines_that_need_somebody_are_named() {
             fleet.clusters = vec![cluster];
         }
     };
-    let link = cluster(|cluster| (cluster.link, cluster.link_message) = (Link::Unreachable.into(), "timed out".into()));
-    check(link, "clusters", Problem, "the leader can't work with the API of c1", "open the API's port");
+    let access =
+        cluster(|it| it.conditions = vec![mk_condition("APIAccess", condition::Status::False, "Unreachable", &[])]);
+    check(access, "clusters", Problem, "the leader can't use the API of c1", "agent is connected");
     let etcd = cluster(|cluster| {
         let member = EtcdMember { id: "8e9e".into(), name: "cp-1".into(), ..EtcdMember::default() };
         cluster.etcd = Some(Etcd { members: vec![member], ..Etcd::default() });
+        cluster.conditions = vec![mk_condition("EtcdMembersReady", condition::Status::False, "MemberDown", &["cp-1"])];
     });
     let unseen = cluster(|cluster| {
-        cluster.etcd = Some(Etcd { problem: "timed out".into(), ..Etcd::default() });
+        cluster.conditions = vec![mk_condition("EtcdQuorum", condition::Status::Unknown, "Unreachable", &[])];
     });
-    check(unseen, "clusters", Warning, "c1: etcd's members can't be seen since", "2379");
+    check(unseen, "clusters", Problem, "the health of c1 is unknown", "reach the control planes");
     check(etcd, "clusters", Problem, "member cp-1 of the etcd of c1 does not answer", "muster etcd remove c1 8e9e");
     let node = |phase: &str| Node {
         name: "w1".into(),

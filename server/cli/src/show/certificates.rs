@@ -23,16 +23,8 @@ pub(crate) fn renewal(plane: &ControlPlaneCertificates) -> String {
     }
 }
 
-/// The authorities of a cluster: as they are on its control planes, which shows a rotation by
-/// hand, or else as the fleet keeps them.
-pub(crate) fn authorities(cluster: &Cluster) -> impl Iterator<Item = &CertificateExpiry> {
-    let reported = || cluster.control_plane_certificates.iter().flat_map(|plane| &plane.authorities);
-    let kept = cluster.certificates.iter().filter(move |kept| reported().all(|it| it.name != kept.name));
-    reported().chain(kept)
-}
-
 /// The end of a certificate, in seconds since 1970.
-pub(crate) fn end_s(certificate: &CertificateExpiry) -> i64 {
+fn end_s(certificate: &CertificateExpiry) -> i64 {
     certificate.not_after.as_ref().map_or(0, |end| end.seconds)
 }
 
@@ -45,12 +37,12 @@ pub(crate) fn certificates_until(cluster: &Cluster) -> Option<String> {
     Some(format!("certificates until {}", first.strftime("%Y-%m-%d")))
 }
 
-/// Adds a section with a row for each control plane.
-pub(super) fn add_control_planes(fields: &mut Fields, cluster: &Cluster) {
-    let mut table = Table::new(["NODE", "FIRST TO END", "EXPIRES", "RENEWAL"]);
+/// Lists what expires first on each control plane: node, certificate, expiry and renewal.
+pub(crate) fn control_plane_rows(cluster: &Cluster) -> Vec<[String; 4]> {
+    let mut rows = Vec::new();
     for plane in &cluster.control_plane_certificates {
         let mut row = |first: &CertificateExpiry, renewal: String| {
-            table.row([plane.node_name.clone(), first.name.clone(), stamp(first.not_after.as_ref()), renewal]);
+            rows.push([plane.node_name.clone(), first.name.clone(), stamp(first.not_after.as_ref()), renewal]);
         };
         let first = plane.first.clone().unwrap_or_default();
         row(&first, renewal(plane));
@@ -59,6 +51,15 @@ pub(super) fn add_control_planes(fields: &mut Fields, cluster: &Cluster) {
         }
         let earlier = plane.authorities.iter().filter(|authority| end_s(authority) < end_s(&first));
         earlier.for_each(|authority| row(authority, "by hand: all that it has signed ends with it".to_owned()));
+    }
+    rows
+}
+
+/// Adds a section with a row for each control plane.
+pub(super) fn add_control_planes(fields: &mut Fields, cluster: &Cluster) {
+    let mut table = Table::new(["NODE", "FIRST TO END", "EXPIRES", "RENEWAL"]);
+    for row in control_plane_rows(cluster) {
+        table.row(row);
     }
     if !cluster.control_plane_certificates.is_empty() {
         fields.section("Certificates of control planes").block(&table.render(false));

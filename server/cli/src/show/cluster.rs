@@ -1,5 +1,7 @@
 //! Clusters.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 use muster_cluster::ClusterSpec;
 use muster_proto::admin::v1::{Cluster, manifests_status::State as ManifestsState};
@@ -7,10 +9,8 @@ use muster_proto::admin::v1::{Cluster, manifests_status::State as ManifestsState
 use super::{Columns, Fields, etcd_problem, etcd_table, pool};
 use crate::console::{Table, age, plain, stamp};
 
-const COLUMNS: Columns = Columns {
-    all: "NAME VERSION ENDPOINT CONTROL-PLANES WORKERS AGE ID ORIGIN REVISION PIN",
-    narrow: 6,
-};
+const COLUMNS: Columns =
+    Columns { all: "NAME VERSION ENDPOINT CONTROL-PLANES WORKERS AGE HEALTH ID ORIGIN REVISION PIN", narrow: 7 };
 
 /// Returns the version that the cluster runs, or `-` if none is known to run.
 pub(crate) fn running_version(cluster: &Cluster) -> &str {
@@ -26,12 +26,21 @@ pub(crate) fn heading_version(cluster: &Cluster) -> String {
 }
 
 /// Formats the running version, followed by the desired one if that differs.
-fn versions(cluster: &Cluster, desired: &str) -> String {
+pub(crate) fn versions(cluster: &Cluster, desired: &str) -> String {
     match cluster.running_version.as_str() {
         running if running == desired => desired.to_owned(),
         "" => format!("none reported (desired: {desired})"),
         running => format!("{running} (desired: {desired})"),
     }
+}
+
+/// Formats the version of each API server: `cp1 v1.36.2, cp2 (no answer)`.
+fn api_servers(cluster: &Cluster) -> String {
+    let all = cluster.api_server_versions.iter().map(|(node, version)| match version.as_str() {
+        "" => format!("{node} (no answer)"),
+        version => format!("{node} {version}"),
+    });
+    all.collect::<BTreeSet<_>>().into_iter().collect::<Vec<_>>().join(", ")
 }
 
 /// The table of `get clusters`.
@@ -46,6 +55,7 @@ pub(crate) fn cluster_table(clusters: &[Cluster], wide: bool, now: Timestamp) ->
             ready(cluster.control_planes_ready, cluster.control_planes_wanted) + &away(cluster.control_planes_away),
             ready(cluster.workers_ready, cluster.workers_wanted) + &away(cluster.workers_away),
             age(cluster.created.as_ref(), now),
+            super::health(cluster),
             cluster.id.clone(),
             cluster.origin.clone(),
             cluster.revision.to_string(),
@@ -132,12 +142,13 @@ pub(crate) fn cluster_fields(cluster: &Cluster, now: Timestamp) -> Fields {
         .add("CSR approval", word(spec.kubernetes.csr_approval))
         .add("cluster-info", cluster_info(cluster, &spec))
         .add("Kubernetes", versions(cluster, &spec.kubernetes.version))
+        .add("API servers", api_servers(cluster))
         .add("Endpoint", spec.kubernetes.endpoint.clone())
         .add("Pod subnet", spec.kubernetes.pod_subnet.clone())
         .add("Service subnet", spec.kubernetes.service_subnet.clone())
         .add("DNS domain", spec.kubernetes.dns_domain.clone())
         .add("Manifests", manifests(cluster))
-        .add("Snapshot of etcd", super::snapshot::summary(cluster, now))
+        .add("Snapshot of etcd", super::snapshot_summary(cluster, now))
         .add("Key algorithm", word(spec.key_algorithm))
         .add("Admission", word(spec.admission))
         .add("Revision", cluster.revision.to_string())
@@ -154,6 +165,7 @@ pub(crate) fn cluster_fields(cluster: &Cluster, now: Timestamp) -> Fields {
     for warning in &cluster.warnings {
         fields.add("Warning", warning.clone());
     }
+    super::condition::add_conditions(&mut fields, &cluster.conditions, now);
     if !cluster.certificates.is_empty() {
         let mut table = Table::new(["NAME", "EXPIRES"]);
         for certificate in &cluster.certificates {

@@ -6,7 +6,7 @@ use crate::console::{Paint, Table, stamp};
 
 /// The table of `etcd list`.
 pub(crate) fn etcd_table(members: &[EtcdMember]) -> Table {
-    let mut table = Table::new(["ID", "NAME", "ROLE", "STARTED", "HEALTHY", "PEER-URLS", "NOTE"]);
+    let mut table = Table::new(["ID", "NAME", "ROLE", "STARTED", "HEALTHY", "VERSION", "PEER-URLS", "NOTE"]);
     for member in members {
         let word = |yes: bool| if yes { "yes" } else { "no" }.to_owned();
         let note = if member.removing { "being taken out" } else { "" };
@@ -18,6 +18,7 @@ pub(crate) fn etcd_table(members: &[EtcdMember]) -> Table {
                 member.role.clone(),
                 word(member.started),
                 word(member.healthy),
+                member.version.clone(),
                 member.peer_urls.join(","),
                 note.to_owned(),
             ])

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use muster_cluster::Facts;
-use muster_proto::admin::v1::{Node, StepStatus, node::Trouble, node_maintenance::Step};
+use muster_proto::admin::v1::{Condition, Node, StepStatus, condition::Status, node::Trouble, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
 
 use super::{Columns, Fields};
@@ -29,8 +29,16 @@ pub(crate) fn node_table(nodes: &[Node], wide: bool, now: Timestamp) -> Table {
 fn message(node: &Node, now: Timestamp) -> String {
     match node.away.as_ref().zip(away_reason(node)) {
         Some((away, reason)) => format!("away for {}: {reason}", age(away.since.as_ref(), now)),
-        None => in_maintenance(node).unwrap_or(&node.message).to_owned(),
+        None => match (in_maintenance(node), failed_condition(node)) {
+            (None, Some(failed)) => format!("{}: {}", super::condition_summary(failed), failed.message),
+            (doing, _) => doing.unwrap_or(&node.message).to_owned(),
+        },
     }
+}
+
+/// Returns the first False condition of a node whose phase shows nothing wrong.
+fn failed_condition(node: &Node) -> Option<&Condition> {
+    node.conditions.iter().find(|it| it.status() == Status::False).filter(|_| node.phase() == Phase::Ready)
 }
 
 /// Of a machine that is Ready: what its maintenance does.
@@ -117,6 +125,7 @@ fn paint(node: &Node) -> Paint {
         _ if node.away.is_some() || node.trouble() != Trouble::NoTrouble => Paint::Bad,
         _ if super::step(node) == Step::Failed => Paint::Bad,
         Phase::Ready if super::step(node) != Step::Idle => Paint::Pending,
+        Phase::Ready if failed_condition(node).is_some() => Paint::Bad,
         Phase::Ready => Paint::Good,
         Phase::Failed | Phase::Locked => Paint::Bad,
         _ => Paint::Pending,
@@ -157,6 +166,7 @@ pub(crate) fn node_fields(node: &Node, now: Timestamp) -> Fields {
         .add("Boot id", node.boot_id.clone())
         .add("Created", stamp(node.created.as_ref()))
         .add("Last seen", stamp(node.last_seen.as_ref()));
+    super::condition::add_conditions(&mut fields, &node.conditions, now);
     claims(&mut fields, node);
     requests(&mut fields, node);
     steps(&mut fields, &node.steps);

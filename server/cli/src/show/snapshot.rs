@@ -33,7 +33,7 @@ fn servers(snapshot: &EtcdSnapshot) -> String {
 }
 
 /// `12m ago by cp1, on servers 1,2,3; 25 are kept`, and why no new one comes.
-pub(super) fn summary(cluster: &Cluster, now: Timestamp) -> String {
+pub(crate) fn snapshot_summary(cluster: &Cluster, now: Timestamp) -> String {
     let Some(all) = &cluster.snapshots else { return String::new() };
     let newest = match all.items.iter().rfind(|snapshot| !snapshot.servers.is_empty()) {
         Some(it) => {

@@ -39,7 +39,6 @@ fn mk_cluster() -> Cluster {
         running_version: "v1.36.2".into(),
         revision: 4,
         origin: "created".into(),
-        mode: "Detached".into(),
         ca_pins: vec!["sha256:aa".into()],
         created: at(7200),
         control_planes_ready: 2,
@@ -54,9 +53,30 @@ fn mk_cluster() -> Cluster {
 fn clusters_show_how_many_are_ready_of_how_many() {
     assert_eq!(
         cluster_table(&[mk_cluster()], false, now()).render(false),
-        "NAME   VERSION   ENDPOINT        CONTROL-PLANES   WORKERS   AGE\n\
-         prod   v1.36.2   k8s.prod:6443   2/3              5         120m\n"
+        "NAME   VERSION   ENDPOINT        CONTROL-PLANES   WORKERS   AGE    HEALTH\n\
+         prod   v1.36.2   k8s.prod:6443   2/3              5         120m   <none>\n"
     );
+}
+
+#[test]
+fn conditions_and_reported_versions_are_shown() {
+    use muster_proto::admin::v1::condition::Status::{False, Unknown};
+
+    use crate::verdict::tests::{mk_condition, mk_conditions};
+    let bad = [
+        mk_condition("EtcdQuorum", Unknown, "Stale", &[]),
+        mk_condition("SchedulerReady", False, "NotRunning", &["cp2"]),
+    ];
+    let with = |conditions| Cluster { conditions: mk_conditions(conditions), ..mk_cluster() };
+    assert_eq!(
+        [&bad[..0], &bad[..1], &bad].map(|it| health(&with(it))),
+        ["Healthy", "EtcdQuorum=Unknown", "SchedulerReady=False"]
+    );
+    let api_server_versions = [("cp2".into(), String::new()), ("cp1".into(), "v1.36.2".into())].into();
+    let text = cluster_fields(&Cluster { api_server_versions, ..with(&bad) }, now()).render();
+    let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(words.contains("API servers: cp1 v1.36.2, cp2 (no answer)"), "{text}");
+    assert!(words.contains("SchedulerReady False NotRunning 60m cp2"), "{text}");
 }
 
 #[test]
@@ -66,7 +86,6 @@ fn a_cluster_is_described_with_pins_warnings_and_pools() {
         "Name:             prod\n\
          Id:               c1\n\
          Origin:           created\n\
-         Mode:             Detached\n\
          Kubernetes:       v1.36.2\n\
          Endpoint:         k8s.prod:6443\n\
          Admission:        bound\n\

@@ -4,8 +4,8 @@
 use muster_cluster::{ClusterSpec, Role, claim};
 use muster_proto::admin::v1::{Cluster, Node};
 
-use super::machines::argument;
 use super::Known;
+use super::machines::argument;
 use crate::show::cluster_name;
 
 /// The steps that take this node out of its cluster; `None` if it has no member of etcd.
@@ -15,37 +15,37 @@ pub(super) fn removal_of(known: &Known<'_>, node: &Node) -> Option<String> {
     if node.role != Role::ControlPlane.word() || node.attempt == 0 || spec.is_some_and(|it| it.has_external_etcd()) {
         return None;
     }
-    let mut members = cluster.etcd.iter().flat_map(|etcd| &etcd.members).map(|member| (&member.name, &member.id));
-    let id = members.find(|(name, _)| **name == node.name).map_or("MEMBER", |(_, id)| id);
-    Some(removal(known, cluster, &node.name, id))
+    Some(removal(known, cluster, &node.name))
 }
 
-/// The steps that take a control plane out, by the name and the id of its member.
-pub(super) fn removal(known: &Known<'_>, cluster: &Cluster, name: &str, id: &str) -> String {
+/// Lists the steps that remove the control plane whose etcd member has that name.
+pub(super) fn removal(known: &Known<'_>, cluster: &Cluster, name: &str) -> String {
     format!(
         "first take its member out of etcd ({}, or muster-agent reset on it if it still runs), only then kubectl \
          delete node {}{}",
-        take_out(cluster, id),
+        take_out(cluster, name),
         claim::word(name),
         forget(known, cluster, name)
     )
 }
 
-fn take_out(cluster: &Cluster, id: &str) -> String {
-    let id = claim::word(id);
+/// Returns the command that removes a member. One that never started has no name, only an id.
+pub(super) fn take_out(cluster: &Cluster, name: &str) -> String {
+    let mut members = cluster.etcd.iter().flat_map(|etcd| &etcd.members);
+    let id = claim::word(members.find(|it| it.name == name || it.id == name).map_or("MEMBER", |it| &it.id));
     if cluster.etcd.as_ref().is_some_and(|etcd| etcd.problem.is_empty()) {
         return format!("muster etcd remove {} {id}", cluster_name(cluster));
     }
     format!("etcdctl member remove {id} on another control plane, as docs/machines.md shows")
 }
 
-fn node_of<'a>(known: &Known<'a>, cluster: &Cluster, name: &str) -> Option<&'a Node> {
+pub(super) fn node_of<'a>(known: &Known<'a>, cluster: &Cluster, name: &str) -> Option<&'a Node> {
     let cluster = cluster_name(cluster);
     known.nodes.iter().find(|node| node.name == name && node.cluster == cluster).copied()
 }
 
 /// The last step, if it is one of Muster's nodes.
-fn forget(known: &Known<'_>, cluster: &Cluster, name: &str) -> String {
+pub(super) fn forget(known: &Known<'_>, cluster: &Cluster, name: &str) -> String {
     let node = node_of(known, cluster, name);
     node.map(|node| format!(", then muster node remove {}", argument(known, node))).unwrap_or_default()
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::claim;
+use muster_cluster::{claim, condition::NodeCondition};
 use muster_proto::admin::v1::{Node, manifests_status::State as Manifests, node::Trouble, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
 
@@ -78,6 +78,7 @@ fn kind(known: &Known<'_>, node: &Node, has_plugin_soon: bool) -> Option<Kind> {
         (Phase::Locked, _) => Some(Kind::Locked),
         (Phase::Failed, _) => Some(Kind::Failed),
         _ if super::maintenance::is_rebooting(known, node) => None,
+        (Phase::WaitingForNodeReady, _) if is_node_deleted(node) && !node.comes_back => Some(Kind::NodeMissing),
         (_, Trouble::Unfit) => Some(Kind::Unfit),
         (_, Trouble::KubeletDown) => Some(Kind::KubeletDown),
         (_, Trouble::NotReady) => (in_phase_s(known, node) >= API_LAG_S).then_some(Kind::NotReady),
@@ -88,6 +89,10 @@ fn kind(known: &Known<'_>, node: &Node, has_plugin_soon: bool) -> Option<Kind> {
         (Phase::Ready | Phase::Denied, _) => None,
         _ => (in_phase_s(known, node) > STUCK_S).then_some(Kind::Stuck),
     }
+}
+
+fn is_node_deleted(node: &Node) -> bool {
+    show::find_condition(&node.conditions, NodeCondition::NodeReady).is_some_and(|it| it.reason == "NodeMissing")
 }
 
 /// The clusters that have manifests which have not failed, or a node that is Ready.
@@ -122,6 +127,7 @@ fn words(kind: Kind) -> (&'static str, &'static str) {
         Kind::Locked => ("is locked", "are locked"),
         Kind::Failed => ("has failed to join", "have failed to join"),
         Kind::Unfit => ("is not fit to join", "are not fit to join"),
+        Kind::NodeMissing => ("has no Node: it was deleted", "have no Node: they were deleted"),
         Kind::KubeletDown => ("has no running kubelet", "have no running kubelet"),
         Kind::NotReady => ("is not Ready any more", "are not Ready any more"),
         Kind::NoNetworkPlugin => ("has no network plugin", "have no network plugin"),
@@ -135,6 +141,11 @@ fn next(known: &Known<'_>, kind: Kind, node: &Node) -> String {
         Kind::Unfit => "on the machine: muster-agent preflight, and mend what it names; its agent looks again within \
                         half a minute"
             .to_owned(),
+        Kind::NodeMissing => {
+            let removal = super::control_planes::removal_of(known, node);
+            let removal = removal.unwrap_or_else(|| format!("muster node remove {name}"));
+            format!("to register it again, on the machine: systemctl restart kubelet; if it is to leave: {removal}")
+        }
         Kind::KubeletDown => "on the machine: systemctl restart kubelet; journalctl -u kubelet -n 50".to_owned(),
         Kind::Locked => format!("muster describe node {name}; if all is right with it: muster node unlock {name}"),
         _ if !node.next.is_empty() => node.next.clone(),

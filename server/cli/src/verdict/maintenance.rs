@@ -56,10 +56,3 @@ pub(super) fn is_rebooting(known: &Known<'_>, node: &Node) -> bool {
     let back_by = node.maintenance.as_ref().and_then(|maintenance| maintenance.back_by.as_ref());
     known.since(back_by) < 0
 }
-
-/// Whether the control plane of that name is stopped on purpose now.
-pub(super) fn is_stopped_on_purpose(known: &Known<'_>, cluster: &Cluster, name: &str) -> bool {
-    let cluster = cluster_name(cluster);
-    let is_at_work = |node: &Node| is_rebooting(known, node) || (node.connected && show::step(node) == Step::Working);
-    known.nodes.iter().any(|node| node.name == name && node.cluster == cluster && is_at_work(node))
-}

@@ -1,17 +1,40 @@
 //! Verdicts on fleets that are made up.
 
-use muster_cluster::Facts;
+use muster_cluster::{Facts, condition::ClusterCondition};
 use muster_proto::Timestamp as At;
 use muster_proto::admin::v1::{Away, Server, away::How, node::Trouble, server::State};
-use muster_proto::admin::v1::{ManifestsStatus, manifests_status::State as Manifests};
+use muster_proto::admin::v1::{
+    Condition, ManifestsStatus, condition::Status as ConditionStatus, manifests_status::State as Manifests,
+};
 use muster_proto::enrolment::v1::Phase;
+use strum::VariantArray as _;
 
 use super::*;
 use crate::console::testing::noon;
 
-mod certificates;
+mod conditions;
 mod maintenance;
-mod static_pods;
+
+/// Creates a condition that has had its status for an hour.
+pub(crate) fn mk_condition(kind: &str, status: ConditionStatus, reason: &str, nodes: &[&str]) -> Condition {
+    Condition {
+        r#type: kind.into(),
+        status: status.into(),
+        reason: reason.into(),
+        message: String::new(),
+        last_transition_time: ago(3600),
+        nodes: nodes.iter().map(ToString::to_string).collect(),
+    }
+}
+
+/// Creates all conditions of a cluster: the given ones, and True for the others.
+pub(crate) fn mk_conditions(given: &[Condition]) -> Vec<Condition> {
+    let one = |kind: &ClusterCondition| {
+        let healthy = || mk_condition(kind.into(), ConditionStatus::True, "Ready", &[]);
+        crate::show::find_condition(given, kind).cloned().unwrap_or_else(healthy)
+    };
+    ClusterCondition::VARIANTS.iter().map(one).collect()
+}
 
 fn ago(seconds: i64) -> Option<At> {
     Some(At { seconds: noon().as_second() - seconds, nanos: 0 })
@@ -104,18 +127,6 @@ fn a_machine_that_has_long_been_away_is_first_of_all_to_be_removed() {
 }
 
 #[test]
-fn a_machine_waits_quietly_for_a_custodian_that_is_expected_back() {
-    let kinds = |how, seconds| {
-        let mut nodes = mk_pool(2, &[(how, seconds)]);
-        nodes[0].role = "control-plane".into();
-        (nodes[1].phase, nodes[1].trouble) = (Phase::WaitingForToken.into(), Trouble::NoCustodian.into());
-        judged(&nodes, &mk_status()).needs().map(|problem| problem.kind).collect::<Vec<_>>()
-    };
-    assert!(kinds(How::Unseen, 10).is_empty());
-    assert_eq!(kinds(How::Closed, 10), [Kind::NoCustodian, Kind::AgentGone]);
-}
-
-#[test]
 fn a_missing_network_plugin_needs_a_person_soon_unless_one_is_on_its_way() {
     let said = |manifests: Option<Manifests>, seconds| {
         let mut node = Node { phase_since: ago(seconds), ..mk_pool(1, &[]).remove(0) };
@@ -198,31 +209,4 @@ fn a_reason_does_not_name_a_second_command() {
     nodes[0].set_phase(Phase::Locked);
     nodes[0].message = "a new disk; see `muster describe node`, then `muster node unlock id-0`".into();
     assert_eq!(judged(&nodes, &mk_status()).problems[0].reason, "a new disk");
-}
-
-#[test]
-fn a_dead_control_plane_leaves_etcd_before_its_node_is_deleted() {
-    use muster_proto::admin::v1::{Etcd, EtcdMember, LostMember};
-    let next = |nodes: &[Node], has_node, etcd| {
-        let spec = muster_cluster::ClusterSpec { name: "prod".into(), ..Default::default() };
-        let lost_members = vec![LostMember { id: "8e".into(), name: "w0".into(), has_node }];
-        let cluster = Cluster { spec: Some((&spec).into()), lost_members, etcd, ..Cluster::default() };
-        let status = mk_status();
-        let known = Known { status: Some(&status), now: noon(), ..Known::default() };
-        let problems =
-            Verdict::of(&Known { nodes: nodes.iter().collect(), clusters: vec![&cluster], ..known }).problems;
-        assert_eq!(problems.len(), 1, "{problems:?}");
-        problems[0].next.clone()
-    };
-    let is_in_order = |text: &str, steps: &[&str]| {
-        let places: Option<Vec<usize>> = steps.iter().map(|step| text.find(step)).collect();
-        assert!(places.is_some_and(|places| places.is_sorted()), "{text}");
-    };
-    let dead = [Node { role: "control-plane".into(), attempt: 1, ..mk_pool(1, &[(How::Silent, 600)]).remove(0) }];
-    is_in_order(&next(&dead, true, None), &["etcdctl member remove 8e", "delete node w0", "muster node remove w0"]);
-    is_in_order(&next(&[], true, None), &["etcdctl member remove 8e", "delete node w0"]);
-    let member = EtcdMember { id: "8e".into(), name: "w0".into(), role: "voter".into(), ..EtcdMember::default() };
-    let seen = || Some(Etcd { members: vec![member.clone()], ..Etcd::default() });
-    is_in_order(&next(&[], true, seen()), &["muster etcd remove prod 8e", "delete node w0"]);
-    assert!(next(&[], false, seen()).starts_with("if it is to leave: muster etcd remove prod 8e."));
 }

@@ -259,3 +259,19 @@ fn messages_to_other_servers_are_counted_by_peer_and_call() {
         ],
     );
 }
+
+#[test]
+fn a_condition_has_one_current_status_and_a_deleted_cluster_has_none() {
+    use muster_proto::admin::v1::{Condition, condition::Status};
+    let dns =
+        |status: Status| vec![Condition { r#type: "DNSReady".into(), status: status.into(), ..Default::default() }];
+    let text = recorded(|| {
+        let mut sampler = FleetSampler::default();
+        sampler.record_conditions([("prod", dns(Status::True)), ("gone", dns(Status::False))]);
+        sampler.record_conditions([("prod", dns(Status::Unknown))]);
+    });
+    let series = || text.lines().filter(|line| line.starts_with("muster_cluster_condition{"));
+    let current: Vec<&str> = series().filter(|line| !line.ends_with(" 0")).collect();
+    assert_eq!(current, [r#"muster_cluster_condition{cluster="prod",type="DNSReady",status="unknown"} 1"#]);
+    assert_eq!(series().count(), 8);
+}

@@ -2,8 +2,7 @@
 
 use muster_kubeadm::rbac::renewals_command;
 use muster_proto::admin::v1::{
-    Cluster, DeleteClusterRequest, ListNodesRequest, ListTokensRequest, Node, Token,
-    token::State as TokenState,
+    Cluster, DeleteClusterRequest, ListNodesRequest, ListTokensRequest, Node, Token, token::State as TokenState,
 };
 use muster_proto::enrolment::v1::Phase;
 

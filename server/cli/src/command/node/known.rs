@@ -1,5 +1,5 @@
 //! Finds the waiting machines that the fleet recognises, and which of them may be approved
-//! together. Used by the command line and both dashboards.
+//! together. Used by the command line and the web dashboard.
 
 use std::collections::BTreeMap;
 

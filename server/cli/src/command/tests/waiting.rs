@@ -1,6 +1,9 @@
 //! Waiting, over streams that break and for what takes too long.
 
+use muster_proto::admin::v1::condition::Status::{False, True};
+
 use super::*;
+use crate::verdict::tests::{mk_condition, mk_conditions};
 
 #[tokio::test]
 async fn a_node_that_is_already_so_ends_the_wait_at_once() {
@@ -65,6 +68,7 @@ async fn a_cluster_is_waited_for_until_the_server_counts_enough() {
         world.nodes.iter_mut().for_each(|node| node.cluster = "prod".into());
         world.clusters[0].control_planes_ready = 1;
         world.clusters[0].workers_ready = 1;
+        world.clusters[0].conditions = mk_conditions(&[]);
     }
     let running = Box::pin(call(cli.command, &session, &cli.globals, &mut console));
     let counting = async {
@@ -98,6 +102,7 @@ async fn a_wait_outlives_an_election() {
             tokio::task::yield_now().await;
         }
         fake.world().refuse = None;
+        fake.world().clusters[0].conditions = mk_conditions(&[]);
         fake.world().clusters[0].workers_ready = 1;
         std::future::pending::<()>().await;
     };
@@ -142,4 +147,53 @@ async fn a_phase_that_does_not_exist_is_refused_and_the_one_that_is_meant_is_nam
     let ran = run("wait node/n1 --for phase=Redy", mk_world()).await;
     assert_eq!(ran.failure().exit, Exit::Invalid);
     assert!(ran.failure().message.contains("did you mean Ready?"), "{}", ran.failure());
+}
+
+/// Creates a world whose cluster has the one control plane that it wants, and one False condition.
+fn mk_world_with(kind: &str) -> World {
+    let mut world = mk_world();
+    let cluster = &mut world.clusters[0];
+    (cluster.control_planes_ready, cluster.control_planes_wanted) = (1, 1);
+    cluster.conditions = mk_conditions(&[mk_condition(kind, False, "Down", &[])]);
+    world
+}
+
+#[tokio::test]
+async fn a_cluster_is_ready_only_with_a_working_control_plane_and_dns() {
+    for (goal, kind) in
+        [("ready", "DNSReady"), ("control-planes=1", "EtcdQuorum"), ("condition=nodesready", "NodesReady")]
+    {
+        let (session, fake) = mk_session(mk_world_with(kind)).await;
+        let cli = parse(&format!("wait cluster/prod --for {goal} --timeout 20s"));
+        let (mut console, written) = mk_console(cli.globals.output);
+        let repairing = async {
+            while !written.err().contains(&format!("waiting: {kind} is False (Down)")) {
+                assert_eq!(written.out(), "", "{goal} did not wait for {kind}");
+                tokio::task::yield_now().await;
+            }
+            fake.world().clusters[0].conditions = mk_conditions(&[]);
+        };
+        let (outcome, ()) = tokio::join!(Box::pin(call(cli.command, &session, &cli.globals, &mut console)), repairing);
+        assert_eq!(outcome, Ok(Exit::Done));
+    }
+    for kind in ["NodesReady", "CertificatesValid", "SnapshotRecent"] {
+        let ran = run("wait cluster/prod --for ready --timeout 20s", mk_world_with(kind)).await;
+        assert_eq!(ran.out, "cluster/prod is Ready: control planes 1/1, workers 0/0\n");
+    }
+}
+
+#[tokio::test]
+async fn a_condition_is_waited_for_by_a_type_of_its_subject() {
+    let mut world = mk_world();
+    world.nodes[0].conditions = vec![mk_condition("NodeReady", True, "Ready", &[])];
+    assert_eq!(
+        run("wait node/n1 --for condition=NodeReady", world).await.out,
+        "node/7f3c: NodeReady is True (Ready)\n"
+    );
+    let ran = run("wait node/n1 --for condition=DNSReady", mk_world()).await;
+    assert!(
+        ran.failure().exit == Exit::Invalid && ran.failure().message.contains("AgentConnected"),
+        "{}",
+        ran.failure()
+    );
 }

@@ -61,7 +61,8 @@ fn clusters(records: &View<'_>) -> Markup {
             @for cluster in records.clusters.values() {
                 @let spec = show::spec(cluster);
                 section.card #{ "cluster-" (spec.name) } {
-                    h2 { (plain(&spec.name)) " " span.quiet { (plain(&show::heading_version(cluster))) } }
+                    h2 { a href={ "/cluster/" (spec.name) } { (plain(&spec.name)) } " " span.quiet { (plain(&show::heading_version(cluster))) } }
+                    (super::cluster::health(cluster))
                     @let all = |role, wanted| machines::all_of(records, cluster, role, wanted);
                     (bar("Control planes", cluster.control_planes_ready, all(muster_cluster::Role::ControlPlane, cluster.control_planes_wanted)))
                     (bar("Workers", cluster.workers_ready, all(muster_cluster::Role::Worker, cluster.workers_wanted)))
@@ -76,7 +77,7 @@ fn clusters(records: &View<'_>) -> Markup {
     }
 }
 
-fn bar(name: &str, ready: u32, wanted: u32) -> Markup {
+pub(super) fn bar(name: &str, ready: u32, wanted: u32) -> Markup {
     let wanted = wanted.max(ready);
     html! {
         label.bar { (name) progress value=(ready) max=(wanted.max(1)) {} span { (ready) " of " (wanted) } }
@@ -96,13 +97,15 @@ fn needs(view: &View<'_>) -> Markup {
 }
 
 /// A problem. It leads to the first of its machines.
-fn card(view: &View<'_>, problem: &Problem) -> Markup {
+pub(super) fn card(view: &View<'_>, problem: &Problem) -> Markup {
     let node = problem.nodes.first();
     let waiting = node.and_then(|id| view.nodes.get(id)).filter(|node| may_approve(node, view.role()));
     html! {
         section.card id=[node.map(|id| format!("need-{id}"))] {
             h3 class=(parts::class(Kind::of_severity(Some(problem.severity)))) {
-                @if let Some(id) = node { a href={ "/machine/" (id) } { (problem.heading()) } } @else { (problem.heading()) }
+                @if let Some(id) = node { a href={ "/machine/" (id) } { (problem.heading()) } }
+                @else if problem.condition.is_some() { a href={ "/cluster/" (problem.subject) } { (problem.heading()) } }
+                @else { (problem.heading()) }
             }
             @match waiting {
                 // A page does what the command would do.

@@ -19,7 +19,7 @@ use crate::exit::{Exit, Failure};
 /// The lifetime of a token that is made here, in seconds.
 const TOKEN_TTL: u64 = 24 * 3600;
 
-/// A form about machines, or about a token.
+/// A form about machines, a cluster or a token.
 #[derive(Deserialize)]
 pub(super) struct ActionForm {
     operation: String,
@@ -36,7 +36,10 @@ pub(super) async fn perform(Extension(it): Extension<Viewer>, Form(pressed): For
     let action = match operation.parse() {
         Ok(operation) => Action::decide(operation, node.split_whitespace(), &reason),
         Err(_) if operation == "revoke" => Action::Revoke(node),
-        Err(_) => return (StatusCode::BAD_REQUEST, "no such action\n").into_response(),
+        Err(_) => match Action::maintenance(&operation, node) {
+            Some(action) => action,
+            None => return (StatusCode::BAD_REQUEST, "no such action\n").into_response(),
+        },
     };
     answer(&it, &back, it.actions.ask(action).await)
 }

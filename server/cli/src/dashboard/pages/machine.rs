@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use muster_proto::admin::v1::{Event, Node, event::Type};
 use muster_proto::enrolment::v1::Phase;
 
-use super::{View, approve, parts, time};
+use super::{View, approve, cluster, parts, time};
 use crate::command::NodeAction;
 use crate::console::plain;
 use crate::dashboard::actions::ActionOutcome;
@@ -25,6 +25,7 @@ pub(super) fn page(view: &View<'_>, node: &Node, log: &Result<ActionOutcome, Fai
         section #machine data-live {
             p { (parts::phase(node)) " for " (age(since(node))) ": " (parts::prose(&machines::waits_for(node))) }
             @if !node.next.is_empty() && !may_approve(node, view.role()) && view.may(role_to_admit(&node.role)) { p { "On a command line: " code { (plain(&node.next)) } } }
+            @if !node.conditions.is_empty() { (cluster::conditions(&node.conditions)) }
         }
         (actions(view, node))
         div.cards.halves {
@@ -71,6 +72,7 @@ fn actions(view: &View<'_>, node: &Node) -> Markup {
     html! {
         @if may_approve(node, view.role()) { (approve::form(view, node)) }
         div.actions #decisions data-live {
+            (cluster::node_actions(view, node))
             @for operation in operations(node, view.role()) { (ask(operation)) }
             @if view.may(Role::Administer) && !node.only_control_plane { (ask(NodeAction::Remove)) }
         }

@@ -101,6 +101,10 @@ fn clusters(
         line.push(Span::styled(format!("  {outlook}"), QUIET));
         line.extend(crate::show::certificates_until(cluster).map(|until| Span::styled(format!("  {until}"), QUIET)));
         lines.push(Line::from(line));
+        let unhealthy: Vec<String> = show::unhealthy(cluster).map(|(_, it)| show::condition_summary(it)).collect();
+        if !unhealthy.is_empty() {
+            lines.push(Line::styled(cut(&format!("  ✕ {}", unhealthy.join(", ")), room), paint.kind(Kind::Bad)));
+        }
         let maintenance = show::maintenance_lines(cluster).into_iter().take(MAINTENANCE_LINES);
         lines.extend(maintenance.map(|words| Line::styled(cut(&format!("  {words}"), room), paint.kind(Kind::Moving))));
         let warnings = cluster.warnings.iter().take(2);

@@ -1,8 +1,14 @@
 //! All keys, as `?` shows them.
 
+use ratatui::Frame;
+use ratatui::layout::Constraint;
 use ratatui::text::{Line, Span};
+use ratatui::widgets::{Block, Clear, Padding, Paragraph};
 
 use super::text::STRONG;
+
+/// The width of the box, in columns.
+const WIDTH: u16 = 76;
 
 const KEYS: &[(&str, &str)] = &[
     ("↑ ↓  k j", "one line; PgUp PgDn, Home End: more"),
@@ -13,19 +19,19 @@ const KEYS: &[(&str, &str)] = &[
     ("/", "search for name, serial, MAC, address, pool"),
     ("p  c", "one phase, one cluster; again for the next"),
     ("n", "all that needs you, with the reason and what to type"),
-    ("a", "let a machine in that waits"),
-    ("A", "let several in: those that are known; again: new ones"),
-    ("d  r", "deny; try again now"),
-    ("L  x", "lock or unlock; remove"),
-    ("u", "take the last approval, denial or lock back"),
     ("l", "all lines of a machine's log"),
     ("b", "time: rows begin by the clock, or with each machine"),
     ("Ctrl-Z", "back to the shell; fg goes on"),
-    ("q  Ctrl-C", "end; nothing in the fleet changes by it"),
+    ("q  Ctrl-C", "end; to change the fleet, use muster dashboard --web"),
 ];
 
-pub(super) fn lines() -> Vec<Line<'static>> {
-    KEYS.iter()
-        .map(|(key, what)| Line::from(vec![Span::styled(format!("{key:<12}"), STRONG), Span::raw(*what)]))
-        .collect()
+/// Draws the keys in a box over the screen, as far as there is room.
+pub(super) fn draw(frame: &mut Frame<'_>) {
+    let line = |(key, what): &(&str, &'static str)| {
+        Line::from(vec![Span::styled(format!("{key:<12}"), STRONG), Span::raw(*what)])
+    };
+    let area = frame.area().centered(Constraint::Length(WIDTH), Constraint::Length(KEYS.len() as u16 + 2));
+    let block = Block::bordered().padding(Padding::horizontal(1)).title(Line::styled(" Keys ", STRONG));
+    frame.render_widget(Clear, area);
+    frame.render_widget(Paragraph::new(KEYS.iter().map(line).collect::<Vec<_>>()).block(block), area);
 }

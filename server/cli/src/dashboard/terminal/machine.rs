@@ -30,6 +30,10 @@ pub(super) fn head(node: &Node, paint: Paint, room: usize) -> Lines {
     let time = Span::raw(format!(" for {}", age(since(node))));
     let mut lines = vec![Line::from(vec![name, Span::raw("  "), phase, time])];
     lines.extend(wrap(&waits_for(node), room).into_iter().filter(|line| !line.is_empty()).map(Line::raw));
+    for condition in node.conditions.iter().filter(|it| !show::is_healthy(it)) {
+        let words = format!("{}: {}", show::condition_summary(condition), condition.message);
+        lines.extend(wrap(&words, room).into_iter().map(|line| Line::styled(line, paint.kind(Kind::Bad))));
+    }
     if !node.next.is_empty() {
         lines.extend(field("Command", &node.next, room));
     }

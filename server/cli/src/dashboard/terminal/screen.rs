@@ -2,23 +2,16 @@
 
 mod draw;
 
-use std::collections::VecDeque;
-
 use muster_proto::admin::v1::Node;
 use ratatui::crossterm::event::{Event, KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 
-use super::form::{Form, FormOutcome};
-use super::known::Known;
 use super::list::List;
-use super::strangers::Strangers;
 use super::text::{Paint, Scroll};
 use super::tiles::Tiles;
 use super::{fleet, machine};
-use crate::command::NodeAction;
-use crate::dashboard::actions::{Action, ActionOutcome, Undo};
+use crate::dashboard::actions::ActionOutcome;
 use crate::dashboard::board::Records;
-use crate::dashboard::choices::{may_approve, operations};
-use crate::dashboard::machines::{Search, called};
+use crate::dashboard::machines::Search;
 use crate::dashboard::timeline::{Begin, Picture};
 use crate::exit::Failure;
 use crate::verdict::Verdict;
@@ -35,31 +28,17 @@ enum PageKind {
     Tiles,
     Machine,
     Log,
-    Known,
     Needs,
-    Strangers,
 }
 
 const PLACES: [(PageKind, &str); 4] =
     [(PageKind::Fleet, "Fleet"), (PageKind::Time, "Time"), (PageKind::Access, "Access"), (PageKind::Tiles, "Tiles")];
-
-/// The key for an action, and its label in the last line.
-fn key(operation: NodeAction) -> (&'static str, &'static str) {
-    match operation {
-        NodeAction::Deny => ("d", "deny"),
-        NodeAction::Retry => ("r", "try again"),
-        NodeAction::Lock => ("L", "lock"),
-        NodeAction::Unlock => ("L", "unlock"),
-        NodeAction::Remove => ("x", "remove"),
-    }
-}
 
 /// What a key asks for that the screen can't do itself.
 pub(super) enum Wish {
     End,
     /// Give the terminal back to the shell until the process is resumed.
     Pause,
-    Do(Action),
 }
 
 /// Everything that the terminal shows, and the user's position in it.
@@ -75,20 +54,11 @@ pub(super) struct Screen {
     scroll: Scroll,
     picture: Option<Picture>,
     begin: Begin,
-    known: Option<Known>,
-    strangers: Strangers,
     tiles: Tiles,
     /// The page from which the machine was opened.
     came_from: PageKind,
-    /// The last action, if it can be taken back.
-    undo: Option<Undo>,
     is_typing: bool,
-    form: Option<Form>,
-    /// What went wrong, below a title; each stays until a key is pressed.
-    faults: VecDeque<(&'static str, Vec<String>)>,
     helps: bool,
-    /// The result of the last key press, shown until the next one.
-    said: String,
 }
 
 impl Screen {
@@ -104,16 +74,10 @@ impl Screen {
             scroll: Scroll::default(),
             picture: None,
             begin: Begin::AsItShowsMore,
-            known: None,
-            strangers: Strangers::default(),
             tiles: Tiles::default(),
             came_from: PageKind::Fleet,
-            undo: None,
             is_typing: false,
-            form: None,
-            faults: VecDeque::new(),
             helps: false,
-            said: String::new(),
         }
     }
 
@@ -140,23 +104,6 @@ impl Screen {
         }
     }
 
-    /// Shows the result of an action.
-    pub(super) fn take(&mut self, done: Result<ActionOutcome, Failure>) {
-        let title = ActionOutcome::title(&done);
-        if let Ok(done) = &done {
-            self.undo.clone_from(&done.undo);
-        }
-        let words = match done {
-            Ok(done) if done.refused.is_empty() => return self.said = done.words.concat(),
-            Ok(done) => [done.words, done.refused].concat(),
-            Err(Failure { message, next, .. }) => {
-                [message].into_iter().chain(next.map(|next| format!("Next: {next}"))).collect()
-            }
-        };
-        self.said.clear();
-        self.faults.push_back((title, words));
-    }
-
     pub(super) fn on(&mut self, event: &Event, records: &Records) -> Option<Wish> {
         match event {
             Event::Key(key) if key.kind != KeyEventKind::Release => self.press(*key, records),
@@ -178,26 +125,12 @@ impl Screen {
             };
         }
         if key.modifiers.contains(KeyModifiers::ALT) {
-            // Terminals report Esc followed at once by a key as Alt + key. Somebody who leaves a
-            // dialog must not answer it by accident.
+            // Terminals report Esc followed at once by a key as Alt + key.
             self.press(KeyCode::Esc.into(), records);
             return self.press(key.code.into(), records);
         }
-        self.said.clear();
-        if self.faults.pop_front().is_some() || std::mem::take(&mut self.helps) {
+        if std::mem::take(&mut self.helps) {
             return None;
-        }
-        if let Some(form) = &mut self.form {
-            let answered = form.press(key.code);
-            if !matches!(answered, FormOutcome::NotYet) {
-                self.form = None;
-            }
-            let FormOutcome::Yes(action) = answered else { return None };
-            if matches!(self.place, PageKind::Known | PageKind::Strangers) {
-                self.go(PageKind::Fleet, records);
-            }
-            "Asking the fleet …".clone_into(&mut self.said);
-            return Some(Wish::Do(action));
         }
         if self.is_typing && self.type_letter(key.code) {
             self.list.refresh(records);
@@ -208,13 +141,8 @@ impl Screen {
 
     /// Pasted text goes only into a text field. Its letters are never taken as commands.
     fn paste(&mut self, text: &str) {
-        let text = text.chars().filter(|letter| !letter.is_control());
-        if !self.faults.is_empty() || self.helps {
-            // A message or the help covers everything else.
-        } else if let Some(form) = &mut self.form {
-            form.paste(text);
-        } else if self.is_typing {
-            self.list.search.text.extend(text);
+        if self.is_typing && !self.helps {
+            self.list.search.text.extend(text.chars().filter(|letter| !letter.is_control()));
         }
     }
 
@@ -255,22 +183,12 @@ impl Screen {
                 self.refresh(records);
             }
             KeyCode::Char('n') => self.go(PageKind::Needs, records),
-            KeyCode::Char('A') => {
-                let known = self.known.insert(Known::of(records));
-                let shows_new = known.is_empty() || self.place == PageKind::Known;
-                self.strangers = Strangers::of(records);
-                self.go(if shows_new { PageKind::Strangers } else { PageKind::Known }, records);
-            }
-            KeyCode::Char('!') if self.place == PageKind::Strangers => self.approve_strangers(false, records),
-            KeyCode::Char('u') => self.form = self.undo.as_ref().and_then(|undo| Form::undo(records, undo)),
-            key if self.place == PageKind::Strangers && self.strangers.press(key) => {}
             key if self.place == PageKind::Tiles && self.tiles.press(key) => {}
             KeyCode::Enter => self.enter(records),
             KeyCode::Char('l') if self.place == PageKind::Machine => {
                 (self.place, self.scroll) = (PageKind::Log, Scroll::END);
             }
             key if self.scroll_by(key) => {}
-            KeyCode::Char(letter) => self.ask(letter, records),
             _ => {}
         }
         None
@@ -322,51 +240,16 @@ impl Screen {
                 self.go(PageKind::Machine, records);
             }
             (PageKind::Fleet, None) => self.list.open_group(records),
-            (PageKind::Strangers, _) => self.approve_strangers(true, records),
-            (PageKind::Known, _) => {
-                let all = self.known.as_ref().map(|known| known.approvals.clone()).filter(|all| !all.is_empty());
-                self.form = all.map(Form::approve_all);
-            }
             _ => {}
         }
     }
 
-    fn approve_strangers(&mut self, only_compared: bool, records: &Records) {
-        match self.strangers.approvals(only_compared) {
-            all if all.is_empty() => "No machine is ticked: Space ticks one.".clone_into(&mut self.said),
-            all => self.form = Some(Form::approve_strangers(records, all, only_compared)),
-        }
-    }
-
-    /// The machine that keys such as `d` and `x` are about.
+    /// Returns the machine that Enter opens.
     fn chosen<'a>(&self, records: &'a Records) -> Option<&'a Node> {
         match self.place {
             PageKind::Fleet => self.list.machine(records),
             PageKind::Tiles => records.nodes.get(self.tiles.machine()?),
-            PageKind::Machine | PageKind::Log => records.nodes.get(&self.machine),
             _ => None,
-        }
-    }
-
-    fn ask(&mut self, letter: char, records: &Records) {
-        let Some(node) = self.chosen(records) else { return };
-        let operation = match letter {
-            'a' if may_approve(node, records.role()) => return self.form = Some(Form::approve(records, node)),
-            'x' => Some(NodeAction::Remove),
-            'a' | 'd' | 'r' | 'L' => {
-                operations(node, records.role()).into_iter().find(|operation| key(*operation).0.starts_with(letter))
-            }
-            _ => return,
-        };
-        match operation {
-            Some(operation) => self.form = Some(Form::decide(operation, node)),
-            None => {
-                self.said = format!(
-                    "{} is {}: that can't be done with it now, or not in your role.",
-                    called(node),
-                    node.phase().as_str_name()
-                )
-            }
         }
     }
 }

@@ -4,8 +4,7 @@ mod many;
 
 use std::time::Duration;
 
-use muster_cluster::{Pool, Role};
-use muster_proto::admin::v1::{Event as Happened, Node, StepStatus};
+use muster_proto::admin::v1::{Event as Happened, Node, StepStatus, condition::Status};
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use ratatui::crossterm::event::{Event, KeyCode, KeyEvent, KeyModifiers};
@@ -14,10 +13,11 @@ use ratatui::style::Color;
 use super::refuse_early;
 use super::screen::{Screen, Wish};
 use crate::console::plain;
-use crate::dashboard::actions::{Action, ActionOutcome};
+use crate::dashboard::actions::ActionOutcome;
 use crate::dashboard::board::Board;
-use crate::dashboard::tests::{ThreadTime, add, add_with, mk_node};
+use crate::dashboard::tests::{ThreadTime, add, mk_node};
 use crate::exit::{Exit, Failure};
+use crate::verdict::tests::{mk_condition, mk_conditions};
 
 /// The processor time that a screen may take here, where nothing is optimised.
 const SCREEN_WITHIN: Duration = Duration::from_secs(1);
@@ -49,7 +49,7 @@ impl Seat {
 
     fn on(&mut self, event: &Event) -> Option<Wish> {
         let wish = self.screen.on(event, &self.board.look());
-        // As each key does: a question can be answered only once it was seen.
+        // Each key is followed by a redraw, which sets the size of a page.
         self.text();
         wish
     }
@@ -72,14 +72,6 @@ impl Seat {
         lines
             .map(|line| line.iter().map(|cell| cell.symbol()).collect::<String>().trim_end().to_owned() + "\n")
             .collect()
-    }
-
-    /// The machines that an answered question lets in or decides about.
-    fn does(&mut self) -> Action {
-        match self.press(KeyCode::Enter) {
-            Some(Wish::Do(action)) => action,
-            _ => panic!("nothing was asked for:\n{}", self.text()),
-        }
     }
 }
 
@@ -137,7 +129,7 @@ fn what_machines_and_servers_say_cannot_steer_the_terminal() {
         assert!(text.contains("\\u{1b}") && plain(&text) == text, "{text}");
     };
     check(&mut seat);
-    for keys in ["a", "2", "3", "4", "A"] {
+    for keys in ["2", "3", "4"] {
         seat.keys(keys);
         check(&mut seat);
         seat.press(KeyCode::Esc);
@@ -147,9 +139,7 @@ fn what_machines_and_servers_say_cannot_steer_the_terminal() {
     check(&mut seat);
     seat.keys("l");
     check(&mut seat);
-    seat.screen.take(log());
-    check(&mut seat);
-    seat.screen.take(Err(Failure::new(Exit::Failed, WORDS)));
+    seat.screen.take_log("000001", Err(Failure::new(Exit::Failed, WORDS)));
     check(&mut seat);
 }
 
@@ -158,108 +148,28 @@ fn every_page_can_be_drawn_in_a_window_of_any_size() {
     let nodes = || [mk_waiting(1), mk_node(2, "Joining"), Node { has_twin: true, ..mk_waiting(3) }];
     for size in [(1, 1), (3, 2), (20, 5), (40, 12), (80, 24), (160, 50), (400, 3)] {
         let mut seat = mk_seat(nodes(), size);
-        for keys in ["", "2", "3", "4", "jn", "A", " ", "1", "?"] {
+        for keys in ["", "2", "3", "4", "jn", " ", "1", "?"] {
             seat.keys(keys);
             seat.text();
         }
         seat.press(KeyCode::Esc);
         seat.press(KeyCode::Enter);
-        seat.keys("la");
+        seat.keys("l");
         seat.press(KeyCode::Enter);
     }
 }
 
 #[test]
-fn a_machine_is_let_in_by_the_key_that_was_on_the_screen() {
-    let mut seat = mk_seat([mk_waiting(1)], (80, 24));
-    seat.keys("a");
-    assert!(seat.text().contains(KEY) && seat.text().contains("S000001"), "{}", seat.text());
-    let other = Node { key_fingerprint: "sha256:other".into(), facts_revision: 8, ..mk_waiting(1) };
-    add(&seat.board, [other]);
+fn unhealthy_conditions_are_shown_for_clusters_and_machines() {
+    let conditions = vec![mk_condition("StaticPodsReady", Status::False, "Stopped", &[])];
+    let mut seat = mk_seat([Node { conditions, ..mk_node(1, "Ready") }], (120, 30));
+    let conditions = mk_conditions(&[mk_condition("DNSReady", Status::False, "NoEndpoints", &[])]);
+    seat.board.change(|records| records.clusters.values_mut().for_each(|it| it.conditions.clone_from(&conditions)));
     seat.refresh();
-    assert!(seat.text().contains(KEY), "the question stays what it was: {}", seat.text());
-    seat.press(KeyCode::Right);
-    seat.press(KeyCode::Down);
-    seat.keys("w-9");
-    let Action::Approve(all) = seat.does() else { panic!("another action") };
-    let [request] = &all[..] else { panic!("{all:?}") };
-    assert_eq!((request.node.as_str(), request.key_fingerprint.as_str(), request.facts_revision), ("000001", KEY, 7));
-    assert_eq!((request.cluster.as_str(), request.pool.as_str(), request.name.as_str()), ("prod", "w", "w-9"));
-}
-
-#[test]
-fn a_machine_like_another_is_let_in_only_once_somebody_says_whether_it_is_that_one() {
-    let mut seat = mk_seat([Node { has_twin: true, ..mk_waiting(1) }], (80, 24));
-    seat.keys("a");
-    assert!(seat.press(KeyCode::Enter).is_none());
-    assert!(seat.text().contains("no answer yet"), "{}", seat.text());
-    seat.press(KeyCode::Right);
-    seat.press(KeyCode::Right);
-    let Action::Approve(all) = seat.does() else { panic!("another action") };
-    assert!(all[0].beside && !all[0].replace);
-}
-
-#[test]
-fn a_removal_is_undone_by_choosing_that() {
-    let mut seat = mk_seat([Node { undo_as: "w-1".into(), ..mk_waiting(1) }], (80, 24));
-    seat.keys("a");
-    assert!(seat.press(KeyCode::Enter).is_none());
-    seat.press(KeyCode::Right);
-    let Action::Approve(all) = seat.does() else { panic!("another action") };
-    assert!(all[0].undo && !all[0].replace && !all[0].beside);
-}
-
-#[test]
-fn nothing_is_let_in_from_a_window_that_does_not_show_its_key() {
-    let mut seat = mk_seat([mk_waiting(1)], (80, 8));
-    seat.keys("a");
-    assert!(seat.text().contains("Make the window larger"), "{}", seat.text());
-    assert!(seat.press(KeyCode::Enter).is_none());
-}
-
-#[test]
-fn machines_that_the_fleet_knows_are_let_in_together_as_they_were_shown() {
-    let known = |number| Node { suggested_name: format!("rack-{number}"), ..mk_waiting(number) };
-    let mut seat = mk_seat([known(1), known(2), mk_waiting(3)], (80, 24));
-    seat.keys("A");
-    assert!(seat.text().contains("rack-2") && seat.text().contains(KEY), "{}", seat.text());
-    add(&seat.board, [known(4)]);
-    assert!(seat.press(KeyCode::Enter).is_none());
-    let Action::Approve(all) = seat.does() else { panic!("another action") };
-    assert_eq!(all.iter().map(|request| request.name.as_str()).collect::<Vec<_>>(), ["rack-1", "rack-2"]);
-}
-
-#[test]
-fn a_question_names_the_machine_and_only_what_helps_can_be_asked() {
-    let mut seat = mk_seat([mk_node(1, "Failed"), mk_node(2, "Ready")], (80, 24));
-    seat.keys("x");
-    assert!(seat.text().contains("Remove w-000001"), "{}", seat.text());
-    seat.press(KeyCode::Esc);
-    seat.keys("r");
-    assert!(seat.text().contains("Try again with w-000001"), "{}", seat.text());
-    assert!(matches!(seat.does(), Action::Decide(crate::command::NodeAction::Retry, all) if all[0].node == "000001"));
-    seat.press(KeyCode::Down);
-    seat.keys("r");
-    assert!(seat.text().contains("w-000002 is Ready"), "{}", seat.text());
-}
-
-#[test]
-fn a_refusal_stays_until_a_key_is_pressed_and_the_key_does_nothing_else() {
-    let mut seat = mk_seat([mk_node(1, "Failed")], (80, 24));
-    seat.screen.take(Err(Failure::new(Exit::Conflict, "its key has changed").with_next("look again")));
-    seat.refresh();
-    assert!(seat.text().contains("its key has changed") && seat.text().contains("look again"), "{}", seat.text());
-    assert!(seat.press(KeyCode::Char('q')).is_none());
-    assert!(!seat.text().contains("its key has changed"));
-    assert!(matches!(seat.press(KeyCode::Char('q')), Some(Wish::End)));
-}
-
-#[test]
-fn escape_and_a_quick_enter_leave_a_question_unanswered() {
-    let mut seat = mk_seat([mk_node(1, "Failed")], (80, 24));
-    seat.keys("x");
-    assert!(seat.on(&Event::Key(KeyEvent::new(KeyCode::Enter, KeyModifiers::ALT))).is_none());
-    assert!(!seat.text().contains("Remove w-000001"), "{}", seat.text());
+    let text = seat.text();
+    assert!(text.contains("✕ DNSReady is False (NoEndpoints)") && !text.contains("EtcdQuorum"), "{text}");
+    seat.press(KeyCode::Enter);
+    assert!(seat.text().contains("StaticPodsReady is False (Stopped)"), "{}", seat.text());
 }
 
 #[test]
@@ -276,32 +186,24 @@ fn the_chosen_machine_stays_chosen_while_others_come_and_go() {
     let mut seat = mk_seat([mk_node(5, "Failed")], (80, 24));
     add(&seat.board, [mk_waiting(1)]);
     seat.refresh();
-    seat.keys("x");
-    assert!(seat.text().contains("Remove w-000005"), "{}", seat.text());
+    seat.press(KeyCode::Enter);
+    assert!(seat.text().contains("w-000005  ✕ Failed") && seat.text().contains("Steps"), "{}", seat.text());
 }
 
 #[test]
 fn a_pasted_text_is_looked_for_and_is_no_row_of_commands() {
     let mut seat = mk_seat([mk_waiting(1), mk_node(2, "Ready")], (80, 24));
-    assert!(seat.on(&Event::Paste("a\n".into())).is_none());
-    assert!(!seat.text().contains("Let w-000001 in"), "{}", seat.text());
+    assert!(seat.on(&Event::Paste("q\n".into())).is_none());
+    assert!(!seat.text().contains("Steps"), "{}", seat.text());
     seat.keys("/");
     seat.on(&Event::Paste("S000002\n".into()));
     assert!(seat.text().contains("1 of 2 machines"), "{}", seat.text());
-    seat.press(KeyCode::Esc);
-    seat.press(KeyCode::Home);
-
-    let pools = ["cp", "w"].map(|name| Pool::new(name, Role::Worker)).to_vec();
-    add_with(&seat.board, pools, [Node { pool: String::new(), ..mk_waiting(1) }]);
-    seat.keys("a");
-    seat.on(&Event::Paste("w 9".into()));
-    assert!(seat.text().contains("Name: w 9") && seat.text().contains("Where to: ‹ … ›"), "{}", seat.text());
 }
 
 #[test]
 fn control_c_ends_it_wherever_somebody_is() {
     let end = Event::Key(KeyEvent::new(KeyCode::Char('c'), KeyModifiers::CONTROL));
-    for keys in ["", "/", "a", "2", "?"] {
+    for keys in ["", "/", "2", "?"] {
         let mut seat = mk_seat([mk_waiting(1)], (80, 24));
         seat.keys(keys);
         assert!(matches!(seat.on(&end), Some(Wish::End)), "after {keys:?}");

@@ -7,13 +7,9 @@ use ratatui::style::{Color, Modifier};
 use ratatui::text::{Line, Span, Text};
 use ratatui::widgets::Widget as _;
 
-use super::{PLACES, PageKind, Screen, key};
-use crate::command::NodeAction;
-use crate::console::plain;
+use super::{PLACES, PageKind, Screen};
 use crate::dashboard::board::Records;
-use crate::dashboard::choices::{may_approve, operations};
 use crate::dashboard::machines::Kind;
-use crate::dashboard::terminal::form::dialog;
 use crate::dashboard::terminal::text::{CHOSEN, QUIET, STRONG, wrap};
 use crate::dashboard::terminal::{access, fleet, help, machine, needs, time};
 
@@ -45,18 +41,9 @@ impl Screen {
         if records.is_old() {
             frame.buffer_mut().set_style(body, QUIET.fg(Color::Reset).remove_modifier(Modifier::BOLD));
         }
-        frame.render_widget(self.foot(records), bottom);
-        if let Some(form) = &mut self.form {
-            form.draw(frame, self.paint);
-        }
-        if let Some((title, words)) = self.faults.front() {
-            let room = usize::from(frame.area().width.min(100).saturating_sub(4));
-            let mut lines: Vec<Line<'_>> = words.iter().flat_map(|words| wrap(words, room)).map(Line::raw).collect();
-            lines.push(Line::styled("Any key closes this.", QUIET));
-            dialog(frame, title, &lines);
-        }
+        frame.render_widget(self.foot(), bottom);
         if self.helps {
-            dialog(frame, "Keys", &help::lines());
+            help::draw(frame);
         }
     }
 
@@ -85,9 +72,7 @@ impl Screen {
             }
             PageKind::Needs => needs::lines(&self.verdict, paint, room),
             PageKind::Tiles => self.tiles.lines(paint, (room, usize::from(area.height)), true),
-            PageKind::Strangers => self.strangers.lines(room, usize::from(area.height)),
             PageKind::Access => access::lines(records, room),
-            PageKind::Known => self.known.as_ref().map(|known| known.lines(paint, room)).unwrap_or_default(),
             PageKind::Machine | PageKind::Log => {
                 let Some(node) = records.nodes.get(&self.machine) else {
                     return frame.render_widget(Line::raw("This machine was removed."), area);
@@ -141,38 +126,19 @@ impl Screen {
         Line::from(spans)
     }
 
-    /// The result of the last key press, or else the keys that apply now.
-    fn foot(&self, records: &Records) -> Line<'static> {
-        if !self.said.is_empty() {
-            let can_undo = self.undo.as_ref().is_some_and(|undo| undo.by(records.role()).is_some());
-            let hint = if can_undo { "  u takes the last action back" } else { "" };
-            return Line::from(vec![Span::styled(plain(&self.said), STRONG), Span::raw(hint)]);
-        }
+    /// Lists the keys that apply now.
+    fn foot(&self) -> Line<'static> {
         let mut keys: Vec<(&str, &str)> = match self.place {
             _ if self.is_typing => vec![("Enter", "keep"), ("Esc", "all machines")],
             PageKind::Fleet => vec![("Enter", "open"), ("/", "search"), ("p", "phase")],
             PageKind::Tiles => vec![("Enter", "open"), ("Space", "next trouble")],
-            PageKind::Strangers => vec![("Space", "tick"), ("Enter", "let those in"), ("!", "all, without comparing")],
             PageKind::Time => vec![("b", "where rows begin"), ("c", "cluster")],
             PageKind::Machine => vec![("Esc", "back"), ("l", "log")],
-            PageKind::Known if self.known.as_ref().is_some_and(|known| !known.approvals.is_empty()) => {
-                vec![("Enter", "let them all in"), ("A", "new ones"), ("Esc", "back")]
-            }
-            PageKind::Known | PageKind::Access | PageKind::Log | PageKind::Needs => vec![("Esc", "back")],
+            PageKind::Access | PageKind::Log | PageKind::Needs => vec![("Esc", "back")],
         };
         if self.place == PageKind::Fleet && !self.is_typing && !self.verdict.problems.is_empty() {
             keys.insert(0, ("n", "needs you"));
         }
-        let chosen = self.chosen(records).filter(|_| !self.is_typing);
-        if chosen.is_some_and(|node| may_approve(node, records.role())) {
-            keys.push(("a", "let in"));
-        }
-        keys.extend(
-            chosen
-                .into_iter()
-                .flat_map(|node| operations(node, records.role()).into_iter().chain([NodeAction::Remove]))
-                .map(key),
-        );
         keys.extend([("?", "help"), ("q", "quit")]);
         Line::from_iter(
             keys.into_iter().flat_map(|(key, word)| [Span::styled(key, STRONG), Span::raw(format!(" {word}  "))]),

@@ -1,10 +1,8 @@
-//! Many machines at once: their picture, letting them in, and taking that back.
+//! Many machines at once: their picture.
 
 use ratatui::style::Modifier;
 
 use super::*;
-use crate::command::NodeAction;
-use crate::dashboard::actions::Undo;
 use crate::dashboard::tests::mk_racked;
 
 #[test]
@@ -23,34 +21,6 @@ fn two_thousand_machines_fit_a_small_terminal_and_the_one_that_failed_is_found()
     assert!(seat.text().contains("w-001999  ✕ Failed"), "{}", seat.text());
     seat.press(KeyCode::Esc);
     assert!(seat.text().contains("w-001999 in r50"), "back where one was: {}", seat.text());
-}
-
-#[test]
-fn new_workers_are_let_in_by_ticks_or_by_saying_that_no_key_was_compared() {
-    let mut seat = mk_seat((1..=40).map(|number| Node { pool: String::new(), ..mk_waiting(number) }), (80, 24));
-    seat.keys("A");
-    assert!(seat.press(KeyCode::Enter).is_none() && seat.text().contains("No machine is ticked"), "{}", seat.text());
-    seat.keys(" j ");
-    assert!(seat.text().contains(KEY), "{}", seat.text());
-    seat.press(KeyCode::Enter);
-    let Action::Approve(all) = seat.does() else { panic!("another action") };
-    assert_eq!(
-        all.iter().map(|one| format!("{} {}", one.node, one.pool)).collect::<Vec<_>>(),
-        ["000001 w", "000003 w"]
-    );
-    seat.keys("A!");
-    assert!(seat.text().contains("Let these 40 machines in without comparing keys"), "{}", seat.text());
-    assert!(matches!(seat.does(), Action::Approve(all) if all.len() == 40));
-}
-
-#[test]
-fn a_lock_is_taken_back_after_a_question() {
-    let mut seat = mk_seat([mk_node(1, "Locked")], (80, 24));
-    let undo = Some(Undo { done: Some(NodeAction::Lock), nodes: vec!["000001".into()] });
-    seat.screen.take(Ok(ActionOutcome { words: vec!["It was locked.".into()], undo, ..ActionOutcome::default() }));
-    assert!(seat.text().contains("u takes the last action back"), "{}", seat.text());
-    seat.keys("u");
-    assert!(matches!(seat.does(), Action::Decide(NodeAction::Unlock, all) if all[0].node == "000001"));
 }
 
 #[test]

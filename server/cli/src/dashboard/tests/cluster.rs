@@ -1,0 +1,104 @@
+//! The page of a cluster.
+
+use muster_proto::admin::v1::{
+    CertificateExpiry, ClusterMaintenance, Condition, Etcd, EtcdMember, EtcdSnapshot, EtcdSnapshots, NodeMaintenance,
+    SafetyPause, condition::Status, maintain_nodes_request::Action as Maintain, node_maintenance::Step,
+    steer_maintenance_request::Action as Steer,
+};
+
+use super::*;
+use crate::dashboard::actions::Action;
+use crate::verdict::tests::{mk_condition, mk_conditions};
+
+fn mk_joined(number: usize, step: Step) -> Node {
+    Node {
+        conditions: vec![mk_condition("NodeReady", Status::True, "Ready", &[])],
+        maintenance: Some(NodeMaintenance { step: step.into(), ..NodeMaintenance::default() }),
+        ..mk_node(number, "Ready")
+    }
+}
+
+fn change_cluster(pages: &Pages, change: impl Fn(&mut Cluster)) {
+    pages.board.change(|records| records.clusters.values_mut().for_each(change));
+}
+
+/// Lists the operations that the forms of a page send.
+async fn operations(pages: &Pages, path: &str) -> String {
+    let text = pages.get(path).await.2;
+    let all = text.split(r#"name="operation" value=""#).skip(1).filter_map(|rest| rest.split('"').next());
+    all.collect::<Vec<_>>().join(" ")
+}
+
+#[tokio::test]
+async fn it_shows_what_was_observed_and_escapes_it() {
+    let (pages, _) = mk_seen_by(Role::Look);
+    add(&pages.board, [mk_joined(1, Step::Idle)]);
+    change_cluster(&pages, |cluster| {
+        let dns =
+            Condition { message: "<b>none</b>".into(), ..mk_condition("DNSReady", Status::False, "NoEndpoints", &[]) };
+        cluster.conditions = mk_conditions(&[dns]);
+        cluster.api_server_versions = [("cp1".into(), "v1.36.7".into()), ("cp2".into(), String::new())].into();
+        let member =
+            EtcdMember { id: "8e9e".into(), started: true, version: "<b>3.6.5".into(), ..EtcdMember::default() };
+        cluster.etcd = Some(Etcd { members: vec![member], ..Etcd::default() });
+        cluster.certificates = vec![CertificateExpiry { name: "etcd/ca.crt".into(), not_after: None }];
+        let items = vec![EtcdSnapshot { bytes: 2048, ..EtcdSnapshot::default() }];
+        cluster.snapshots = Some(EtcdSnapshots { items, ..EtcdSnapshots::default() });
+    });
+    let fleet = pages.get("/").await.2;
+    assert!(fleet.contains(r#"<a href="/cluster/prod">prod</a>"#) && fleet.contains("DNSReady=False"), "{fleet}");
+    let (status, _, text) = pages.get("/cluster/prod").await;
+    assert!(status == 200 && !text.contains("<b>") && text.matches(r#"id="condition-"#).count() == 13, "{text}");
+    for part in ["&lt;b&gt;none", "kube-dns", "v1.36.7", "no answer", "unhealthy", "3.6.5", "etcd/ca.crt", "2.00 KiB"] {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+    assert_eq!(pages.get("/cluster/other").await.0, 404);
+}
+
+#[tokio::test]
+async fn only_an_administrator_gets_buttons_and_only_those_that_apply() {
+    for (role, offered) in
+        [(Role::Look, ""), (Role::Approve, ""), (Role::Administer, "Pause Drain Reboot Reboot Uncordon")]
+    {
+        let (pages, _) = mk_seen_by(role);
+        add(&pages.board, [mk_joined(1, Step::Idle), mk_joined(2, Step::Drained), mk_node(3, "Joining")]);
+        assert_eq!(operations(&pages, "/cluster/prod").await, offered);
+    }
+}
+
+#[tokio::test]
+async fn a_safety_pause_cannot_be_ended_with_a_button() {
+    let (pages, _) = mk_seen_by(Role::Administer);
+    add(&pages.board, []);
+    for (safety_pauses, offered) in [(vec![], "Resume"), (vec![SafetyPause::default()], "")] {
+        let maintenance = ClusterMaintenance { paused: true, safety_pauses, ..ClusterMaintenance::default() };
+        change_cluster(&pages, |cluster| cluster.maintenance = Some(maintenance.clone()));
+        assert_eq!(operations(&pages, "/cluster/prod").await, offered);
+    }
+}
+
+#[tokio::test]
+async fn a_large_cluster_lists_machines_in_maintenance_first() {
+    let (pages, _) = mk_seen_by(Role::Look);
+    add(
+        &pages.board,
+        (0..500).map(|number| mk_joined(number, if number == 499 { Step::Draining } else { Step::Idle })),
+    );
+    let text = pages.get("/cluster/prod").await.2;
+    assert!(text.contains("w-000499") && !text.contains("w-000050") && text.contains("All 500 machines"), "{text}");
+}
+
+#[tokio::test]
+async fn forms_ask_for_plain_maintenance_only_and_only_from_these_pages() {
+    let Some(Action::Maintain(drain)) = Action::maintenance("Drain", "7f".into()) else { panic!() };
+    assert_eq!(
+        (drain.action(), drain.force, drain.now, drain.nodes),
+        (Maintain::Drain, false, false, vec!["7f".into()])
+    );
+    assert!(matches!(Action::maintenance("Pause", "c".into()), Some(Action::Steer(it)) if it.action() == Steer::Pause));
+    let pages = mk_open().await;
+    for operation in ["Skip", "CancelUpgrade", "Unspecified"] {
+        assert_eq!(pages.post("/action", &format!("operation={operation}&node=c"), &pages.origin()).await.0, 400);
+    }
+    assert_eq!(pages.post("/action", "operation=Reboot&node=7f", "https://evil.example").await.0, 403);
+}

@@ -1,0 +1,151 @@
+//! What each reason of a cluster's conditions means, and how to fix it. docs/conditions.md has the
+//! long form.
+
+use muster_cluster::claim;
+use muster_cluster::condition::ClusterCondition as Type;
+use muster_proto::admin::v1::{Cluster, Condition, condition::Status};
+
+use super::{Kind, Known, Problem, control_planes, some_of};
+use crate::show::{self, cluster_name};
+
+/// How to find out why a static Pod does not work.
+pub(super) const INSPECT_PODS: &str =
+    "on the machine: crictl ps -a, then crictl logs ID, and check its manifest in /etc/kubernetes/manifests";
+
+/// Describes a condition as a problem that needs a person.
+pub(super) fn describe(known: &Known<'_>, cluster: &Cluster, kind: Type, condition: &Condition) -> Problem {
+    let name = cluster_name(cluster);
+    // A cluster chooses the names of its Nodes and members.
+    let nodes: Vec<String> = condition.nodes.iter().map(|node| claim::word(node)).collect();
+    let nodes = some_of(nodes.iter().map(String::as_str));
+    let what = headline(kind, condition, &name, &nodes);
+    let message = Some(condition.message.as_str()).filter(|message| !message.is_empty());
+    let reason =
+        message.into_iter().chain([show::condition_summary(condition).as_str()]).collect::<Vec<_>>().join("; ");
+    let problem_kind = if kind == Type::SnapshotRecent { Kind::SnapshotOld } else { Kind::ClusterUnhealthy };
+    let problem = Problem::new(problem_kind, &name, &what, &reason, &fix(known, cluster, kind, condition));
+    Problem { condition: Some(kind.into()), ..problem }
+}
+
+fn headline(kind: Type, condition: &Condition, name: &str, nodes: &str) -> String {
+    let on = if nodes.is_empty() { String::new() } else { format!(" on {nodes}") };
+    let member = if nodes.is_empty() { "a member".to_owned() } else { format!("member {nodes}") };
+    let component = if kind == Type::SchedulerReady { "scheduler" } else { "controller manager" };
+    match (kind, condition.reason.as_str()) {
+        (Type::CertificatesValid, "NotReported") => format!("certificates of {nodes} in {name} are unknown"),
+        _ if condition.status() == Status::Unknown => format!("the health of {name} is unknown"),
+        (Type::CertificatesValid, "Expired") => format!("certificates of {name} have expired{on}"),
+        (Type::CertificatesValid, "CAExpired") => format!("a CA of {name} has expired"),
+        (Type::CertificatesValid, "CAExpiring" | "CAExpiresSoon") => format!("a CA of {name} is going to expire"),
+        (Type::CertificatesValid, "ManualRenewalDue") => {
+            format!("certificates of {nodes} in {name} must be renewed by hand")
+        }
+        (Type::CertificatesValid, _) => format!("certificates of {nodes} in {name} are not renewed"),
+        (Type::EtcdQuorum, _) => format!("the etcd of {name} has lost its quorum"),
+        (Type::EtcdWritable, "NoSpace") => format!("the etcd of {name} is out of space (NOSPACE) and refuses writes"),
+        (Type::EtcdWritable, "Corrupt") => format!("the etcd of {name} reports corrupt data{on}"),
+        (Type::EtcdWritable, _) => format!("the etcd of {name} has an active alarm"),
+        (Type::EtcdMembersReady, "MemberWithoutNode") => format!("{member} of the etcd of {name} has no Node"),
+        (Type::EtcdMembersReady, "LearnerNotPromoted") => format!("{member} of the etcd of {name} is still a learner"),
+        (Type::EtcdMembersReady, _) => format!("{member} of the etcd of {name} does not answer"),
+        (Type::EtcdSpaceAvailable, _) => format!("the etcd of {name} is close to its quota{on}"),
+        (Type::ApiServersReady, "CrashLoop") => format!("the API server of {name} is in a crash loop{on}"),
+        (Type::ApiServersReady, "NotRunning") => format!("the API server of {name} is not running{on}"),
+        (Type::ApiServersReady, _) => format!("the API server of {name} is not ready{on}"),
+        (Type::ApiAccess, _) => format!("the leader can't use the API of {name}"),
+        (Type::EndpointReady, "EndpointNotReady") => format!("the endpoint of {name} leads to no ready API server"),
+        (Type::EndpointReady, _) => format!("the endpoint of {name} is unreachable"),
+        (Type::ControllerManagerReady | Type::SchedulerReady, "NotRunning") => {
+            format!("the {component} of {name} is not running{on}")
+        }
+        (Type::ControllerManagerReady | Type::SchedulerReady, _) => {
+            format!("the {component} of {name} does not renew its Lease")
+        }
+        (Type::NodesReady, "NodeMissing") => format!("Nodes of {name} were deleted: {nodes}"),
+        (Type::NodesReady, _) => format!("Nodes of {name} are not Ready: {nodes}"),
+        (Type::DnsReady, "Starting") => format!("the DNS of {name} has not started yet"),
+        (Type::DnsReady, _) => format!("the DNS of {name} has no ready endpoints"),
+        (Type::SnapshotRecent, _) => format!("{name} has had no snapshot of its etcd for hours"),
+    }
+}
+
+fn fix(known: &Known<'_>, cluster: &Cluster, kind: Type, condition: &Condition) -> String {
+    let (name, endpoint) = (cluster_name(cluster), show::spec(cluster).kubernetes.endpoint);
+    let node = condition.nodes.first().map_or("NAME", String::as_str);
+    match (kind, condition.reason.as_str()) {
+        (Type::CertificatesValid, _) => fix_certificates(cluster, condition),
+        (_, "Unreachable") => {
+            "check that the API server runs, and that either a control plane's agent is connected or \
+                               the servers can reach the control planes"
+                .to_owned()
+        }
+        _ if condition.status() == Status::Unknown => format!("muster cluster describe {name} shows what is unknown"),
+        (Type::EtcdQuorum, _) => {
+            "start the control planes that are down, and do not reset any of them. Where one runs: \
+                                  crictl ps -a --name etcd, then crictl logs ID"
+                .to_owned()
+        }
+        (Type::EtcdWritable, "NoSpace") => "on a control plane: etcdctl compact REVISION, etcdctl defrag --cluster, \
+                                            then etcdctl alarm disarm (docs/conditions.md)"
+            .to_owned(),
+        (Type::EtcdWritable, "Corrupt") => {
+            "replace that member (docs/machines.md), then on a control plane: etcdctl alarm disarm".to_owned()
+        }
+        (Type::EtcdWritable, _) => "on a control plane: etcdctl alarm list (docs/conditions.md)".to_owned(),
+        (Type::EtcdMembersReady, "MemberWithoutNode") => format!(
+            "if it is to leave: {}{}. kubeadm reset does not take a member out once its Node is deleted. If it is to \
+             stay, on the machine: systemctl restart kubelet",
+            control_planes::take_out(cluster, node),
+            control_planes::forget(known, cluster, node)
+        ),
+        (Type::EtcdMembersReady, "LearnerNotPromoted") => {
+            format!("finish the join of its machine; if that is gone: {}", control_planes::take_out(cluster, node))
+        }
+        (Type::EtcdMembersReady, _) => format!(
+            "start its machine, or there: crictl ps -a --name etcd; if it is gone for good: {}, and let another control \
+             plane join",
+            control_planes::removal(known, cluster, node)
+        ),
+        (Type::EtcdSpaceAvailable, _) => "on a control plane: etcdctl defrag --cluster; if that frees too little, \
+                                          delete objects or raise quota-backend-bytes (docs/conditions.md)"
+            .to_owned(),
+        (Type::ApiAccess, "Unauthorized" | "Forbidden" | "NoKey") => format!(
+            "muster cluster rbac {name} --link prints the permissions that it needs; muster cluster credentials {name} \
+             --kubeconfig FILE replaces its credentials"
+        ),
+        (Type::ApiAccess, "Untrusted") => {
+            "check that the API server's certificate is valid, and from the cluster's CA".to_owned()
+        }
+        (Type::ApiAccess, _) => {
+            "check the load and the log of the API servers: crictl logs ID on a control plane".to_owned()
+        }
+        (Type::EndpointReady, _) => {
+            format!("check the load balancer, virtual IP address or DNS record of {endpoint}, and its backends")
+        }
+        (Type::ApiServersReady | Type::ControllerManagerReady | Type::SchedulerReady, _) => INSPECT_PODS.to_owned(),
+        (Type::NodesReady, _) => {
+            let node = claim::word(node);
+            format!("kubectl describe node {node}; if its machine is gone for good: kubectl delete node {node}")
+        }
+        (Type::DnsReady, _) => "kubectl -n kube-system describe deployment,pods -l k8s-app=kube-dns".to_owned(),
+        (Type::SnapshotRecent, _) => format!("fix the cause, then: muster cluster snapshot take {name}"),
+    }
+}
+
+fn fix_certificates(cluster: &Cluster, condition: &Condition) -> String {
+    let next = match condition.reason.as_str() {
+        "CAExpired" | "CAExpiring" | "CAExpiresSoon" => {
+            "replace it as Kubernetes describes in \"Manual Rotation of CA Certificates\"; Muster does not do that"
+        }
+        "ManualRenewalDue" => {
+            "muster describe node NAME lists them; have their CA sign new ones (docs/certificates.md)"
+        }
+        "NotReported" => "check that the agent runs and is up to date; on the machine: kubeadm certs check-expiration",
+        _ => {
+            let mut named =
+                cluster.control_plane_certificates.iter().filter(|it| condition.nodes.contains(&it.node_name));
+            named.find(|plane| !plane.next.is_empty()).map_or("", |plane| &plane.next)
+        }
+    };
+    if next.is_empty() { format!("muster cluster describe {}", cluster_name(cluster)) } else { next.to_owned() }
+}

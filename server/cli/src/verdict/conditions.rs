@@ -1,0 +1,225 @@
+//! Turns the unhealthy conditions of clusters into problems: one for each cause, with its effects.
+
+use muster_cluster::Role;
+use muster_cluster::condition::{ClusterCondition as Type, NodeCondition};
+use muster_proto::admin::v1::{
+    Cluster, Condition, Node, condition::Status, control_plane_certificates::Renewal, node::Trouble,
+    node_maintenance::Step,
+};
+use muster_proto::enrolment::v1::Phase;
+
+use super::{Kind, Known, Problem, Severity, advice, maintenance};
+use crate::show::{self, cluster_name};
+
+/// How long an Unknown condition is only a notice, in seconds. A new leader observes it by then.
+const UNKNOWN_GRACE_S: i64 = 20;
+/// How long a control plane that has joined may take to start its components, in seconds.
+const START_GRACE_S: i64 = 60;
+/// How long DNS may take to become ready for the first time, in seconds.
+const DNS_START_GRACE_S: i64 = 5 * 60;
+/// With fewer control planes, a restart of one interrupts etcd and the API.
+const HIGHLY_AVAILABLE_MIN: usize = 3;
+
+/// An unhealthy condition and its type.
+type Unhealthy<'a> = (Type, &'a Condition);
+
+/// A cluster and its machines.
+struct Subject<'a> {
+    known: &'a Known<'a>,
+    cluster: &'a Cluster,
+    nodes: Vec<&'a Node>,
+    /// The control planes that have joined or are joining.
+    planes: Vec<&'a Node>,
+}
+
+/// Returns the problems of all clusters. A condition that a machine causes is instead added to that
+/// machine's problem in `of_machines`, which becomes at least as severe.
+pub(super) fn problems(known: &Known<'_>, of_machines: &mut [Problem]) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for cluster in &known.clusters {
+        let name = cluster_name(cluster);
+        let nodes: Vec<&Node> = known.nodes.iter().copied().filter(|node| node.cluster == name).collect();
+        let is_plane = |node: &&Node| {
+            node.role == Role::ControlPlane.word() && (!node.conditions.is_empty() || is_joining(known, node))
+        };
+        let planes = nodes.iter().copied().filter(is_plane).collect();
+        problems.extend(Subject { known, cluster, nodes, planes }.problems(of_machines));
+    }
+    problems
+}
+
+impl Subject<'_> {
+    fn problems(&self, of_machines: &mut [Problem]) -> Vec<Problem> {
+        let all: Vec<Unhealthy<'_>> = show::unhealthy(self.cluster).filter(|it| !self.is_about_machines(*it)).collect();
+        let mut problems = Vec::new();
+        for &(kind, condition) in all.iter().filter(|it| self.root_cause(&all, **it).0 == it.0) {
+            let effects = all.iter().filter(|it| it.0 != kind && self.root_cause(&all, **it).0 == kind);
+            let mut effects: Vec<&str> = effects.map(|(effect, _)| effect.into()).collect();
+            let severity = self.severity((kind, condition));
+            if let Some(machine) = self.causing_machine((kind, condition), of_machines) {
+                effects.insert(0, kind.into());
+                machine.severity = machine.severity.min(severity);
+                add_effects(machine, &effects);
+            } else {
+                let mut problem = Problem { severity, ..advice::describe(self.known, self.cluster, kind, condition) };
+                add_effects(&mut problem, &effects);
+                problems.push(problem);
+            }
+        }
+        if !all.iter().any(|(kind, it)| kind.is_of_control_plane() && it.status() == Status::False) {
+            problems.extend(self.planes.iter().filter_map(|node| self.static_pods(node)));
+        }
+        problems
+    }
+
+    /// Returns whether it is only about Nodes of Muster's machines, which are judged one by one.
+    fn is_about_machines(&self, (kind, condition): Unhealthy<'_>) -> bool {
+        let is_machine = |name: &String| self.nodes.iter().any(|node| node.name == *name);
+        kind == Type::NodesReady && !condition.nodes.is_empty() && condition.nodes.iter().all(is_machine)
+    }
+
+    /// Follows [`Self::explains`], which has no cycles, to the first cause.
+    fn root_cause<'a>(&self, all: &[Unhealthy<'a>], effect: Unhealthy<'a>) -> Unhealthy<'a> {
+        let cause = all.iter().find(|cause| cause.0 != effect.0 && self.explains(**cause, effect));
+        cause.map_or(effect, |cause| self.root_cause(all, *cause))
+    }
+
+    /// Returns whether the first condition is enough to make the second one unhealthy.
+    fn explains(&self, (cause, of_cause): Unhealthy<'_>, (effect, of_effect): Unhealthy<'_>) -> bool {
+        if matches!(effect, Type::CertificatesValid | Type::SnapshotRecent) || cause == Type::CertificatesValid {
+            return false;
+        }
+        let is_api_down = || {
+            let servers = self.cluster.api_server_versions.keys();
+            servers.chain(self.planes.iter().map(|node| &node.name)).all(|name| of_cause.nodes.contains(name))
+        };
+        if of_effect.status() == Status::Unknown {
+            return match cause {
+                _ if of_cause.status() == Status::Unknown => cause < effect,
+                Type::EtcdQuorum | Type::ApiAccess => true,
+                Type::ApiServersReady => is_api_down(),
+                _ => false,
+            };
+        }
+        let reason = of_effect.reason.as_str();
+        let is_on_same_nodes =
+            !of_effect.nodes.is_empty() && of_effect.nodes.iter().all(|it| of_cause.nodes.contains(it));
+        let is_no_answer = effect == Type::ApiAccess && matches!(reason, "Unreachable" | "Failing");
+        let needs_api = is_no_answer || (effect > Type::ApiAccess && reason != "NotRunning");
+        match cause {
+            _ if of_cause.status() == Status::Unknown => false,
+            Type::EtcdQuorum => needs_api || matches!(effect, Type::EtcdMembersReady | Type::ApiServersReady),
+            Type::EtcdWritable => {
+                matches!(
+                    reason,
+                    "NearQuota" | "NotReady" | "Failing" | "EndpointNotReady" | "LeaseExpired" | "NodeNotReady"
+                )
+            }
+            Type::EtcdMembersReady => of_cause.reason == "MemberDown" && effect > cause && is_on_same_nodes,
+            Type::ApiServersReady => {
+                (effect > cause && is_on_same_nodes) || reason == "EndpointNotReady" || (needs_api && is_api_down())
+            }
+            Type::EndpointReady => is_no_answer || matches!(effect, Type::NodesReady | Type::DnsReady),
+            _ => false,
+        }
+    }
+
+    /// Finds the problem of a machine that causes the condition.
+    fn causing_machine<'p>(&self, (kind, condition): Unhealthy<'_>, all: &'p mut [Problem]) -> Option<&'p mut Problem> {
+        let is_unreachable = condition.status() == Status::Unknown
+            || matches!(condition.reason.as_str(), "Unreachable" | "EndpointUnreachable");
+        let named = |name: &String| self.planes.iter().copied().find(|node| node.name == *name);
+        let causes: Vec<&Node> = match kind {
+            // These are worse than the loss of a machine, or outlast its return.
+            Type::CertificatesValid | Type::SnapshotRecent => return None,
+            _ if matches!(condition.reason.as_str(), "QuorumLost" | "MemberWithoutNode") => return None,
+            Type::EtcdWritable | Type::EtcdSpaceAvailable | Type::NodesReady if !is_unreachable => return None,
+            Type::DnsReady if !is_unreachable => {
+                let has_ready_node = self.cluster.control_planes_ready + self.cluster.workers_ready > 0;
+                let is_cause = |it: &&mut Problem| {
+                    it.kind <= Kind::NoNetworkPlugin && self.nodes.iter().any(|node| it.nodes.contains(&node.id))
+                };
+                return all.iter_mut().filter(|_| !has_ready_node).find(is_cause);
+            }
+            _ if !condition.nodes.is_empty() => condition.nodes.iter().map(named).collect::<Option<_>>()?,
+            _ if is_unreachable => self.planes.clone(),
+            _ => return None,
+        };
+        let first = causes.first().filter(|_| causes.iter().all(|node| node.away.is_some()))?;
+        all.iter_mut().find(|problem| problem.kind <= Kind::Away && problem.nodes.contains(&first.id))
+    }
+
+    fn severity(&self, (kind, condition): Unhealthy<'_>) -> Severity {
+        let since = condition.last_transition_time.as_ref();
+        let is_within = |seconds| since.is_some() && self.known.since(since) < seconds;
+        let is_draining = |node: &&Node| {
+            matches!(show::step(node), Step::Draining | Step::Working | Step::Returning | Step::Uncordoning)
+        };
+        let is_expected = match kind {
+            _ if condition.status() == Status::Unknown => {
+                is_within(UNKNOWN_GRACE_S) || self.is_caused_by_muster(condition)
+            }
+            // No attempt has failed, as after the servers were off.
+            Type::SnapshotRecent => condition.reason == "Overdue",
+            Type::DnsReady => {
+                (condition.reason == "Starting" && is_within(DNS_START_GRACE_S)) || self.nodes.iter().any(is_draining)
+            }
+            Type::EtcdWritable => false,
+            _ => (kind.is_of_control_plane() || kind == Type::ApiAccess) && self.is_caused_by_muster(condition),
+        };
+        if is_expected { Severity::Notice } else { Severity::Broken }
+    }
+
+    /// Returns whether Muster's own work on control planes accounts for the condition.
+    fn is_caused_by_muster(&self, condition: &Condition) -> bool {
+        let busy: Vec<&String> = self.planes.iter().filter(|it| self.is_restarting(it)).map(|it| &it.name).collect();
+        let planes = self.planes.len().max(self.cluster.api_server_versions.len());
+        match condition.nodes.as_slice() {
+            _ if busy.is_empty() => false,
+            // A learner has no name until it starts.
+            _ if planes == 1 || condition.reason == "LearnerNotPromoted" => true,
+            [] => planes < HIGHLY_AVAILABLE_MIN,
+            _ if condition.reason == "QuorumLost" && planes < HIGHLY_AVAILABLE_MIN => true,
+            names => names.iter().all(|name| busy.contains(&name)),
+        }
+    }
+
+    /// Returns whether Muster is joining, renewing, rebooting or upgrading the control plane.
+    fn is_restarting(&self, node: &Node) -> bool {
+        let mut renewals = self.cluster.control_plane_certificates.iter();
+        renewals.any(|plane| plane.node == node.id && plane.renewal() == Renewal::Running)
+            || maintenance::is_rebooting(self.known, node)
+            || (node.connected && show::step(node) == Step::Working)
+            || is_joining(self.known, node)
+    }
+
+    /// Reports what only the agent has seen so far.
+    fn static_pods(&self, node: &Node) -> Option<Problem> {
+        let condition = show::find_condition(&node.conditions, NodeCondition::StaticPodsReady)?;
+        let what = format!("on {}, {}", node.name, condition.message);
+        let reason = format!("the agent reports that this control plane of {} does not work", node.cluster);
+        let problem = Problem::new(Kind::ControlPlaneDown, &node.name, &what, &reason, advice::INSPECT_PODS);
+        let severity = if self.is_restarting(node) { Severity::Notice } else { Severity::Broken };
+        (condition.status() == Status::False).then(|| Problem { severity, nodes: vec![node.id.clone()], ..problem })
+    }
+}
+
+/// A join that takes too long is a problem of its own.
+fn is_joining(known: &Known<'_>, node: &Node) -> bool {
+    match node.phase() {
+        Phase::Initialising | Phase::JoiningEtcd | Phase::Joining => node.connected,
+        Phase::WaitingForNodeReady => {
+            let is_new = matches!(node.trouble(), Trouble::NoTrouble | Trouble::NoNetworkPlugin);
+            is_new && node.connected && known.since(node.phase_since.as_ref()) < START_GRACE_S
+        }
+        _ => false,
+    }
+}
+
+fn add_effects(problem: &mut Problem, effects: &[&str]) {
+    const LEAD: &str = ". Also affected: ";
+    if !effects.is_empty() {
+        let separator = if problem.reason.contains(LEAD) { ", " } else { LEAD };
+        problem.reason = format!("{}{separator}{}", problem.reason, effects.join(", "));
+    }
+}

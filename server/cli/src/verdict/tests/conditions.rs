@@ -1,0 +1,273 @@
+//! Conditions of clusters: causes, effects, and what is expected.
+
+use muster_proto::admin::v1::condition::Status::{False, NotApplicable, True, Unknown};
+use muster_proto::admin::v1::{
+    ControlPlaneCertificates, Etcd, EtcdMember, NodeMaintenance, control_plane_certificates::Renewal,
+    node_maintenance::Step,
+};
+
+use super::*;
+
+struct Fleet {
+    cluster: Cluster,
+    nodes: Vec<Node>,
+}
+
+/// Creates the cluster `prod` with the Ready control planes `w0`, `w1`, … and these conditions.
+fn mk_fleet(planes: usize, conditions: &[Condition]) -> Fleet {
+    let mut nodes = mk_pool(planes, &[]);
+    for node in &mut nodes {
+        (node.role, node.connected, node.attempt) = ("control-plane".into(), true, 1);
+        node.conditions = vec![mk_condition("NodeReady", True, "Ready", &[])];
+    }
+    let spec = muster_cluster::ClusterSpec { name: "prod".into(), ..Default::default() };
+    let member =
+        |node: &Node| EtcdMember { id: format!("8e-{}", node.name), name: node.name.clone(), ..Default::default() };
+    let cluster = Cluster {
+        spec: Some((&spec).into()),
+        conditions: mk_conditions(conditions),
+        control_planes_ready: planes.try_into().unwrap(),
+        etcd: Some(Etcd { members: nodes.iter().map(member).collect(), ..Etcd::default() }),
+        ..Cluster::default()
+    };
+    Fleet { cluster, nodes }
+}
+
+fn failed(kind: &str, reason: &str, nodes: &[&str]) -> Condition {
+    mk_condition(kind, False, reason, nodes)
+}
+
+fn unknown(kind: &str, seconds: i64) -> Condition {
+    Condition { last_transition_time: ago(seconds), ..mk_condition(kind, Unknown, "APIUnavailable", &[]) }
+}
+
+impl Fleet {
+    fn verdict(&self) -> Verdict {
+        let (nodes, clusters) = (self.nodes.iter().collect(), vec![&self.cluster]);
+        Verdict::of(&Known { nodes, clusters, status: Some(&mk_status()), now: noon(), ..Known::default() })
+    }
+
+    fn headings(&self) -> Vec<String> {
+        self.verdict().problems.iter().map(Problem::heading).collect()
+    }
+
+    fn only(&self) -> Problem {
+        let mut problems = self.verdict().problems;
+        assert_eq!(problems.len(), 1, "{problems:#?}");
+        problems.remove(0)
+    }
+
+    fn away(mut self, at: usize, how: How, seconds: i64) -> Self {
+        (self.nodes[at].away, self.nodes[at].connected) = (Some(Away { how: how.into(), since: ago(seconds) }), false);
+        self
+    }
+
+    fn at_step(mut self, at: usize, step: Step) -> Self {
+        self.nodes[at].maintenance = Some(NodeMaintenance { step: step.into(), ..NodeMaintenance::default() });
+        self
+    }
+}
+
+#[test]
+fn healthy_and_inapplicable_conditions_raise_nothing() {
+    let fleet = mk_fleet(3, &[mk_condition("DNSReady", NotApplicable, "Disabled", &[])]);
+    assert_eq!(fleet.verdict().sentence, "All is well: 3 machines Ready, 3 servers.");
+}
+
+#[test]
+fn each_false_condition_is_broken_at_once_and_names_its_cause_and_fix() {
+    for (kind, reason, what, fix) in [
+        ("CertificatesValid", "Expired", "have expired on w1", "describe prod"),
+        ("CertificatesValid", "ManualRenewalDue", "must be renewed by hand", "sign new ones"),
+        ("CertificatesValid", "CAExpiring", "a CA of prod", "Manual Rotation"),
+        ("EtcdQuorum", "QuorumLost", "lost its quorum", "do not reset"),
+        ("EtcdWritable", "NoSpace", "NOSPACE", "compact REVISION, etcdctl defrag --cluster, then etcdctl alarm disarm"),
+        ("EtcdMembersReady", "MemberDown", "member w1 of the etcd of prod does not answer", "remove prod 8e-w1"),
+        ("EtcdMembersReady", "MemberWithoutNode", "has no Node", "if it is to leave: muster etcd remove prod 8e-w1"),
+        ("EtcdSpaceAvailable", "NearQuota", "close to its quota", "defrag"),
+        ("APIServersReady", "CrashLoop", "crash loop on w1", "crictl logs"),
+        ("APIAccess", "Forbidden", "can't use the API of prod", "cluster rbac prod"),
+        ("EndpointReady", "EndpointUnreachable", "endpoint of prod is unreachable", "load balancer"),
+        ("ControllerManagerReady", "LeaseExpired", "controller manager of prod does not renew", "crictl"),
+        ("SchedulerReady", "NotRunning", "scheduler of prod is not running on w1", "crictl"),
+        ("DNSReady", "NoEndpoints", "no ready endpoints", "k8s-app=kube-dns"),
+        ("SnapshotRecent", "Failing", "no snapshot of its etcd", "snapshot take prod"),
+    ] {
+        let condition =
+            Condition { last_transition_time: ago(0), message: "why".into(), ..failed(kind, reason, &["w1"]) };
+        let problem = mk_fleet(3, &[condition]).only();
+        assert_eq!((problem.severity, problem.condition), (Severity::Broken, Some(kind)));
+        assert!(problem.what.contains(what) && problem.next.contains(fix), "{problem:#?}");
+        assert_eq!(problem.reason, format!("why; {kind} is False ({reason})"));
+    }
+}
+
+#[test]
+fn a_lost_quorum_is_one_problem_with_all_its_effects() {
+    let effects = [
+        unknown("EtcdWritable", 60),
+        failed("EtcdMembersReady", "MemberDown", &["w1", "w2"]),
+        failed("APIServersReady", "NotReady", &["w0", "w1", "w2"]),
+        failed("APIAccess", "Failing", &[]),
+        failed("EndpointReady", "EndpointNotReady", &[]),
+        unknown("DNSReady", 60),
+    ];
+    let problem = mk_fleet(3, &[&[failed("EtcdQuorum", "QuorumLost", &["w1", "w2"])], &effects[..]].concat()).only();
+    assert_eq!(problem.what, "the etcd of prod has lost its quorum");
+    assert!(problem.reason.ends_with(&effects.map(|it| it.r#type).join(", ")), "{problem:#?}");
+}
+
+#[test]
+fn effects_are_folded_into_their_cause() {
+    let cause = |planes, conditions: &[Condition]| mk_fleet(planes, conditions).only().condition.unwrap();
+    let (lease, access) = (failed("SchedulerReady", "LeaseExpired", &[]), failed("APIAccess", "Unreachable", &[]));
+    let endpoint = failed("EndpointReady", "EndpointUnreachable", &[]);
+    let crash = failed("APIServersReady", "CrashLoop", &["w0"]);
+    assert_eq!(
+        cause(
+            3,
+            &[failed("EtcdWritable", "NoSpace", &[]), failed("EtcdSpaceAvailable", "NearQuota", &[]), lease.clone()]
+        ),
+        "EtcdWritable"
+    );
+    assert_eq!(cause(3, &[failed("EtcdMembersReady", "MemberDown", &["w0"]), crash.clone()]), "EtcdMembersReady");
+    assert_eq!(
+        cause(1, &[unknown("EtcdQuorum", 60), crash, access.clone(), endpoint.clone(), lease]),
+        "APIServersReady"
+    );
+    assert_eq!(cause(3, &[unknown("EtcdQuorum", 60), access, endpoint, unknown("DNSReady", 60)]), "EndpointReady");
+}
+
+#[test]
+fn independent_faults_are_listed_in_the_order_of_their_types() {
+    let conditions = [
+        failed("DNSReady", "NoEndpoints", &[]),
+        failed("SchedulerReady", "NotRunning", &["w2"]),
+        failed("APIServersReady", "CrashLoop", &["w1"]),
+        failed("EtcdMembersReady", "MemberDown", &["w0"]),
+    ];
+    let listed: Vec<_> = mk_fleet(3, &conditions).verdict().problems.iter().filter_map(|it| it.condition).collect();
+    assert_eq!(listed, ["EtcdMembersReady", "APIServersReady", "SchedulerReady", "DNSReady"]);
+}
+
+#[test]
+fn every_pair_of_unhealthy_conditions_leaves_a_cause() {
+    let reasons = ["Unreachable", "Failing", "NotReady", "MemberDown", "EndpointNotReady", "LeaseExpired"];
+    let states = reasons.map(|reason| (False, reason)).into_iter().chain([(Unknown, "Stale")]);
+    let kinds = ClusterCondition::VARIANTS.iter().filter(|kind| **kind != ClusterCondition::NodesReady);
+    let of_kind = |kind: &ClusterCondition| {
+        states.clone().map(|(status, reason)| mk_condition(kind.into(), status, reason, &["w0"])).collect::<Vec<_>>()
+    };
+    let all: Vec<Condition> = kinds.flat_map(of_kind).collect();
+    for (at, one) in all.iter().enumerate() {
+        for other in &all[at..] {
+            let severity = mk_fleet(1, &[one.clone(), other.clone()]).verdict().severity();
+            assert_eq!(severity, Some(Severity::Broken), "{one:?} {other:?}");
+        }
+    }
+}
+
+#[test]
+fn unknown_is_never_well_and_is_one_problem() {
+    let said =
+        |seconds| mk_fleet(3, &[unknown("EtcdQuorum", seconds), unknown("DNSReady", seconds)]).verdict().sentence;
+    assert_eq!(said(19), "Nothing needs you yet, but the health of prod is unknown.");
+    assert_eq!(said(20), "1 thing needs you: the health of prod is unknown.");
+}
+
+#[test]
+fn a_member_on_a_machine_that_is_away_belongs_to_that_machine() {
+    let conditions =
+        [failed("EtcdMembersReady", "MemberDown", &["w0"]), failed("APIServersReady", "NotReady", &["w0"])];
+    // By itself, this machine would be a notice.
+    let mut fleet = mk_fleet(3, &conditions).away(0, How::Unseen, 40);
+    let problem = fleet.only();
+    assert_eq!((problem.what.as_str(), problem.severity), ("w0 is away", Severity::Broken));
+    assert!(problem.reason.ends_with("Also affected: EtcdMembersReady, APIServersReady"), "{problem:#?}");
+    let is_in_order = |text: String, first| {
+        let places: Option<Vec<_>> =
+            [first, "delete node w0", "muster node remove w0"].iter().map(|it| text.find(it)).collect();
+        assert!(places.is_some_and(|places| places.is_sorted()), "{text}");
+    };
+    is_in_order(problem.next, "muster etcd remove prod 8e-w0");
+    fleet.cluster.etcd.as_mut().unwrap().problem = "no answer".into();
+    is_in_order(fleet.only().next, "etcdctl member remove 8e-w0");
+}
+
+#[test]
+fn a_machine_that_is_away_explains_no_access_and_hides_nothing_else() {
+    let unreachable = [failed("APIAccess", "Unreachable", &[]), unknown("DNSReady", 60)];
+    assert_eq!(mk_fleet(1, &unreachable).away(0, How::Silent, 40).headings(), ["w0 is away"]);
+    assert_eq!(mk_fleet(3, &unreachable).away(0, How::Silent, 40).headings().len(), 2);
+    for condition in [failed("EtcdWritable", "NoSpace", &["w0"]), failed("EtcdQuorum", "QuorumLost", &["w0"])] {
+        let headings = mk_fleet(1, &[condition]).away(0, How::Silent, 40).headings();
+        assert!(headings.len() == 2 && headings[0].starts_with("the etcd of prod"), "{headings:?}");
+    }
+}
+
+#[test]
+fn musters_own_work_excuses_only_the_control_plane_that_it_is_done_on() {
+    let severity =
+        |planes, condition: Condition| mk_fleet(planes, &[condition]).at_step(0, Step::Working).only().severity;
+    assert_eq!(severity(3, failed("APIServersReady", "NotReady", &["w0"])), Severity::Notice);
+    assert_eq!(severity(3, failed("APIServersReady", "NotReady", &["w0", "w1"])), Severity::Broken);
+    assert_eq!(severity(3, failed("EndpointReady", "EndpointUnreachable", &[])), Severity::Broken);
+    assert_eq!(severity(1, failed("EndpointReady", "EndpointUnreachable", &[])), Severity::Notice);
+    assert_eq!(severity(1, failed("EtcdWritable", "NoSpace", &["w0"])), Severity::Broken);
+
+    let mk_down = || mk_fleet(3, &[failed("EtcdMembersReady", "MemberDown", &["w0"])]);
+    let (mut joining, mut renewing, mut rebooting) = (mk_down(), mk_down(), mk_down().away(0, How::Stopped, 90));
+    joining.nodes[0].set_phase(Phase::JoiningEtcd);
+    let plane =
+        ControlPlaneCertificates { node: "id-0".into(), renewal: Renewal::Running.into(), ..Default::default() };
+    renewing.cluster.control_plane_certificates = vec![plane];
+    rebooting.nodes[0].maintenance = Some(NodeMaintenance { back_by: ago(-60), ..NodeMaintenance::default() });
+    assert_eq!([joining, renewing, rebooting].map(|it| it.only().severity), [Severity::Notice; 3]);
+}
+
+#[test]
+fn dns_gets_time_to_start_and_is_an_effect_without_a_ready_node() {
+    let starting = |seconds| Condition { last_transition_time: ago(seconds), ..failed("DNSReady", "Starting", &[]) };
+    assert_eq!([299, 300].map(|it| mk_fleet(1, &[starting(it)]).only().severity), [Severity::Notice, Severity::Broken]);
+    let at = |step| mk_fleet(1, &[failed("DNSReady", "NoEndpoints", &[])]).at_step(0, step).only().severity;
+    assert_eq!([Step::Draining, Step::Drained].map(at), [Severity::Notice, Severity::Broken]);
+
+    let mut fleet = mk_fleet(1, &[starting(600), failed("NodesReady", "NodeNotReady", &["w0"])]);
+    let node = &mut fleet.nodes[0];
+    (node.phase, node.trouble) = (Phase::WaitingForNodeReady.into(), Trouble::NoNetworkPlugin.into());
+    (node.phase_since, fleet.cluster.control_planes_ready) = (ago(600), 0);
+    assert_eq!(fleet.headings(), ["w0 has no network plugin"]);
+}
+
+#[test]
+fn a_deleted_node_is_named_as_such_and_a_foreign_node_has_its_own_line() {
+    let mut fleet = mk_fleet(2, &[failed("NodesReady", "NodeMissing", &["w1"])]);
+    let node = &mut fleet.nodes[1];
+    (node.phase, node.trouble) = (Phase::WaitingForNodeReady.into(), Trouble::NotReady.into());
+    node.conditions = vec![failed("NodeReady", "NodeMissing", &[])];
+    assert_eq!(fleet.headings(), ["w1 has no Node: it was deleted"]);
+    let foreign = mk_fleet(1, &[failed("NodesReady", "NodeNotReady", &["x is fine. Type: rm"])]).only();
+    assert!(foreign.what == "Nodes of prod are not Ready: x…" && !foreign.next.contains("rm"), "{foreign:#?}");
+}
+
+#[test]
+fn a_stopped_static_pod_is_reported_until_a_condition_of_the_cluster_covers_it() {
+    let headings = |conditions: &[Condition]| {
+        let mut fleet = mk_fleet(1, conditions);
+        fleet.nodes[0].conditions =
+            vec![Condition { message: "etcd is stopped".into(), ..failed("StaticPodsReady", "Stopped", &[]) }];
+        fleet.headings()
+    };
+    assert_eq!(headings(&[]), ["on w0, etcd is stopped"]);
+    assert_eq!(headings(&[failed("EtcdQuorum", "QuorumLost", &["w0"])]), ["the etcd of prod has lost its quorum"]);
+}
+
+#[test]
+fn a_held_renewal_and_an_overdue_snapshot_are_notices() {
+    let mut fleet = mk_fleet(1, &[mk_condition("CertificatesValid", True, "RenewalHeld", &["w0"])]);
+    let plane = ControlPlaneCertificates { node_name: "w0".into(), next: "resume it".into(), ..Default::default() };
+    fleet.cluster.control_plane_certificates = vec![plane];
+    assert_eq!(fleet.headings(), ["certificates of w0 in prod are not renewed (needs nobody yet)"]);
+    assert_eq!(fleet.only().next, "resume it");
+    assert_eq!(mk_fleet(1, &[failed("SnapshotRecent", "Overdue", &[])]).only().severity, Severity::Notice);
+}

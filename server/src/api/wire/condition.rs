@@ -1,0 +1,251 @@
+//! The conditions of clusters and nodes. `CertificatesValid` and `SnapshotRecent` are derived here.
+//!
+//! Watches render each cluster periodically and send it if it differs. Messages therefore hold
+//! dates, never ages.
+
+use muster_cluster::condition::{
+    ClusterCondition,
+    ConditionStatus::{False, NotApplicable, True, Unknown},
+    NodeCondition,
+};
+use muster_proto::admin::v1::{
+    CertificateExpiry, Condition as Wire, ControlPlaneCertificates as Plane, condition::Status,
+    control_plane_certificates::Renewal,
+};
+use muster_state::{
+    State,
+    record::{Cluster, Condition, Node, Origin},
+};
+use strum::VariantArray as _;
+
+use super::time::{millis, timestamp};
+
+const DAY_MS: u64 = 86_400_000;
+/// A CA is mentioned this long before it expires, because its rotation takes planning.
+const CA_NOTICE_MS: u64 = 2 * 365 * DAY_MS;
+/// A CA needs a user this long before it expires.
+const CA_URGENT_MS: u64 = 90 * DAY_MS;
+/// How long a due renewal may be held back, as by another control plane's reboot. For short-lived
+/// certificates the limit is a tenth of the time that was left.
+const HELD_MAX_MS: u64 = 15 * 60_000;
+/// The age at which a snapshot is too old: two hourly ones are missing.
+const SNAPSHOT_AGE_MAX_MS: u64 = 3 * 3_600_000;
+
+/// Renders all conditions of a cluster, causes first; none until there is something to observe.
+pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Vec<Wire> {
+    let joins = || state.control_planes(&cluster.id).filter_map(joined_ms);
+    let is_known = cluster.origin == Origin::Imported || !cluster.health.conditions.is_empty();
+    let began_ms = joins().min().or(is_known.then_some(cluster.created_ms));
+    let Some(began_ms) = began_ms.filter(|_| cluster.initialised) else { return Vec::new() };
+    let one = |kind: &ClusterCondition| {
+        let mut condition = match kind {
+            ClusterCondition::CertificatesValid => {
+                let since_ms = joins().max().unwrap_or(began_ms);
+                certificates(state, cluster, now_ms).unwrap_or_else(|| reported(state, cluster, since_ms))
+            }
+            ClusterCondition::SnapshotRecent => snapshot(state, cluster, now_ms),
+            observed => cluster.condition(*observed),
+        };
+        if condition.status == Unknown && condition.since_ms == 0 {
+            condition.since_ms = began_ms;
+        }
+        render(kind.into(), condition)
+    };
+    ClusterCondition::VARIANTS.iter().map(one).collect()
+}
+
+/// Renders the conditions of a node; none until it has joined.
+pub fn of_node(state: &State, node: &Node) -> Vec<Wire> {
+    let object = node.api.as_ref().and_then(|seen| seen.node.as_ref());
+    let one = |(kind, mut condition): (NodeCondition, Condition)| {
+        if let Some(object) = object.filter(|_| kind == NodeCondition::NodeReady && condition.status == True) {
+            condition.message = format!("kubelet {}", muster_cluster::claim::word(&object.kubelet_version));
+        }
+        render(kind.into(), condition)
+    };
+    state.node_conditions(node).into_iter().map(one).collect()
+}
+
+fn render(kind: &str, condition: Condition) -> Wire {
+    let status = match condition.status {
+        True => Status::True,
+        False => Status::False,
+        Unknown => Status::Unknown,
+        NotApplicable => Status::NotApplicable,
+    };
+    Wire {
+        r#type: kind.to_owned(),
+        status: status.into(),
+        reason: condition.reason,
+        message: condition.message,
+        last_transition_time: timestamp(condition.since_ms),
+        nodes: condition.nodes.into_iter().collect(),
+    }
+}
+
+fn joined_ms(node: &Node) -> Option<u64> {
+    node.steps.iter().find(|step| step.kind.ends_join()).filter(|_| node.has_joined()).map(|step| step.finished_ms)
+}
+
+fn date(ms: u64) -> String {
+    let at = i64::try_from(ms / 1000).ok().and_then(|seconds| jiff::Timestamp::from_second(seconds).ok());
+    at.unwrap_or(jiff::Timestamp::MAX).to_string()
+}
+
+/// Returns the most urgent thing to say about the cluster's certificates, if there is any.
+fn certificates(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Condition> {
+    let planes = super::certificates::render(state, cluster, now_ms);
+    // The CAs on the machines show a rotation by hand, so they win over the stored ones.
+    let on_machines = || planes.iter().flat_map(|plane| &plane.authorities);
+    let stored = cluster.certificates.iter().filter(|stored| on_machines().all(|it| it.name != stored.name));
+    let stored = stored.map(|it| (it.not_after_ms, it.name.as_str()));
+    let first_ca = on_machines().map(|it| (millis(it.not_after), it.name.as_str())).chain(stored).min();
+    judge_certificates(&planes, first_ca, state.wall_ms(now_ms))
+}
+
+/// `first_ca` is the expiry and the name of the CA that expires first.
+fn judge_certificates(planes: &[Plane], first_ca: Option<(u64, &str)>, now_ms: u64) -> Option<Condition> {
+    let ca = |status, reason, before_ms: u64| {
+        let (end_ms, name) = first_ca.filter(|(end_ms, _)| end_ms.saturating_sub(before_ms) <= now_ms)?;
+        let message = format!("{name} is valid until {}, and so is all that it has signed", date(end_ms));
+        Some(Condition::new(status, reason, message))
+    };
+    let on_planes = |status, reason, find: &dyn Fn(&Plane) -> Option<CertificateExpiry>| {
+        let found: Vec<_> = planes.iter().filter_map(|plane| Some((plane, find(plane)?))).collect();
+        let (plane, first) = found.iter().min_by_key(|(_, first)| millis(first.not_after))?;
+        let why = if plane.message.is_empty() { String::new() } else { format!("; renewal: {}", plane.message) };
+        let until = date(millis(first.not_after));
+        let message = format!("{} on {} is valid until {until}{why}", first.name, plane.node_name);
+        Some(Condition::new(status, reason, message).on_nodes(found.iter().map(|(plane, _)| &plane.node_name)))
+    };
+    let expired = |plane: &Plane| {
+        plane.first.iter().chain(&plane.first_external).find(|first| millis(first.not_after) <= now_ms).cloned()
+    };
+    let renewal = |plane: &Plane, renewal| plane.first.clone().filter(|_| plane.renewal() == renewal);
+    let overdue = |plane: &Plane| {
+        let limit_ms = |first: &CertificateExpiry| {
+            let due_ms = millis(plane.due);
+            due_ms.saturating_add((millis(first.not_after).saturating_sub(due_ms) / 10).min(HELD_MAX_MS))
+        };
+        renewal(plane, Renewal::Held).filter(|first| limit_ms(first) < now_ms)
+    };
+    let manual = |plane: &Plane| plane.first_external.clone().filter(|_| millis(plane.external_due) < now_ms);
+    ca(False, "CAExpired", 0)
+        .or_else(|| on_planes(False, "Expired", &expired))
+        .or_else(|| on_planes(False, "RenewalFailed", &|plane| renewal(plane, Renewal::Failed)))
+        .or_else(|| on_planes(False, "RenewalOverdue", &overdue))
+        .or_else(|| on_planes(False, "ManualRenewalDue", &manual))
+        .or_else(|| ca(False, "CAExpiring", CA_URGENT_MS))
+        .or_else(|| on_planes(True, "RenewalHeld", &|plane| renewal(plane, Renewal::Held)))
+        .or_else(|| ca(True, "CAExpiresSoon", CA_NOTICE_MS))
+}
+
+/// Judges certificates with which nothing is known to be wrong, by whether all were reported.
+fn reported(state: &State, cluster: &Cluster, since_ms: u64) -> Condition {
+    let joined = || state.control_planes(&cluster.id).filter(|node| node.has_joined());
+    let has_reported = |node: &Node| node.preflight.as_ref().is_some_and(|report| !report.certificates.is_empty());
+    let silent: Vec<String> = joined().filter(|node| !node.rehearsed && !has_reported(node)).map(Node::label).collect();
+    if !silent.is_empty() {
+        let condition = Condition::new(Unknown, "NotReported", "the agent has reported no certificates");
+        return Condition { since_ms, ..condition.on_nodes(silent) };
+    }
+    match joined().any(has_reported) {
+        true => Condition::new(True, "Valid", ""),
+        false => Condition::new(NotApplicable, "NoControlPlane", "Muster manages no control plane with certificates"),
+    }
+}
+
+fn snapshot(state: &State, cluster: &Cluster, now_ms: u64) -> Condition {
+    let Some(waited_since_ms) = state.snapshot_waited_since(cluster) else {
+        return match cluster.spec.etcd_snapshots {
+            Some(false) => Condition::new(NotApplicable, "Disabled", "switched off by etcdSnapshots: false"),
+            _ if cluster.spec.has_external_etcd() => Condition::new(NotApplicable, "ExternalEtcd", "etcd is external"),
+            _ => Condition::new(NotApplicable, "NoControlPlane", "Muster manages no control plane"),
+        };
+    };
+    let since_ms = waited_since_ms.saturating_add(SNAPSHOT_AGE_MAX_MS);
+    if now_ms < since_ms {
+        return match cluster.snapshots.kept.is_empty() {
+            true => Condition::new(True, "NewCluster", "the first snapshot is not overdue"),
+            false => Condition::new(True, "Recent", format!("taken {}", date(waited_since_ms))),
+        };
+    }
+    let (reason, why) = match state.snapshot_taker(cluster).err().unwrap_or(&cluster.snapshots.problem) {
+        "" => ("Overdue", "the next one is on its way"),
+        problem => ("Failing", problem),
+    };
+    Condition { since_ms, ..Condition::new(False, reason, format!("none since {}: {why}", date(waited_since_ms))) }
+}
+
+#[cfg(test)]
+mod tests {
+    use muster_state::fixture::{self, NOW_MS};
+    use muster_state::record::{Job, JobKind, JobState};
+
+    use super::*;
+
+    /// Creates a fleet whose cluster has one control plane, which joined at `NOW_MS`.
+    fn mk_state() -> State {
+        let mut state = fixture::mk_state();
+        let id = fixture::control_plane(&mut state, "n1", "cp1");
+        let mut steps = Job::steps(&id, &[JobKind::Init], 0);
+        (steps[0].state, steps[0].finished_ms) = (JobState::Done, NOW_MS);
+        state.nodes.get_mut(&id).unwrap().steps = steps;
+        state.clusters.get_mut(&fixture::CLUSTER.into()).unwrap().initialised = true;
+        state
+    }
+
+    fn rendered(state: &State, now_ms: u64) -> Vec<Wire> {
+        of_cluster(state, state.clusters.values().next().unwrap(), now_ms)
+    }
+
+    #[test]
+    fn what_was_not_observed_is_unknown_since_the_first_join() {
+        assert_eq!(rendered(&fixture::mk_state(), NOW_MS), []);
+        let all = rendered(&mk_state(), NOW_MS + 5_000);
+        assert!(all.iter().map(|it| it.r#type.as_str()).eq(ClusterCondition::VARIANTS.iter().map(<&str>::from)));
+        for condition in &all[..all.len() - 1] {
+            assert_eq!((condition.status(), millis(condition.last_transition_time)), (Status::Unknown, NOW_MS));
+        }
+    }
+
+    #[test]
+    fn a_snapshot_is_missed_after_three_hours_and_only_that_changes_what_watchers_get() {
+        let state = mk_state();
+        assert_eq!(rendered(&state, NOW_MS), rendered(&state, NOW_MS + SNAPSHOT_AGE_MAX_MS - 1));
+        let late = rendered(&state, NOW_MS + SNAPSHOT_AGE_MAX_MS);
+        assert_eq!(late, rendered(&state, NOW_MS + DAY_MS));
+        assert_eq!(late.last().map(|it| (it.status(), it.reason.as_str())), Some((Status::False, "Failing")));
+    }
+
+    fn expiring(days: u64) -> Option<CertificateExpiry> {
+        Some(CertificateExpiry { name: "apiserver.crt".into(), not_after: timestamp(NOW_MS + days * DAY_MS) })
+    }
+
+    fn judged(plane: Plane, ca_days: u64) -> String {
+        let found = judge_certificates(&[plane], Some((NOW_MS + ca_days * DAY_MS, "ca.crt")), NOW_MS);
+        found.map(|it| format!("{} {}", it.status, it.reason)).unwrap_or_default()
+    }
+
+    #[test]
+    fn a_renewal_is_unhealthy_when_it_fails_or_is_held_back_for_long() {
+        for (renewal, late_s, days, expected) in [
+            (Renewal::Running, 60, 89, ""),
+            (Renewal::Held, 60, 89, "True RenewalHeld"),
+            (Renewal::Held, 1000, 89, "False RenewalOverdue"),
+            (Renewal::Failed, 1, 89, "False RenewalFailed"),
+            (Renewal::Waiting, 1, 0, "False Expired"),
+        ] {
+            let (first, due) = (expiring(days), timestamp(NOW_MS - late_s * 1000));
+            assert_eq!(judged(Plane { renewal: renewal.into(), first, due, ..Plane::default() }, 3000), expected);
+        }
+    }
+
+    #[test]
+    fn what_only_a_user_can_renew_is_named_in_time() {
+        let external = |due_ms| Plane { first_external: expiring(90), external_due: timestamp(due_ms), ..Plane::default() };
+        assert_eq!([NOW_MS + 1, NOW_MS - 1].map(|it| judged(external(it), 3000)), ["", "False ManualRenewalDue"]);
+        let of_ca = [731, 729, 89, 0].map(|days| judged(Plane::default(), days));
+        assert_eq!(of_ca, ["", "True CAExpiresSoon", "False CAExpiring", "False CAExpired"]);
+    }
+}
