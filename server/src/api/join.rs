@@ -9,7 +9,8 @@ use std::{pin::Pin, sync::Arc, time::Duration};
 use futures_util::StreamExt as _;
 use muster_proto::join::v1::{
     AgentMessage, IssueKubeletCertificateRequest, IssueKubeletCertificateResponse, PutSnapshotResponse, RenewRequest,
-    RenewResponse, ServerMessage, SnapshotPiece, TunnelFrame, agent_message::Message as FromAgent, join_service_server::JoinService,
+    RenewResponse, ServerMessage, SnapshotPiece, TunnelFrame, agent_message::Message as FromAgent,
+    join_service_server::JoinService,
 };
 use muster_proto::tunnel::{self, Tunnel};
 use muster_state::{Refusal, State};
@@ -59,8 +60,9 @@ impl JoinService for Join {
     async fn tunnel(&self, request: Request<Streaming<TunnelFrame>>) -> Result<Response<Self::TunnelStream>, Status> {
         let (caller, server) = (self.caller(&request)?, Arc::clone(&self.server));
         let (id, mut watch) = (caller.id.clone(), server.ledger.watch_node(&caller.id));
-        let is_allowed =
-            move |state: &State| state.nodes.get(&caller.id).is_some_and(|it| it.may_tunnel() && it.owns_key(&caller.key));
+        let is_allowed = move |state: &State| {
+            state.nodes.get(&caller.id).is_some_and(|it| it.may_tunnel() && it.owns_key(&caller.key))
+        };
         if !server.ledger.read(&is_allowed) {
             return Err(Status::failed_precondition("only a joined, unlocked control plane may offer a tunnel"));
         }

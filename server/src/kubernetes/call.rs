@@ -184,7 +184,8 @@ pub(super) struct NodeRow {
 pub(super) async fn node_rows(client: &Client) -> Result<Vec<NodeRow>, Trouble> {
     let table = find_as(client, "/api/v1/nodes?includeObject=None", TABLE).await?.unwrap_or_default();
     let column = |name| items(&table["columnDefinitions"]).iter().position(|column| column["name"] == name);
-    let [Some(name), Some(status), Some(roles), Some(version)] = ["Name", "Status", "Roles", "Version"].map(column) else {
+    let [Some(name), Some(status), Some(roles), Some(version)] = ["Name", "Status", "Roles", "Version"].map(column)
+    else {
         return Err(Trouble::down(LinkCondition::Failing, "the table of Nodes cannot be parsed"));
     };
     let has = |cell: &Value, word| text(cell).split(',').any(|it| it == word);

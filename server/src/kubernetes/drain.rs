@@ -84,7 +84,13 @@ pub(super) async fn round(api: &Client, drain: &Drain) -> Result<Drained, Troubl
 }
 
 /// Evicts what may be evicted from a Node, and says what is left.
-async fn empty(api: &Client, node: &DrainedNode, object: &Patched, query: &str, until: Instant) -> Result<PodsLeft, Trouble> {
+async fn empty(
+    api: &Client,
+    node: &DrainedNode,
+    object: &Patched,
+    query: &str,
+    until: Instant,
+) -> Result<PodsLeft, Trouble> {
     let left = |pods, waits_for| PodsLeft { node: node.name.clone(), pods, waits_for };
     let object = match object {
         Ok(Some(object)) => object,
@@ -132,7 +138,6 @@ async fn evict(api: &Client, pod: &Value, dry_run: bool) -> Option<Held> {
     }
 }
 
-
 /// Sets Muster's cordon with that reason, or without one lifts it.
 async fn patch(api: &Client, name: &str, why: Option<&str>) -> Result<Patched, Trouble> {
     let (path, mut refusal) = (format!("/api/v1/nodes/{name}"), String::new());
@@ -152,5 +157,8 @@ async fn patch(api: &Client, name: &str, why: Option<&str>) -> Result<Patched, T
 async fn cordoned_by_others(api: &Client) -> Result<Vec<String>, Trouble> {
     let cordoned = list_as(api, "/api/v1/nodes?fieldSelector=spec.unschedulable%3Dtrue", METADATA).await?;
     let foreign = cordoned.iter().filter(|node| !cordon::is_musters(node));
-    Ok(foreign.map(|node| muster_cluster::claim::clip_to(text(&node["metadata"]["name"]), muster_state::limits::CLAIM_MAX)).take(NAMES_MAX).collect())
+    Ok(foreign
+        .map(|node| muster_cluster::claim::clip_to(text(&node["metadata"]["name"]), muster_state::limits::CLAIM_MAX))
+        .take(NAMES_MAX)
+        .collect())
 }

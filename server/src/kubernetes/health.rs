@@ -65,7 +65,8 @@ pub(super) async fn keep(shared: &Shared) {
     .await;
     loop {
         let pods = components.static_pods.clone();
-        let (mut health, others) = tokio::join!(Box::pin(servers.probe(shared, &pods)), Box::pin(components.probe(shared)));
+        let (mut health, others) =
+            tokio::join!(Box::pin(servers.probe(shared, &pods)), Box::pin(components.probe(shared)));
         health.conditions.extend(others);
         let is_healthy = record(shared, health.conditions, Some(health.api_server_versions)).await;
         follow_version(shared).await;
@@ -124,11 +125,14 @@ async fn record(shared: &Shared, observed: Conditions, versions: Option<BTreeMap
     // Held until the commit, so that the two probing tasks do not overwrite each other's versions.
     let mut recorder = shared.recorder.lock().await;
     let is_healthy = observed.values().all(|condition| condition.status.is_healthy());
-    let known = shared.server.ledger.read(|state| Some(state.clusters.get(&shared.id)?.health.clone())).unwrap_or_default();
+    let known =
+        shared.server.ledger.read(|state| Some(state.clusters.get(&shared.id)?.health.clone())).unwrap_or_default();
     let now = Instant::now();
-    let admitted = observed.into_iter().filter(|(kind, new)| recorder.admits(*kind, new, known.conditions.get(kind), now));
+    let admitted =
+        observed.into_iter().filter(|(kind, new)| recorder.admits(*kind, new, known.conditions.get(kind), now));
     let conditions = admitted.collect();
-    propose(shared, ClusterHealth { conditions, api_server_versions: versions.unwrap_or(known.api_server_versions) }).await;
+    propose(shared, ClusterHealth { conditions, api_server_versions: versions.unwrap_or(known.api_server_versions) })
+        .await;
     is_healthy
 }
 

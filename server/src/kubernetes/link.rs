@@ -54,8 +54,15 @@ struct Link<'a> {
 /// Keeps the link of one cluster for as long as it is polled.
 pub(super) async fn keep(shared: &Shared) {
     let disconnected = Instant::now();
-    let mut link =
-        Link { shared, nodes: None, relabel: None, destination: None, disconnected, needs_rights: false, repaired: None };
+    let mut link = Link {
+        shared,
+        nodes: None,
+        relabel: None,
+        destination: None,
+        disconnected,
+        needs_rights: false,
+        repaired: None,
+    };
     let mut pace = Pace::new();
     loop {
         let known = read(shared, access::destinations);

@@ -125,7 +125,8 @@ impl<'a> NodeWatch<'a> {
                     if self.cache.lock().nodes.len() > LISTED_MAX {
                         return Err(too_many(api.resource_url()));
                     }
-                    note(ledger, cluster, name(&node).map(|it| (it, Some(read(&node)))).into_iter().collect(), false).await?;
+                    note(ledger, cluster, name(&node).map(|it| (it, Some(read(&node)))).into_iter().collect(), false)
+                        .await?;
                 }
                 Event::Delete(node) => {
                     self.cache.lock().nodes.remove(&cached(&node).0);
@@ -135,9 +136,14 @@ impl<'a> NodeWatch<'a> {
         }
     }
 
-    fn record_all<'b>(&self, ledger: &'b Ledger, cluster: &'b ClusterId) -> impl Future<Output = Result<(), Trouble>> + use<'b> {
+    fn record_all<'b>(
+        &self,
+        ledger: &'b Ledger,
+        cluster: &'b ClusterId,
+    ) -> impl Future<Output = Result<(), Trouble>> + use<'b> {
         let cache = self.cache.lock();
-        let seen = cache.nodes.iter().filter_map(|(name, it)| Some((NodeName::parse(name).ok()?, Some(it.status.clone()))));
+        let seen =
+            cache.nodes.iter().filter_map(|(name, it)| Some((NodeName::parse(name).ok()?, Some(it.status.clone()))));
         note(ledger, cluster, seen.collect(), true)
     }
 }

@@ -76,8 +76,11 @@ pub async fn check_upgrade(server: &Server, id: &ClusterId) -> Result<(), String
 pub(super) async fn survey(api: &Client, etcd: &mut Observer<'_>) -> Result<Survey, Trouble> {
     let members = Box::pin(etcd.members_with_quorum()).await?.into_iter().take(ENTRIES_MAX);
     let version = |status: muster_cluster::etcd::MemberStatus| word(&status.version);
-    let etcd = members
-        .map(|it| EtcdStatus { name: word(&it.name), version: it.status.map(version).unwrap_or_default(), learner: it.learner });
+    let etcd = members.map(|it| EtcdStatus {
+        name: word(&it.name),
+        version: it.status.map(version).unwrap_or_default(),
+        learner: it.learner,
+    });
     let nodes = node_rows(api).await?;
     let names = |wanted: fn(&NodeRow) -> bool, max| {
         nodes.iter().filter(|node| wanted(node)).take(max).map(|node| node.name.clone()).collect()

@@ -25,8 +25,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     call::answer,
-    claim,
-    nodes,
+    claim, nodes,
     trouble::Trouble,
     watcher::{Event, LISTED_MAX, Watcher, too_many},
 };

@@ -54,7 +54,8 @@ pub(super) async fn install_all(server: &Server, cluster: &Cluster, link: &Conne
     let access = Access::new(server, cluster, Identity::Administrator("installing RBAC"))?;
     let client = access.client(link.destination.clone())?.client;
     let mut objects = wanted(cluster)?;
-    objects.extend(link_rbac::objects(&cluster.spec.name, has_policies(cluster)).map_err(|err| failing(err.to_string()))?);
+    objects
+        .extend(link_rbac::objects(&cluster.spec.name, has_policies(cluster)).map_err(|err| failing(err.to_string()))?);
     // In an imported cluster an administrator decides whether operators get rights.
     let binds_operators = cluster.origin == Origin::Created && !cluster.operators_bound;
     objects.extend(binds_operators.then(operator_rbac::bindings).into_iter().flatten());

@@ -130,8 +130,12 @@ impl ConnectError {
     }
 
     fn from_tls(place: &str, error: &(dyn std::error::Error + 'static)) -> Self {
-        let is_rejected = causes(error).any(|it| matches!(it.downcast_ref(), Some(rustls::Error::InvalidCertificate(_))));
-        Self { evidence: if is_rejected { Evidence::Untrusted } else { Evidence::None }, message: format!("{place}: {error}") }
+        let is_rejected =
+            causes(error).any(|it| matches!(it.downcast_ref(), Some(rustls::Error::InvalidCertificate(_))));
+        Self {
+            evidence: if is_rejected { Evidence::Untrusted } else { Evidence::None },
+            message: format!("{place}: {error}"),
+        }
     }
 
     /// Combines the errors that have the best evidence.
@@ -231,7 +235,8 @@ pub(super) async fn open_tunnel(
     let mut tunnel = match timeout(TUNNEL_TIMEOUT, open).await {
         Ok(Ok(tunnel)) => tunnel,
         Ok(Err(OpenError::Target(error))) => {
-            let evidence = if error.starts_with("the etcd tunnel is disabled") { Evidence::None } else { Evidence::Down };
+            let evidence =
+                if error.starts_with("the etcd tunnel is disabled") { Evidence::None } else { Evidence::Down };
             return Err(ConnectError { evidence, message: claim::quote(&format!("on {node_name}"), &error) });
         }
         Ok(Err(OpenError::Closed)) | Err(_) => {

@@ -84,7 +84,10 @@ async fn reconcile(
         Ok::<_, Trouble>(())
     };
     let Err(trouble) = Box::pin(work).await else {
-        return Ok(server.ledger.propose(RecordSettings { cluster: id, started_ms, corrected: corrected.join(", ") }).await?);
+        return Ok(server
+            .ledger
+            .propose(RecordSettings { cluster: id, started_ms, corrected: corrected.join(", ") })
+            .await?);
     };
     tracing::warn!(cluster = %id, err = %trouble, "reconciling the settings of a cluster failed");
     tell(&server.ledger, &id, corrected.join(", ")).await?;
@@ -100,7 +103,8 @@ async fn check_approvals(client: &Client, ledger: &Ledger, id: &ClusterId) -> Re
     let applies = |cluster: &Cluster| cluster.needs_muster_for_renewals() && cluster.safety_pause().is_none();
     let no_approvals = ledger.read(|state| state.clusters.get(id).is_some_and(applies));
     let mut corrected = Vec::new();
-    let outcome = delete_bindings(client, &ClusterSettings { no_approvals, ..Default::default() }, &mut corrected).await;
+    let outcome =
+        delete_bindings(client, &ClusterSettings { no_approvals, ..Default::default() }, &mut corrected).await;
     tell(ledger, id, corrected.join(", ")).await.and(outcome)
 }
 
@@ -112,7 +116,8 @@ pub(super) async fn delete_bindings(
 ) -> Result<(), Trouble> {
     for name in KUBEADMS_APPROVALS.into_iter().filter(|_| settings.no_approvals) {
         let path = format!("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/{name}");
-        let is_restored = |it: &Value| it["metadata"]["annotations"][RESTORED].is_string() && is_just_made(it, now_ms());
+        let is_restored =
+            |it: &Value| it["metadata"]["annotations"][RESTORED].is_string() && is_just_made(it, now_ms());
         if let Some(found) = find(client, &path).await?.filter(|found| !is_restored(found)) {
             corrected.push(delete(client, &path, "ClusterRoleBinding", &found).await?);
         }
@@ -144,7 +149,8 @@ async fn keep_out(client: &Client, addon: Addon, upgraded: bool, corrected: &mut
     if config[addon.field()]["disabled"] == true || WITHOUT_DISABLED.iter().any(|api| config["apiVersion"] == *api) {
         return Ok(());
     }
-    let (kind, plural) = if addon == Addon::Proxy { ("DaemonSet", "daemonsets") } else { ("Deployment", "deployments") };
+    let (kind, plural) =
+        if addon == Addon::Proxy { ("DaemonSet", "daemonsets") } else { ("Deployment", "deployments") };
     let path = format!("/apis/apps/v1/namespaces/kube-system/{plural}/{}", addon.name());
     if let Some(found) = find(client, &path).await? {
         if !upgraded || !is_just_made(&found, now_ms()) || !is_of_upgrade(&found, &map) {
@@ -196,7 +202,8 @@ fn is_just_made(object: &Value, now_ms: u64) -> bool {
 /// into `kubeadm-config`, and nobody has changed it.
 fn is_of_upgrade(addon: &Value, config: &Value) -> bool {
     let is_by = |field: &Value, manager: &str| field["manager"] == manager;
-    let (of_addon, of_config) = (items(&addon["metadata"]["managedFields"]), items(&config["metadata"]["managedFields"]));
+    let (of_addon, of_config) =
+        (items(&addon["metadata"]["managedFields"]), items(&config["metadata"]["managedFields"]));
     let upgraded = of_config.iter().find(|field| is_by(field, "kubeadm")).and_then(|field| field["time"].as_str());
     of_addon.iter().any(|field| is_by(field, "kubeadm"))
         && of_addon.iter().all(|field| is_by(field, "kubeadm") || is_by(field, "kube-controller-manager"))

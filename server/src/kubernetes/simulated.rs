@@ -117,7 +117,10 @@ impl Simulator {
                 simulator.serve(&node_name, &Request::from_parts(head, body))
             }
         });
-        ApiClient { client: Client::new(service, ""), route: Arc::new(Mutex::new("to a simulated API server".to_owned())) }
+        ApiClient {
+            client: Client::new(service, ""),
+            route: Arc::new(Mutex::new("to a simulated API server".to_owned())),
+        }
     }
 
     fn serve(&self, node_name: &str, request: &Request<Value>) -> Result<Response<Body>, Trouble> {
@@ -133,7 +136,8 @@ impl Simulator {
                 let is_up = |node: &&Node| faults([*node], "ApiServerDown").next().is_none();
                 let mut up = planes(state, cluster).filter(is_up);
                 let own = up.find(|node| node_name.is_empty() || node.label() == node_name);
-                let own = own.ok_or_else(|| Trouble::NotServing(format!("on {node_name}: kube-apiserver is not running")))?;
+                let own =
+                    own.ok_or_else(|| Trouble::NotServing(format!("on {node_name}: kube-apiserver is not running")))?;
                 Ok::<_, Trouble>(self.answer(state, cluster, own, request))
             })?,
         };
@@ -193,7 +197,10 @@ impl Simulator {
         let manifests = cluster.and_then(|cluster| manifests::open(&self.0.server, &cluster).ok()).unwrap_or_default();
         let own = [link_rbac::objects("simulated", true).unwrap_or_default(), operator_rbac::bindings()].concat();
         let kinds: BTreeSet<&str> = own.iter().chain(manifests.expose()).map(|object| text(&object["kind"])).collect();
-        (200, json!({ "resources": kinds.iter().map(|kind| json!({ "kind": kind, "name": "objects" })).collect::<Vec<_>>() }))
+        (
+            200,
+            json!({ "resources": kinds.iter().map(|kind| json!({ "kind": kind, "name": "objects" })).collect::<Vec<_>>() }),
+        )
     }
 
     fn serve_secret(&self, state: &State, name: &str, request: &Request<Value>) -> Answer {
@@ -268,7 +275,10 @@ impl Simulator {
             loop {
                 let Inner { server, id, .. } = &*simulator.0;
                 let nodes = server.ledger.read(|state| Some(Self::nodes(state, state.clusters.get(id)?)))?;
-                let changed = nodes.iter().filter(|(name, is_ready)| sent.get(*name) != Some(*is_ready)).map(|it| ("MODIFIED", it));
+                let changed = nodes
+                    .iter()
+                    .filter(|(name, is_ready)| sent.get(*name) != Some(*is_ready))
+                    .map(|it| ("MODIFIED", it));
                 let deleted = sent.iter().filter(|(name, _)| !nodes.contains_key(*name)).map(|it| ("DELETED", it));
                 let event = |(kind, (name, is_ready)): (&str, (&String, &bool))| {
                     format!("{}\n", json!({ "type": kind, "object": simulator.node(name, *is_ready) }))

@@ -71,7 +71,11 @@ impl Transport {
     ///
     /// # Errors
     /// If the CA (PEM) or the credential cannot be parsed.
-    pub(super) fn new(server: Option<Server>, authority: &str, credential: Option<LinkCredential>) -> Result<Self, Trouble> {
+    pub(super) fn new(
+        server: Option<Server>,
+        authority: &str,
+        credential: Option<LinkCredential>,
+    ) -> Result<Self, Trouble> {
         let bearer = bearer(credential.as_ref()).map_err(|_| unusable("the token"))?;
         let identity = credential.and_then(|credential| match credential {
             LinkCredential::Certificate(identity) => Some(identity),
@@ -97,11 +101,15 @@ impl Transport {
                 let (dialer, destination, route, closed) = &*shared;
                 let stream = dialer.dial(destination).await?;
                 route.lock().clone_from(&stream.route);
-                Ok::<_, ConnectError>(TokioIo::new(Socket { stream, closed: Box::pin(closed.clone().cancelled_owned()) }))
+                Ok::<_, ConnectError>(TokioIo::new(Socket {
+                    stream,
+                    closed: Box::pin(closed.clone().cancelled_owned()),
+                }))
             })
         });
         let mut builder = Hyper::builder(TokioExecutor::new());
-        let hyper: Hyper<_, Body> = builder.pool_idle_timeout(IDLE_TIMEOUT).pool_timer(TokioTimer::new()).build(connector);
+        let hyper: Hyper<_, Body> =
+            builder.pool_idle_timeout(IDLE_TIMEOUT).pool_timer(TokioTimer::new()).build(connector);
         let (bearer, guard) = (self.bearer.clone(), closed.drop_guard());
         let service = service_fn(move |mut request: http::Request<Body>| {
             let _closes_on_drop = &guard;

@@ -72,7 +72,8 @@ impl Trouble {
         let (silent, mut answered): (Vec<_>, Vec<_>) =
             errors.into_iter().partition(|error| error.to_link().0 == LinkCondition::Unreachable);
         answered.pop().unwrap_or_else(|| {
-            let evidence = |error: &Self| if matches!(error, Self::NotServing(_)) { Evidence::Down } else { Evidence::None };
+            let evidence =
+                |error: &Self| if matches!(error, Self::NotServing(_)) { Evidence::Down } else { Evidence::None };
             let errors = silent.iter().map(|it| ConnectError { evidence: evidence(it), message: it.to_link().1 });
             Self::from(&ConnectError::combine(&errors.collect::<Vec<_>>()))
         })

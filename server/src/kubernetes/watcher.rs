@@ -48,7 +48,8 @@ where
 {
     pub(super) fn new(client: Client) -> Self {
         let is_watching = Arc::<AtomicBool>::default();
-        let guard = Guard { client, is_watching: Arc::clone(&is_watching), pace: Pace::new(), last: None, pages: 0, bytes: 0 };
+        let guard =
+            Guard { client, is_watching: Arc::clone(&is_watching), pace: Pace::new(), last: None, pages: 0, bytes: 0 };
         let guard = Arc::new(Mutex::new(guard));
         let service = service_fn(move |request| {
             let guard = Arc::clone(&guard);
@@ -71,7 +72,9 @@ where
                     self.listed = if matches!(event, Event::InitApply(_)) { self.listed + 1 } else { 0 };
                     return if self.listed > LISTED_MAX { Err(too_many(&K::url_path(&(), None))) } else { Ok(event) };
                 }
-                Some(Err(Error::InitialListFailed(err) | Error::WatchStartFailed(err) | Error::WatchFailed(err))) => err.into(),
+                Some(Err(Error::InitialListFailed(err) | Error::WatchStartFailed(err) | Error::WatchFailed(err))) => {
+                    err.into()
+                }
                 Some(Err(Error::WatchError(status))) => kube::Error::Api(status).into(),
                 Some(Err(Error::NoResourceVersion)) | None => {
                     Trouble::down(LinkCondition::Failing, "a response has no resourceVersion")
@@ -101,7 +104,8 @@ where
 /// Returns the error for a collection that exceeds the limits.
 pub(super) fn too_many(path: &str) -> Trouble {
     let mib = LISTED_BYTES_MAX / (1024 * 1024);
-    let message = format!("{path} has more than {LISTED_MAX} objects, or more than {mib} MiB, which is more than Muster follows");
+    let message =
+        format!("{path} has more than {LISTED_MAX} objects, or more than {mib} MiB, which is more than Muster follows");
     Trouble::down(LinkCondition::Failing, message)
 }
 
@@ -123,7 +127,8 @@ struct Guard {
 
 impl Guard {
     async fn send(&mut self, request: Request<Body>) -> Result<Response<Body>, Trouble> {
-        let has = |start| request.uri().query().unwrap_or_default().split('&').any(|pair| pair.starts_with(start));
+        let uri = request.uri().clone();
+        let has = |start| uri.query().unwrap_or_default().split('&').any(|pair| pair.starts_with(start));
         let (step, continues) = (if has("watch=true") { Step::Watch } else { Step::List }, has("continue="));
         match self.last.replace(step) {
             Some(Step::List) if continues || step == Step::Watch => {}
@@ -138,13 +143,12 @@ impl Guard {
         if !continues {
             (self.pages, self.bytes) = (0, 0);
         }
-        let path = request.uri().path().to_owned();
         let (head, body) = answer("list", self.client.send(request)).await?.into_parts();
         let body = timeout(PAGE_TIMEOUT, body.collect()).await.map_err(|_| Trouble::silence("list"))??.to_bytes();
         // Pages count too, because a server could send empty ones forever.
         (self.pages, self.bytes) = (self.pages + 1, self.bytes + body.len());
         if self.pages > LISTED_MAX || self.bytes > LISTED_BYTES_MAX {
-            return Err(too_many(&path));
+            return Err(too_many(uri.path()));
         }
         Ok(Response::from_parts(head, body.into()))
     }

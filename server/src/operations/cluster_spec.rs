@@ -83,7 +83,9 @@ pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
         warnings.push(format!("etcd is outside of the cluster: each control plane must have {files} before it joins"));
     }
     if KubernetesVersion::parse(&cluster.spec.kubernetes.version).is_ok_and(|it| !link_rbac::is_possible(&it)) {
-        warnings.push("before Kubernetes 1.30 no admission policy confines Muster's writes to Secrets in kube-system".into());
+        warnings.push(
+            "before Kubernetes 1.30 no admission policy confines Muster's writes to Secrets in kube-system".into(),
+        );
     }
     for pool in cluster.spec.pools.iter().filter(|pool| pool.discovery == Discovery::TokenUnsafe) {
         warnings.push(format!("pool {}: machines join without verifying the CA (unsafeSkipCAVerification)", pool.name));

@@ -37,7 +37,8 @@ pub fn issue(server: &Server, cluster: &Cluster) -> anyhow::Result<Option<LinkCr
     if let Some(credentials) = &cluster.credentials {
         return Ok(Some(shown(&open(server, cluster, credentials)?.login)?));
     }
-    Ok(certified_by(server, cluster, (file::CA_CRT, file::CA_KEY), GROUP, LINK_LIFETIME_MS)?.map(LinkCredential::Certificate))
+    Ok(certified_by(server, cluster, (file::CA_CRT, file::CA_KEY), GROUP, LINK_LIFETIME_MS)?
+        .map(LinkCredential::Certificate))
 }
 
 /// Issues a five-minute administrator certificate, and logs its purpose. Without the CA's key it
@@ -45,7 +46,11 @@ pub fn issue(server: &Server, cluster: &Cluster) -> anyhow::Result<Option<LinkCr
 ///
 /// # Errors
 /// As [`issue`].
-pub fn issue_for_administrator(server: &Server, cluster: &Cluster, purpose: &str) -> anyhow::Result<Option<LinkCredential>> {
+pub fn issue_for_administrator(
+    server: &Server,
+    cluster: &Cluster,
+    purpose: &str,
+) -> anyhow::Result<Option<LinkCredential>> {
     let files = (file::CA_CRT, file::CA_KEY);
     let Some(identity) = certified_by(server, cluster, files, ADMINISTRATORS, ADMINISTRATOR_LIFETIME_MS)? else {
         return issue(server, cluster);
@@ -63,7 +68,13 @@ pub fn issue_for_etcd(server: &Server, cluster: &Cluster) -> anyhow::Result<Opti
     certified_by(server, cluster, (file::ETCD_CA_CRT, file::ETCD_CA_KEY), GROUP, LINK_LIFETIME_MS)
 }
 
-fn certified_by(server: &Server, cluster: &Cluster, (crt, key): (&str, &str), group: &str, lifetime_ms: u64) -> anyhow::Result<Option<TlsIdentity>> {
+fn certified_by(
+    server: &Server,
+    cluster: &Cluster,
+    (crt, key): (&str, &str),
+    group: &str,
+    lifetime_ms: u64,
+) -> anyhow::Result<Option<TlsIdentity>> {
     let Some(sealed) = cluster.keys.get(key) else { return Ok(None) };
     let authority = pem(cluster, crt).with_context(|| format!("the cluster has no {crt}"))?;
     let key = Secret::ClusterKey(&cluster.id, key).open(&server.keys()?.sealer, sealed)?;

@@ -10,17 +10,17 @@ use std::time::Duration;
 
 use muster_consensus::transport::TransportError;
 use muster_consensus::types::{Peer, ServerId};
+use muster_proto::internal::raft::v1::{Answer, Envelope, Question};
 use muster_proto::internal::raft::v1::{TunnelRequest, peer_service_client::PeerServiceClient};
 use muster_proto::tunnel::{self, Tunnel};
 use muster_state::NodeId;
-use tonic::metadata::MetadataValue;
-use muster_proto::internal::raft::v1::{Answer, Envelope, Question};
 use muster_trust::ServerVerifier;
 use parking_lot::{Mutex, RwLock};
 use prost::Message as _;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
+use tonic::metadata::MetadataValue;
 use tonic::{Code, Request, Status, TimeoutExpired};
 
 use super::addresses::PeerAddresses;
@@ -162,7 +162,8 @@ impl Client {
     /// [`TransportError::Unreachable`], also if that server has no such tunnel.
     pub async fn claim_tunnel(&self, to: ServerId, peer: &Peer, node: &NodeId) -> Result<Tunnel, TransportError> {
         let unreachable = TransportError::Unreachable;
-        let credentials = self.credentials().ok_or_else(|| unreachable("this server has no certificate yet".to_owned()))?;
+        let credentials =
+            self.credentials().ok_or_else(|| unreachable("this server has no certificate yet".to_owned()))?;
         let envelope = Envelope { fleet: credentials.fleet.clone(), from: credentials.id, to, ..Envelope::default() };
         let asked = TunnelRequest { envelope: Some(envelope), node: node.to_string() }.encode_to_vec();
         let target = Target { id: to, peer: self.inner.addresses.of(to, peer), credentials };
@@ -172,7 +173,10 @@ impl Client {
         request.metadata_mut().insert_bin(super::TUNNEL_REQUEST, MetadataValue::from_bytes(&asked));
         let response = PeerServiceClient::new(dialled.channel).tunnel(request).await;
         let frames = response.map_err(|status| unreachable(status.message().to_owned()))?.into_inner();
-        Ok(Tunnel::new(sender, futures_util::StreamExt::take_until(frames, target.credentials.until_refused(dialled.certificates))))
+        Ok(Tunnel::new(
+            sender,
+            futures_util::StreamExt::take_until(frames, target.credentials.until_refused(dialled.certificates)),
+        ))
     }
 
     /// Asks one question and waits for its answer.

@@ -94,7 +94,9 @@ impl<M: Machine> PeerService for PeerServer<M> {
         let idle = self.sessions.claim_tunnel(&asked.node.as_str().into()).await;
         let idle = idle.ok_or_else(|| Status::not_found("that node offers no tunnel to this server"))?;
         let (sender, frames) = tunnel::channel();
-        tokio::spawn(self.stop.clone().run_until_cancelled_owned(idle.splice(Tunnel::new(sender, request.into_inner()))));
+        tokio::spawn(
+            self.stop.clone().run_until_cancelled_owned(idle.splice(Tunnel::new(sender, request.into_inner()))),
+        );
         Ok(Response::new(Box::pin(frames.map(Ok))))
     }
 

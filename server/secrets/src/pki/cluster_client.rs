@@ -41,7 +41,13 @@ pub fn issue_for_link(
 ///
 /// # Errors
 /// As [`issue_for_link`].
-pub fn issue_until(authority: &str, key: &[u8], terms: ClientTerms<'_>, now_ms: u64, until_ms: u64) -> Result<TlsIdentity, PkiError> {
+pub fn issue_until(
+    authority: &str,
+    key: &[u8],
+    terms: ClientTerms<'_>,
+    now_ms: u64,
+    until_ms: u64,
+) -> Result<TlsIdentity, PkiError> {
     let own = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let certificate = sign((authority, key), &own, terms, now_ms, until_ms)?;
     let own = PrivatePkcs8KeyDer::from(own.serialized_der().to_vec());

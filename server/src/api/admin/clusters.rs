@@ -29,7 +29,6 @@ use crate::{
         OperationError, Server,
         apply_cluster::{self, Applied, ApplyOrder},
         create_cluster::{self, Pki},
-       
         manifests::{self, Checked},
     },
 };
@@ -195,7 +194,11 @@ mod tests {
 /// Deletes a cluster's record, and leaves the cluster working. If Muster had disabled its automatic
 /// approval of kubelet renewals, that is restored first. Returns whether it was; the record is
 /// deleted either way.
-async fn delete_record(server: &Server, request: muster_state::Request, command: DeleteCluster) -> Result<bool, ProposeError> {
+async fn delete_record(
+    server: &Server,
+    request: muster_state::Request,
+    command: DeleteCluster,
+) -> Result<bool, ProposeError> {
     let due = server.ledger.read(|state| {
         command.check(state).ok()?;
         state.clusters.get(&command.id).filter(|cluster| cluster.needs_muster_for_renewals()).cloned().map(Box::new)
@@ -204,7 +207,9 @@ async fn delete_record(server: &Server, request: muster_state::Request, command:
     if let Some(cluster) = due {
         match Box::pin(kubernetes::restore_renewals(server, &cluster)).await {
             Ok(()) => is_restored = true,
-            Err(why) => tracing::warn!(cluster = %command.id, why, "a cluster is left that approves no renewals of kubelets"),
+            Err(why) => {
+                tracing::warn!(cluster = %command.id, why, "a cluster is left that approves no renewals of kubelets")
+            }
         }
     }
     server.ledger.propose_for(request, command).await?;

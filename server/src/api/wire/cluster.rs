@@ -50,8 +50,7 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
         not_after: timestamp(certificate.not_after_ms),
     });
     let of_values = cluster_spec::of_values(state, &cluster.spec, Some(&cluster.id));
-    let warnings =
-        cluster_spec::warnings(cluster, now_ms).into_iter().chain(of_values);
+    let warnings = cluster_spec::warnings(cluster, now_ms).into_iter().chain(of_values);
     Wire {
         id: cluster.id.to_string(),
         spec: Some((&cluster.spec).into()),
@@ -102,7 +101,9 @@ fn manifests(cluster: &Cluster) -> Option<ManifestsStatus> {
         ManifestsOutcome::Waiting if !cluster.initialised => {
             (ManifestsState::Waiting, "the cluster has no control plane yet".to_owned())
         }
-        ManifestsOutcome::Waiting => (ManifestsState::Waiting, "the leader applies them once it is connected".to_owned()),
+        ManifestsOutcome::Waiting => {
+            (ManifestsState::Waiting, "the leader applies them once it is connected".to_owned())
+        }
     };
     let (files, objects, since) = (manifests.files.clone(), manifests.objects, timestamp(manifests.since_ms));
     Some(ManifestsStatus { files, objects, state: outcome.into(), message, since })

@@ -243,7 +243,8 @@ mod tests {
 
     #[test]
     fn what_only_a_user_can_renew_is_named_in_time() {
-        let external = |due_ms| Plane { first_external: expiring(90), external_due: timestamp(due_ms), ..Plane::default() };
+        let external =
+            |due_ms| Plane { first_external: expiring(90), external_due: timestamp(due_ms), ..Plane::default() };
         assert_eq!([NOW_MS + 1, NOW_MS - 1].map(|it| judged(external(it), 3000)), ["", "False ManualRenewalDue"]);
         let of_ca = [731, 729, 89, 0].map(|days| judged(Plane::default(), days));
         assert_eq!(of_ca, ["", "True CAExpiresSoon", "False CAExpiring", "False CAExpired"]);

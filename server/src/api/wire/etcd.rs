@@ -28,7 +28,11 @@ pub fn last_seen(state: &State, cluster: &Cluster) -> Option<Wire> {
     let newest = jobs.filter(|job| !job.evidence.members.is_empty()).max_by_key(|job| job.finished_ms);
     let is_newer = |at_ms| own.is_none_or(|own| own.problem.as_ref().is_some_and(|problem| problem.since_ms < at_ms));
     let Some(job) = newest.filter(|job| is_newer(job.finished_ms)) else { return own.map(render) };
-    let members = job.evidence.members.iter().map(|member| WatchedMember { member: member.clone(), healthy: false, version: String::new() });
+    let members = job.evidence.members.iter().map(|member| WatchedMember {
+        member: member.clone(),
+        healthy: false,
+        version: String::new(),
+    });
     Some(render(&EtcdView { members: members.collect(), since_ms: job.finished_ms, ..EtcdView::default() }))
 }
 

@@ -9,7 +9,7 @@ use muster_state::{
     PauseReason, State,
     maintenance::{Machine, Outlook, Wait},
     record::{
-        Cluster, JobKind, JobState, Node,
+        Cluster, JobKind, Node,
         maintenance::{ClusterUpgrade, Purpose, StageEntry, Step},
     },
 };

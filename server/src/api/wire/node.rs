@@ -116,7 +116,6 @@ fn away(Departure { how, at_ms }: Departure) -> Away {
 fn trouble(trouble: Trouble) -> WireTrouble {
     match trouble {
         Trouble::Unfit => WireTrouble::Unfit,
-        Trouble::NoCustodian => WireTrouble::NoCustodian,
         Trouble::KubeletDown => WireTrouble::KubeletDown,
         Trouble::NotReady => WireTrouble::NotReady,
     }

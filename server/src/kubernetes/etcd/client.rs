@@ -90,7 +90,10 @@ impl Client {
         destinations.retain(|destination| statuses.iter().all(|(asked, _)| asked != destination));
         let asking = destinations.into_iter().map(|destination| async move {
             let status = |channel| async move {
-                MaintenanceClient::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX).status(StatusRequest {}).await
+                MaintenanceClient::new(channel)
+                    .max_decoding_message_size(ANSWER_BYTES_MAX)
+                    .status(StatusRequest {})
+                    .await
             };
             // A connection that was kept may have been closed since, with its tunnel.
             let was_open = self.channels.lock().contains_key(&destination);
@@ -108,20 +111,26 @@ impl Client {
     /// status of a member whose list is unusable is replaced by that error.
     async fn list(&self, statuses: &mut Statuses) -> Option<(Vec<Member>, Option<Destination>)> {
         for linearizable in [true, false] {
-            let answered = statuses.iter_mut().filter(|(_, it)| it.as_ref().is_ok_and(|it| !linearizable || it.leader != 0));
+            let answered =
+                statuses.iter_mut().filter(|(_, it)| it.as_ref().is_ok_and(|it| !linearizable || it.leader != 0));
             for (destination, status) in answered {
                 let list = |channel| async move {
                     let mut client = ClusterClient::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX);
                     client.member_list(MemberListRequest { linearizable }).await
                 };
-                let version = status.as_ref().map(|it| limits::clip_to(&it.version, limits::CLAIM_MAX)).unwrap_or_default();
+                let version =
+                    status.as_ref().map(|it| limits::clip_to(&it.version, limits::CLAIM_MAX)).unwrap_or_default();
                 let problem = match self.call(destination, list).await {
                     Ok(Ok(_)) if !lists_by_majority(&version) => {
                         format!("etcd {version:?} lists what one member knows, and Muster needs 3.5 or later")
                     }
                     // Checked before any member is dialled: each costs a connection.
                     Ok(Ok(answer)) if answer.members.len() > limits::ETCD_MEMBERS_MAX => {
-                        format!("it lists {} members, more than {}, which no etcd has", answer.members.len(), limits::ETCD_MEMBERS_MAX)
+                        format!(
+                            "it lists {} members, more than {}, which no etcd has",
+                            answer.members.len(),
+                            limits::ETCD_MEMBERS_MAX
+                        )
                     }
                     Ok(Ok(answer)) if answer.members.is_empty() => "it lists no members".to_owned(),
                     Ok(Ok(answer)) => return Some((answer.members, linearizable.then(|| destination.clone()))),
@@ -140,7 +149,8 @@ impl Client {
     pub(super) async fn remove(&self, id: &str) -> Result<(), EtcdError> {
         let id = u64::from_str_radix(id, 16).map_err(|_| EtcdError::Refused(format!("{id:?} is no member's id")))?;
         let destination = self.quorate.as_ref().ok_or_else(|| EtcdError::Unreachable("etcd has no quorum".into()))?;
-        let remove = |channel| async move { ClusterClient::new(channel).member_remove(MemberRemoveRequest { id }).await };
+        let remove =
+            |channel| async move { ClusterClient::new(channel).member_remove(MemberRemoveRequest { id }).await };
         match self.call(destination, remove).await {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(status)) => of_removal(&status),
@@ -180,11 +190,18 @@ fn destination(member: &Member, seeds: &[Destination]) -> Option<Destination> {
     let plane = planes().find(|seed| seed.node_name == member.name);
     let plane = plane.or_else(|| planes().find(|seed| seed.direct.iter().any(|it| direct.contains(it))));
     let node_name = plane.map_or_else(|| muster_cluster::claim::word(&member.name), |it| it.node_name.clone());
-    (!member.client_ur_ls.is_empty()).then(|| Destination { node_name, direct, tunnel: plane.and_then(|it| it.tunnel.clone()) })
+    (!member.client_ur_ls.is_empty()).then(|| Destination {
+        node_name,
+        direct,
+        tunnel: plane.and_then(|it| it.tunnel.clone()),
+    })
 }
 
 fn failure(destination: &Destination, why: &str) -> ConnectError {
-    let place = destination.direct.first().map_or_else(|| destination.node_name.clone(), |it| format!("{} port {}", it.host, it.port));
+    let place = destination
+        .direct
+        .first()
+        .map_or_else(|| destination.node_name.clone(), |it| format!("{} port {}", it.host, it.port));
     ConnectError { evidence: Evidence::None, message: limits::clip(&format!("{place}: {why}")) }
 }
 

@@ -84,7 +84,9 @@ impl<'a> Observer<'a> {
         };
         let own = match has_key.then(|| self.client()) {
             Some(Ok(client)) => Box::pin(client.observe(&seeds)).await,
-            Some(Err(err)) => Err(vec![(String::new(), ConnectError { evidence: Evidence::None, message: format!("{err:#}") })]),
+            Some(Err(err)) => {
+                Err(vec![(String::new(), ConnectError { evidence: Evidence::None, message: format!("{err:#}") })])
+            }
             None if seeds.iter().all(|seed| seed.node_name.is_empty()) => return Observed::NoAccess,
             None => Err(Vec::new()),
         };
@@ -98,13 +100,16 @@ impl<'a> Observer<'a> {
         let mut agents = seeds.iter().filter(|seed| seed.tunnel.is_some());
         match own {
             Ok(mut report) => {
-                let has_answered = |seed: &&Destination| report.members.iter().any(|it| it.name == seed.node_name && it.status.is_some());
+                let has_answered = |seed: &&Destination| {
+                    report.members.iter().any(|it| it.name == seed.node_name && it.status.is_some())
+                };
                 let witness = agents.find(has_answered).filter(|_| report.members.iter().any(is_missing));
                 if let Some(witness) = witness
                     && let Ok(other) = self.ask_agent(witness).await
                 {
                     for member in report.members.iter_mut().filter(|member| member.status.is_none()) {
-                        member.status = other.members.iter().find(|it| it.id == member.id).and_then(|it| it.status.clone());
+                        member.status =
+                            other.members.iter().find(|it| it.id == member.id).and_then(|it| it.status.clone());
                     }
                 }
                 Observed::Report(report)
@@ -128,7 +133,8 @@ impl<'a> Observer<'a> {
 
     async fn ask_agent(&self, agent: &Destination) -> Result<EtcdReport, ConnectError> {
         let name = &agent.node_name;
-        let invalid = || ConnectError { evidence: Evidence::None, message: format!("the agent of {name} gave no etcd report") };
+        let invalid =
+            || ConnectError { evidence: Evidence::None, message: format!("the agent of {name} gave no etcd report") };
         let node = &agent.tunnel.as_ref().ok_or_else(invalid)?.node;
         let (io, mut json) = (open_tunnel(self.server, node, name, TunnelTarget::EtcdReport).await?, Vec::new());
         let read = timeout(REPORT_TIMEOUT, io.take(ANSWER_BYTES_MAX as u64).read_to_end(&mut json)).await;
@@ -151,9 +157,16 @@ impl<'a> Observer<'a> {
             None => {
                 let cluster = self.server.ledger.read(|state| state.cluster(self.id).cloned())?;
                 let identity = link_identity::issue_for_etcd(self.server, &cluster)?;
-                let tls = transport::tls(link_identity::etcd_authority(&cluster).unwrap_or_default(), identity, &[muster_trust::ALPN_H2]);
+                let tls = transport::tls(
+                    link_identity::etcd_authority(&cluster).unwrap_or_default(),
+                    identity,
+                    &[muster_trust::ALPN_H2],
+                );
                 let tls = tls.ok_or_else(|| anyhow::anyhow!("etcd's authority or the certificate can't be used"))?;
-                (Client::new(Dialer { tls: TlsConnector::from(Arc::new(tls)), server: Some(self.server.clone()) }), Instant::now())
+                (
+                    Client::new(Dialer { tls: TlsConnector::from(Arc::new(tls)), server: Some(self.server.clone()) }),
+                    Instant::now(),
+                )
             }
         };
         Ok(&mut self.client.insert(client).0)
@@ -184,7 +197,9 @@ fn seeds(state: &State, cluster: &Cluster) -> Vec<Destination> {
     let mut seeds: Vec<Destination> = state.joined_control_planes(&cluster.id).map(on_node).collect();
     let urls = cluster.etcd.iter().flat_map(|view| &view.members).flat_map(|watched| &watched.member.peer_urls);
     let named = cluster.credentials.iter().map(|given| &given.server).chain([&cluster.spec.kubernetes.endpoint]);
-    for Target { host, .. } in urls.filter_map(|url| client::target(url)).chain(named.filter_map(|it| Target::parse(it))) {
+    for Target { host, .. } in
+        urls.filter_map(|url| client::target(url)).chain(named.filter_map(|it| Target::parse(it)))
+    {
         let target = Target { host, port: CLIENT_PORT };
         if !seeds.iter().any(|seed| seed.direct.contains(&target)) {
             seeds.push(Destination::at(target));

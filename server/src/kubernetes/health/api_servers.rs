@@ -63,12 +63,16 @@ impl ApiServers {
             Ok(access) => access,
             Err(trouble) => {
                 let unknown = Condition::new(Unknown, "Unreachable", trouble.to_string());
-                return ClusterHealth { conditions: [(ApiServersReady, unknown.clone()), (EndpointReady, unknown)].into(), ..Default::default() };
+                return ClusterHealth {
+                    conditions: [(ApiServersReady, unknown.clone()), (EndpointReady, unknown)].into(),
+                    ..Default::default()
+                };
             }
         };
         let mut kept = std::mem::take(&mut self.clients);
         let asking = servers.into_iter().map(|it| ask(&access, kept.remove(&it), it));
-        let (answers, endpoint) = tokio::join!(join_all(asking), Box::pin(self.probe_endpoint(&access, &cluster, endpoints)));
+        let (answers, endpoint) =
+            tokio::join!(join_all(asking), Box::pin(self.probe_endpoint(&access, &cluster, endpoints)));
         let mut probes = Vec::new();
         for (probe, client) in answers {
             self.clients.extend(client);
@@ -87,8 +91,15 @@ impl ApiServers {
 
     /// Returns the access, which is replaced before its certificate expires. Without credentials
     /// the probes are anonymous, which Kubernetes allows by default.
-    fn access(&mut self, shared: &Shared, cluster: &Cluster, inputs: (Option<u64>, String, bool)) -> Result<Access, Trouble> {
-        if let Some((access, _)) = self.access.as_ref().filter(|(_, at)| at.elapsed() < RENEW_AFTER && inputs == self.inputs) {
+    fn access(
+        &mut self,
+        shared: &Shared,
+        cluster: &Cluster,
+        inputs: (Option<u64>, String, bool),
+    ) -> Result<Access, Trouble> {
+        if let Some((access, _)) =
+            self.access.as_ref().filter(|(_, at)| at.elapsed() < RENEW_AFTER && inputs == self.inputs)
+        {
             return Ok(access.clone());
         }
         let new = |identity| Access::new(&shared.server, cluster, identity);
@@ -114,7 +125,9 @@ impl ApiServers {
                     let message = format!("the API server behind {endpoint} fails its readiness checks: {checks}");
                     return Condition::new(False, "EndpointNotReady", message);
                 }
-                Err(Trouble::NotServing(why) | Trouble::Down { condition: LinkCondition::Untrusted, message: why, .. }) => {
+                Err(
+                    Trouble::NotServing(why) | Trouble::Down { condition: LinkCondition::Untrusted, message: why, .. },
+                ) => {
                     return Condition::new(False, "EndpointUnreachable", format!("{endpoint} does not work: {why}"));
                 }
                 Err(trouble) => last = trouble.to_link().1,
@@ -122,7 +135,9 @@ impl ApiServers {
         }
         let message = format!("{endpoint} cannot be probed: {last}");
         match cluster.condition(EndpointReady).status {
-            _ if agents > 0 || !cluster.is_connected() || cluster.credentials.is_none() => Condition::new(Unknown, "Unreachable", message),
+            _ if agents > 0 || !cluster.is_connected() || cluster.credentials.is_none() => {
+                Condition::new(Unknown, "Unreachable", message)
+            }
             True | False => Condition::new(False, "EndpointUnreachable", format!("{endpoint} does not work: {last}")),
             // The kubeconfig names another server, and no agent can probe from inside.
             Unknown | NotApplicable => Condition::new(NotApplicable, "NoAccess", message),
@@ -132,11 +147,17 @@ impl ApiServers {
 
 /// Lists the API servers: those of joined control planes, then those on Nodes without an agent.
 fn servers(state: &State, cluster: &Cluster, pods: &[StaticPod]) -> Vec<Destination> {
-    let mut all: Vec<_> = state.joined_control_planes(&cluster.id).map(|node| access::api_server(cluster, node)).collect();
-    let is_joining = |name: &str| state.control_planes(&cluster.id).any(|node| !node.has_joined() && !node.has_stopped() && node.label() == name);
+    let mut all: Vec<_> =
+        state.joined_control_planes(&cluster.id).map(|node| access::api_server(cluster, node)).collect();
+    let is_joining = |name: &str| {
+        state.control_planes(&cluster.id).any(|node| !node.has_joined() && !node.has_stopped() && node.label() == name)
+    };
     for pod in pods.iter().filter(|pod| pod.component == COMPONENT && !is_joining(&pod.node)) {
         if all.iter().all(|known| known.node_name != pod.node) {
-            let port = pod.flag("secure-port").and_then(|it| it.parse().ok()).unwrap_or_else(|| api_port(&cluster.spec.kubeadm));
+            let port = pod
+                .flag("secure-port")
+                .and_then(|it| it.parse().ok())
+                .unwrap_or_else(|| api_port(&cluster.spec.kubeadm));
             let direct = pod.address.iter().map(|address| Target { host: address.to_string(), port }).collect();
             all.push(Destination { node_name: pod.node.clone(), direct, tunnel: None });
         }
@@ -156,7 +177,11 @@ fn endpoints(state: &State, cluster: &Cluster) -> Vec<Destination> {
 }
 
 /// Probes one API server, and returns its client if that should be kept.
-async fn ask(access: &Access, kept: Option<Client>, destination: Destination) -> (Probe, Option<(Destination, Client)>) {
+async fn ask(
+    access: &Access,
+    kept: Option<Client>,
+    destination: Destination,
+) -> (Probe, Option<(Destination, Client)>) {
     let node = destination.node_name.clone();
     match kept.map_or_else(|| access.client(destination.clone()).map(|api| api.client), Ok) {
         Ok(client) => {
@@ -183,7 +208,9 @@ fn judge(probes: &[Probe], pods: &[StaticPod]) -> Condition {
         match (readiness, pod) {
             (Ok(Readiness::Ready), _) => {}
             (Err(Trouble::NotServing(why)), _) if why.contains("is crash-looping") => fail("CrashLoop", why.clone()),
-            (Err(_), Some(pod)) if pod.is_crash_looping => fail("CrashLoop", format!("{COMPONENT} on {node} is crash-looping")),
+            (Err(_), Some(pod)) if pod.is_crash_looping => {
+                fail("CrashLoop", format!("{COMPONENT} on {node} is crash-looping"))
+            }
             (Err(Trouble::NotServing(why)), _) => fail("NotRunning", why.clone()),
             (Ok(Readiness::NotReady(checks)), _) => {
                 fail("NotReady", format!("{COMPONENT} on {node} fails its readiness checks: {checks}"));
@@ -191,7 +218,9 @@ fn judge(probes: &[Probe], pods: &[StaticPod]) -> Condition {
             // Muster has no route to it, and its kubelet probes the same path.
             (Err(_), Some(pod)) if pod.is_ready => {}
             (Err(_), Some(_)) => fail("NotReady", format!("the Pod of {COMPONENT} on {node} is not ready")),
-            (Err(trouble), None) => unknown.push((node.clone(), format!("{COMPONENT} on {node}: {}", trouble.to_link().1))),
+            (Err(trouble), None) => {
+                unknown.push((node.clone(), format!("{COMPONENT} on {node}: {}", trouble.to_link().1)))
+            }
         }
     }
     failed.sort_by_key(|(reason, _)| ["CrashLoop", "NotRunning", "NotReady"].iter().position(|it| it == reason));

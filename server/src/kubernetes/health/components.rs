@@ -63,12 +63,16 @@ impl StaticPod {
     fn from_object(pod: &Value) -> Self {
         let container = &pod["spec"]["containers"][0];
         let arguments = || items(&container["command"]).iter().chain(items(&container["args"])).map(text);
-        let flag = |name| arguments().filter_map(|it| it.strip_prefix("--")?.strip_prefix(name)?.strip_prefix('=')).next_back();
+        let flag = |name| {
+            arguments().filter_map(|it| it.strip_prefix("--")?.strip_prefix(name)?.strip_prefix('=')).next_back()
+        };
         Self {
             node: clip_to(text(&pod["spec"]["nodeName"]), limits::CLAIM_MAX),
             component: word(text(&pod["metadata"]["labels"]["component"])),
             address: text(&pod["status"]["podIP"]).parse().ok(),
-            is_ready: items(&pod["status"]["conditions"]).iter().any(|it| it["type"] == "Ready" && it["status"] == "True"),
+            is_ready: items(&pod["status"]["conditions"])
+                .iter()
+                .any(|it| it["type"] == "Ready" && it["status"] == "True"),
             is_crash_looping: pod["status"]["containerStatuses"][0]["state"]["waiting"]["reason"] == "CrashLoopBackOff",
             is_current: true,
             flags: FLAGS.into_iter().filter_map(|name| Some((name, word(flag(name)?)))).collect(),
@@ -108,7 +112,9 @@ impl Components {
         let read = async { timeout(TIMEOUT, Box::pin(self.read(shared, client.as_ref()?))).await.ok() };
         let Some((leases, dns)) = read.await else {
             let unknown = Condition::new(Unknown, "APIUnavailable", "the cluster's API is not available");
-            return [ControllerManagerReady, SchedulerReady, NodesReady, DnsReady].map(|kind| (kind, unknown.clone())).into();
+            return [ControllerManagerReady, SchedulerReady, NodesReady, DnsReady]
+                .map(|kind| (kind, unknown.clone()))
+                .into();
         };
         let errors = || leases.iter().filter_map(|lease| lease.as_ref().err());
         if errors().chain(dns.as_ref().err()).any(Trouble::is_forbidden) {
@@ -167,7 +173,8 @@ impl Components {
         let stopped = state.joined_control_planes(&cluster.id).filter(|node| {
             node.preflight.as_ref().is_some_and(|report| report.stopped_pods.iter().any(|pod| pod == component))
         });
-        let failed = |reason, message: String| Condition::new(False, reason, message).on_nodes(stopped.map(|it| it.label()));
+        let failed =
+            |reason, message: String| Condition::new(False, reason, message).on_nodes(stopped.map(|it| it.label()));
         if pods().any(|pod| pod.flag("leader-elect") == Some("false")) {
             return match pods().any(|pod| pod.is_ready) {
                 true => Condition::new(True, "Running", format!("{component} runs without leader election")),
@@ -182,13 +189,15 @@ impl Components {
                 false => failed("NotRunning", format!("no {component} has acquired its Lease")),
             };
         };
-        let duration = Duration::from_secs(spec["leaseDurationSeconds"].as_u64().unwrap_or(15).clamp(15, 3600)) + ELECTION;
+        let duration =
+            Duration::from_secs(spec["leaseDurationSeconds"].as_u64().unwrap_or(15).clamp(15, 3600)) + ELECTION;
         let time = word(text(&spec["renewTime"]));
         let renewal = match self.renewals.remove(&kind) {
             Some(known) if known.time == time => known,
             known => {
                 let renewed_ms = time.parse::<Timestamp>().ok().and_then(|at| u64::try_from(at.as_millisecond()).ok());
-                let is_recent = renewed_ms.is_some_and(|at_ms| Duration::from_millis(at_ms.abs_diff(now_ms)) < duration);
+                let is_recent =
+                    renewed_ms.is_some_and(|at_ms| Duration::from_millis(at_ms.abs_diff(now_ms)) < duration);
                 Renewal { time, first_seen: Instant::now(), was_fresh: is_recent || known.is_some() }
             }
         };
@@ -227,7 +236,8 @@ fn of_nodes(state: &State, cluster: &Cluster, nodes: &Nodes) -> Condition {
     missing.sort();
     match (missing.is_empty(), not_ready.is_empty()) {
         (false, _) => caused_by("NodeMissing", &missing),
-        (true, false) => Condition::new(False, "NodeNotReady", format!("not Ready: {}", some_of(&not_ready, ", "))).on_nodes(not_ready),
+        (true, false) => Condition::new(False, "NodeNotReady", format!("not Ready: {}", some_of(&not_ready, ", ")))
+            .on_nodes(not_ready),
         (true, true) => Condition::new(True, "Ready", "every Node is Ready"),
     }
 }

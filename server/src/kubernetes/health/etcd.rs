@@ -45,7 +45,8 @@ pub(super) fn conditions(
             return all.into();
         }
         Observed::Failed(errors) => {
-            let down: BTreeSet<_> = errors.iter().filter(|(_, it)| it.evidence == Evidence::Down).map(|(node, _)| node).collect();
+            let down: BTreeSet<_> =
+                errors.iter().filter(|(_, it)| it.evidence == Evidence::Down).map(|(node, _)| node).collect();
             let listed = cluster.etcd.iter().flat_map(|view| &view.members).filter(|it| it.is_voter()).count();
             let voters = listed.max(state.joined_control_planes(&cluster.id).count()).max(1);
             let unknown = Condition::new(Unknown, "Unreachable", observed.problem());
@@ -65,10 +66,14 @@ pub(super) fn conditions(
             let servers = cluster.condition(ApiServersReady);
             let has_quorum = match servers.status {
                 True => Condition::new(True, "QuorumAvailable", "the API servers can read from etcd"),
-                False if servers.message.contains("checks: etcd") => {
-                    Condition::new(False, "QuorumLost", format!("an API server cannot read from etcd: {}", servers.message))
+                False if servers.message.contains("checks: etcd") => Condition::new(
+                    False,
+                    "QuorumLost",
+                    format!("an API server cannot read from etcd: {}", servers.message),
+                ),
+                False | Unknown | NotApplicable => {
+                    Condition::new(Unknown, "APIUnavailable", "only the API servers show it")
                 }
-                False | Unknown | NotApplicable => Condition::new(Unknown, "APIUnavailable", "only the API servers show it"),
             };
             (has_quorum, rest)
         }
@@ -103,7 +108,9 @@ fn of_quorum(report: &EtcdReport) -> Condition {
     let down: Vec<String> = voters().filter(|member| member.status.is_none()).map(label).collect();
     let (all, needed) = (voters().count(), quorum(voters().count()));
     let message = match all - down.len() {
-        up if up >= needed => format!("{up} of {all} voters answer, but cannot commit: check the network and the disks"),
+        up if up >= needed => {
+            format!("{up} of {all} voters answer, but cannot commit: check the network and the disks")
+        }
         up => format!("{up} of {all} voters answer, and {needed} are needed; down: {}", down.join(", ")),
     };
     Condition::new(False, "QuorumLost", message).on_nodes(down)
@@ -118,7 +125,9 @@ fn of_alarms(report: &EtcdReport) -> Condition {
             Condition::new(False, "NoSpace", "etcd has raised the NOSPACE alarm, and refuses all writes")
         }
         Some(alarm) => Condition::new(False, "Alarm", format!("etcd has raised the {alarm} alarm")),
-        None if report.has_quorum && statuses().next().is_some() => Condition::new(True, "NoAlarms", "etcd has no alarm"),
+        None if report.has_quorum && statuses().next().is_some() => {
+            Condition::new(True, "NoAlarms", "etcd has no alarm")
+        }
         None => no_quorum(),
     }
 }
@@ -129,7 +138,8 @@ fn of_members(report: &EtcdReport, has_node: impl Fn(&MemberReport) -> bool) -> 
         let details: Vec<_> = found.map(|it| (label(it), format!("member {} {text}", label(it)))).collect();
         (!details.is_empty()).then(|| caused_by(reason, &details))
     };
-    let is_isolated = |member: &MemberReport| report.has_quorum && member.status.as_ref().is_some_and(|it| !it.has_leader);
+    let is_isolated =
+        |member: &MemberReport| report.has_quorum && member.status.as_ref().is_some_and(|it| !it.has_leader);
     find("MemberDown", "does not answer", &|it| !it.learner && it.status.is_none())
         .or_else(|| find("MemberDown", "has no leader", &|it| !it.learner && is_isolated(it)))
         .or_else(|| (!report.has_quorum).then(no_quorum))

@@ -26,7 +26,7 @@ pub(in crate::operations) fn render(
     let pool = spec.named_node(name).map(|(pool, _)| pool);
     let pool = pool.or_else(|| spec.pools.iter().find(|pool| pool.role == Role::ControlPlane));
     let inputs = init::inputs(&NodeSettings { spec, pool, name, machine: None })?;
-    let running = server.ledger.read(|state| cluster_version::observed(cluster));
+    let running = cluster_version::observed(cluster);
     let inputs = InitInputs { version: running.unwrap_or(inputs.version), ..inputs };
     let rendered = render_init(&InitInputs { skip_phases: SKIPPED.map(str::to_owned).to_vec(), ..inputs })?;
     Ok((pki_files::render(server, cluster)?, Zeroizing::new(rendered.file.expose().to_owned())))
