@@ -44,13 +44,17 @@ set_kubectl_up() {
   check "revoking says how long kubectl works" "$(muster operator revoke ann --yes | has 'still works in cluster lab')" there
 }
 
+# Prints the state of the manifests. Fails until they have been tried.
+manifests_outcome() { muster get clusters lab -o json | jq -er '.manifests.state | select(. == "Applied" or . == "Failed")'; }
 bring_network_plugin() {
+  local outcome
   sed "s|PAUSE_IMAGE|$(image pause)|" "$HERE/manifest-features.yaml" >"$WORK/plugin.yaml"
   echo '  manifests: [network-plugin.yaml, plugin.yaml]' >>"$WORK/cluster.yaml"
   muster cluster apply -f "$WORK/cluster.yaml"
+  for _ in $(seq 600); do if outcome=$(manifests_outcome); then break; fi; sleep 0.1; done
+  check "the manifests were applied at the first try" "$outcome" Applied
   wait "$WAITING" || { muster describe cluster lab; kubectl -n plugin describe pods; false; }
   check "the Node is Ready once manifests have brought a plugin" "$(has 'Next: muster kubeconfig lab' <"$WORK/wait.txt")" there
-  check "they were applied at the first try" "$(muster job list | awk '/apply-manifests/' | grep -oE 'Done|Failed' | xargs)" Done
   check "describe says so" "$(muster describe cluster lab | has 'network-plugin.yaml, plugin.yaml (10 objects): applied')" there
   check "they were read as kubectl reads them" \
     "$(kubectl -n plugin get daemonset plugin -o jsonpath='{..secret.defaultMode}')" 256

@@ -9,11 +9,12 @@ RESULTS=${LAB_RESULTS:-$TOP/target/lab}/scripts
 
 list_tests() {
   local version previous='' script
-  for script in ahead external-etcd https installers machines maintenance power-cut power-cut-after-join "renew 5m" repair restore; do echo "1.34.3 $script"; done
+  for script in ahead conditions "conditions quiet" external-etcd https installers machines maintenance power-cut power-cut-after-join \
+    "renew 5m" repair restore; do echo "1.34.3 $script"; done
   printf '1.33.4 upgrade %s\n' packages faults diskless refused
-  printf '1.33.4 upgrade-by-hand %s\n' linked detached
+  echo 1.33.4 upgrade-by-hand
   while read -r version; do
-    printf "$version %s\n" run linked import
+    printf "$version %s\n" run credentials import
     [ -z "$previous" ] || echo "$previous upgrade small $previous $version"
     previous=$version
   done < <(sed -n 's/.*kubernetes-server-\([0-9.]*\)-.*/\1/p' "$HERE/prepare/conda-forge.sha256")

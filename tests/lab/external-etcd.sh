@@ -32,5 +32,6 @@ section "what Kubernetes says"
 kubectl get nodes -o wide
 check "no control plane runs an etcd" "$(node exec n1 ls /etc/kubernetes/manifests | grep -c etcd || true)$(node exec n2 ls /etc/kubernetes/manifests | grep -c etcd || true)" 00
 check "no authority for an etcd was laid down" "$(node exec n2 sh -c 'ls /etc/kubernetes/pki/etcd 2>/dev/null | wc -l')" 0
+check_eventually 30 "the conditions of etcd do not apply" NotApplicable/ExternalEtcd condition EtcdQuorum
 check_approvals
 EXTERNAL_ETCD=1 verify_cluster 2 1

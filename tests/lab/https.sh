@@ -69,7 +69,7 @@ openssl x509 -req -in "$WORK/web.csr" -CA "$WORK/web-ca.crt" -CAkey "$WORK/web-c
   -extfile <(echo subjectAltName=DNS:join.example.org) 2>/dev/null
 node exec s1 install -o muster -m 600 -t /etc/muster "$WORK"/web.{crt,key}
 settings 'url = "join.example.org:9447"' 'certificate = "/etc/muster/web.crt"' 'key = "/etc/muster/web.key"'
-for _ in $(seq 100); do muster cluster describe old | grep -q '^Link: *Connected' && break; sleep 0.2; done
+check_eventually 30 "Muster reaches the API" True/Connected condition APIAccess old
 node exec n4 tee -a /etc/hosts <<<"$SERVER_ADDRESS join.example.org" >/dev/null
 node exec n4 tee /etc/ssl/certs/web-ca.pem <"$WORK/web-ca.crt" >/dev/null
 line n4 --discovery https-embedded

@@ -76,8 +76,8 @@ etcd_members
 
 section "the same credentials again"
 muster cluster credentials old --kubeconfig "$WORK/admin.conf"
-for _ in $(seq 50); do muster cluster describe old | grep -q '^Link: *Connected' && break; sleep 0.2; done
-muster cluster describe old | grep -E '^(Link|Credentials):'
+check_eventually 30 "Muster reaches the API" True/Connected condition APIAccess old
+muster cluster describe old | grep '^Credentials:'
 
 section "secrets"
 muster cluster describe old -o json >"$WORK/describe.json"

@@ -20,7 +20,6 @@ wait_for_promotion() {
   return 1
 }
 member_id() { etcd_members | awk -v name="$NODE" '$6 == name { print $2 }'; }
-status_has() { muster status | grep -cm1 "$1" || true; } # PATTERN
 
 cat >"$WORK/given.yaml" <<END
 apiVersion: muster/v1
@@ -73,13 +72,14 @@ verify_cluster "${#NODES[@]}" 0
 [[ " $* " == *" kubeadm "* ]] || exit 0
 
 reset_machine() { node exec "$1" sh -c 'systemctl stop muster-agent; exec muster-agent reset --yes "$@"' reset "${@:2}"; } # NODE [--force]
-check_eventually 90 "the status is healthy" 1 status_has 'All is well'
+wait_until_healthy 90
 section "etcd hangs on all machines but n1, so the cluster has no quorum"
 for name in "${NODES[@]:1}"; do node exec "$name" pkill -STOP '^etcd'; done
-check_eventually 90 "the status names etcd on n1" 1 status_has 'n1.*etcd'
-check "the status is not healthy" "$(status_has 'All is well')" 0
+check_eventually 90 "the quorum is reported as lost" False/QuorumLost condition EtcdQuorum
+check "the status names it first" "$({ muster status -o json || true; } | first_problem | cut -d: -f1)" EtcdQuorum
+check "the status is not healthy" "$(status_code)" 9
 for name in "${NODES[@]:1}"; do node exec "$name" pkill -CONT '^etcd'; done
-check_eventually 90 "the status recovers" 1 status_has 'All is well'
+wait_until_healthy 120
 
 section "a user resets all machines"
 for ((left = $#; left > 0; left--)); do

@@ -47,6 +47,8 @@ background() {
     nsenter --net=/run/netns/muster-lab "$@") 8>&- &
   BACKGROUND+=($!)
 }
+# Serves 192.0.2.1:6443 from the API servers of n1 to n3.
+start_balancer() { background "$HERE/balancer.py" 2>>"$WORK/balancer.log"; }
 # Runs FUNCTION for each argument in parallel.
 for_each() { # FUNCTION ARGUMENT…
   local argument job jobs=()
@@ -109,6 +111,49 @@ server_host() { SHARE=$WORK node up "$1"; install_package "$1" muster; } # NAME
 serve() {
   [ -e /run/muster-lab/s1 ] || server_host s1
   muster server init >>"$WORK/server-init.log" 2>&1 || { cat "$WORK/server-init.log" >&2; return 1; }
+}
+# Adds s2 and s3 to the running s1, and waits until all three vote.
+add_servers() {
+  local id line joining
+  for id in 2 3; do
+    [ -e "/run/muster-lab/s$id" ] || server_host "s$id"
+    node exec "s$id" muster server init --no-start >>"$WORK/server-init.log" 2>&1
+    line=$(muster server token create 2>&1 | grep -o 'echo mst-.*')
+    node exec "s$id" sh -s <<<"${line/muster server join/muster-on-disk server join}" >"$WORK/join-$id" 2>&1 & joining=$!
+    retry 60 grep 'server approve' "$WORK/join-$id" || { cat "$WORK/join-$id" >&2; return 1; }
+    muster server approve "$id" --yes --fingerprint "$(grep -om 1 'sha256:[0-9a-f]*' "$WORK/join-$id")" >/dev/null
+    wait "$joining"
+    node exec "s$id" muster server init >>"$WORK/server-init.log" 2>&1
+  done
+  for id in 2 3; do retry 60 muster server promote "$id"; done
+  retry 90 has_three_voters
+}
+has_three_voters() { [ "$(muster server list -o json | jq '[.items[] | select(.state == "Leader" or .state == "Follower")] | length')" = 3 ]; }
+# Prints the value of a metric without labels. Fails if the server does not answer.
+metric() { in_lab curl -sf -m 3 "http://192.0.2.$((${1#s} + 1)):9080/metrics" | awk -v name="$2" '$1 == name { print $2 }'; } # SERVER NAME
+# Prints the leader's host, such as s2. Fails if no server leads.
+leader() {
+  local name
+  for name in s1 s2 s3; do
+    if [ -e "/run/muster-lab/$name" ] && [ "$(metric "$name" muster_raft_is_leader)" = 1 ]; then echo "$name"; return; fi
+  done
+  return 1
+}
+# Prints the exit code of `muster status`.
+status_code() { local code=0; muster status >/dev/null 2>&1 || code=$?; echo "$code"; }
+# Reads the output of `muster status -o json`, and prints its first problem as "CONDITION: TEXT", or else as "KIND: TEXT".
+first_problem() { jq -r '.verdict.problems[0] // empty | "\(.condition // .kind): \(.what)"'; }
+# Prints the conditions of a cluster, one per line: TYPE STATUS/REASON [NODE,…] MESSAGE. JSON omits the status Unknown.
+conditions() { # [CLUSTER]
+  muster get clusters "${1:-lab}" -o json |
+    jq -r '.conditions[]? | "\(.type) \(.status // "Unknown")/\(.reason // "") [\(.nodes // [] | join(","))] \(.message // "")"'
+}
+condition() { conditions "${2:-}" | awk -v type="$1" '$1 == type { print $2 }'; } # TYPE [CLUSTER]: prints STATUS/REASON
+unhealthy_conditions() { conditions "${1:-}" | awk '$2 !~ /^(True|NotApplicable)\//'; } # [CLUSTER]
+is_healthy() { local unhealthy; [ "$(status_code)" = 0 ] && unhealthy=$(unhealthy_conditions "${1:-}") && [ -z "$unhealthy" ]; } # [CLUSTER]
+# Waits until `muster status` exits with 0 and every condition is healthy. Fails with both outputs after the timeout.
+wait_until_healthy() { # SECONDS [CLUSTER]
+  retry "$1" is_healthy "${2:-}" || { muster status || true; unhealthy_conditions "${2:-}"; return 1; } >&2
 }
 # Kills a server. It stays down until `serve`.
 kill_server() { node exec "${1:-s1}" sh -c 'systemctl kill --signal KILL muster; systemctl stop muster'; }
@@ -222,7 +267,9 @@ verify_cluster() ( # CONTROL-PLANES WORKERS [VERSION]
 save_logs() {
   local machine name
   mkdir -p "$WORK/logs"
-  timeout 30 "$HERE/node.sh" exec s1 sh -c 'muster status; muster get nodes -o wide; muster job list; muster events' >"$WORK/logs/muster.txt" 2>&1
+  timeout 30 "$HERE/node.sh" exec s1 sh -c 'muster job list; muster events; muster get nodes -o wide; muster status' >"$WORK/logs/muster.txt" 2>&1
+  timeout 30 "$HERE/node.sh" exec s1 muster get clusters -o json >"$WORK/logs/clusters.json"
+  jq -c '.items[].conditions[]? | select(.status != "True" and .status != "NotApplicable")' "$WORK/logs/clusters.json" >>"$WORK/logs/muster.txt"
   { kubectl --request-timeout 5s get nodes,pods -A -o wide && kubectl get events -A; } >"$WORK/logs/cluster.txt" 2>&1
   for machine in /run/muster-lab/[ns][1-9]; do
     name=${machine##*/}
@@ -238,7 +285,7 @@ cleanup() {
   if [ "$status" = 0 ] && [ ! -e "$WORK/verified" ]; then echo "error: the test did not call verify_cluster" >&2; status=1; fi
   if [ "$status" != 0 ]; then
     save_logs >/dev/null 2>&1
-    tail -n 40 "$WORK/logs/muster.txt" >&2
+    tail -n 60 "$WORK/logs/muster.txt" >&2
     echo "logs: $WORK/logs" >&2
   fi
   kill "${BACKGROUND[@]}" "$OBSERVER" 2>/dev/null

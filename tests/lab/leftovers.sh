@@ -7,7 +7,7 @@
 # certificate empty: the agent puts the one before it in its place. The first kubelet's certificate is one that is renewed.
 # The control plane also has IP forwarding off, which only kubeadm's checks find. The other worker's first attempt fails, because its kubelet
 # does not start: the failure says why, and the files of its image outlive the reset.
-# The cluster is linked, and on the way it does what access.sh says.
+# It also runs the checks of access.sh.
 set -euo pipefail
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
@@ -29,8 +29,8 @@ seen_alive() { kubectl -n kube-node-lease get lease "$1" -o jsonpath='{.spec.ren
 section "four machines, two of them with something from an earlier life"
 machines n1 n2 n3 n4
 serve
-sed '/manifests:/d; s/^    endpoint:.*/&\n    access: linked/' "$HERE/cluster.yaml" >"$WORK/linked.yaml"
-apply "$WORK/linked.yaml" n1 n2 n3 n4
+sed /manifests:/d "$HERE/cluster.yaml" >"$WORK/given.yaml"
+apply "$WORK/given.yaml" n1 n2 n3 n4
 start_without_network_plugin
 set_kubectl_up
 bring_network_plugin

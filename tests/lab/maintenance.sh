@@ -7,11 +7,8 @@ set -euo pipefail
 # shellcheck source=tests/lab/upgrade/parts.sh
 . "$HERE/upgrade/parts.sh"
 
-pods_on() { count . kubectl get pods --field-selector "spec.nodeName=$1" -o name; }
 boot_id() { node exec "$1" cat /proc/sys/kernel/random/boot_id; }
 has_rebooted() { local now; now=$(boot_id "$1") && [ "$now" != "$2" ] && echo yes; } # NODE BOOT-ID
-says() { muster describe node "$1" | grep -qE -- "$2" && echo yes; }                # NODE PATTERN
-cordons() { echo "$(cordoned)/$(marked)"; }
 
 EDIT='s/maxUnavailable: 3/maxUnavailable: 2\n      reboot: when-required/' cluster 1 2
 workload web 2 1; workload db 1 0 n2
@@ -50,7 +47,7 @@ check_eventually 120 "n2 has rebooted by itself" yes has_rebooted n2 "$BEFORE"
 check_eventually 90 "only the cordon of somebody else is left" n3/ cordons
 check_eventually 90 "all Pods run again" "1 2" kubectl get deployments -o 'jsonpath={.items[*].status.readyReplicas}'
 
-section "the only control plane, which is the custodian too"
+section "the only control plane"
 BEFORE=$(boot_id n1)
 muster node reboot n1 --yes --timeout 5m
 check "n1 has rebooted, and is uncordoned" "$(has_rebooted n1 "$BEFORE") $(cordons)" "yes n3/"

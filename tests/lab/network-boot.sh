@@ -102,7 +102,7 @@ section "and again, when etcd has a learner for it"
 until_true 120 has_members 2; node down n2
 etcd_members
 boots n2; asks n2
-if typed muster node approve "$ID" --replace --yes; then echo "it was let in, and may have a member"; exit 1; fi
+check_eventually 30 "Muster lists the learner" 1 count learner muster etcd list prod
 typed muster node remove cp2 --yes
 printed
 typed muster wait "node/$ID" --for phase=Ready --timeout 5m

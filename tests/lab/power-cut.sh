@@ -1,7 +1,7 @@
 #!/bin/bash
 # power-cut.sh: three workers without a disk and their only control plane, which has one, lose power together on real Kubernetes. Needs root and swtpm.
 #
-# ACCESS=linked links the cluster; APPROVAL=strict has requests held until nobody else can make one with the same token.
+# APPROVAL=strict sets csrApproval.
 #
 # Each worker has a TPM of swtpm, and is let in once by a token that it does not have afterwards. The Node of one is deleted while it is off. After the
 # power cut nothing is typed: all must be Ready again, as the same records, and the other two as the same Nodes.
@@ -30,8 +30,7 @@ have_labels() {
 }
 
 machine n1; serve
-sed "s/access: detached/access: ${ACCESS:-detached}/" "$HERE/power-cut.yaml" >"$WORK/power-cut.yaml"
-apply "$WORK/power-cut.yaml" n1 "${WORKERS[@]}" >/dev/null
+apply "$HERE/power-cut.yaml" n1 "${WORKERS[@]}" >/dev/null
 PIN=$(grep -om1 'sha256:[0-9a-f]*' "$WORK/line-n1")
 agent n1
 for n in "${WORKERS[@]}"; do boots "$n" "$(cat "$WORK/line-$n")"; done

@@ -6,7 +6,6 @@ spec:
   kubernetes:
     version: v1.34.3
     endpoint: "192.0.2.11:6443"
-    access: detached
   admission: bound
   manifests: [network-plugin.yaml]
   pools:

@@ -55,7 +55,7 @@ no_refusals() { # NODE: of its controller manager and scheduler
 }
 
 machines "${NODES[@]}"
-background "$HERE/balancer.py" 2>>"$WORK/balancer.log"
+start_balancer
 serve
 sed "s/certificateValidityPeriod: .*/certificateValidityPeriod: $LIFETIME/" "$HERE/renew.yaml" >"$WORK/renew.yaml"
 apply "$WORK/renew.yaml" "${NODES[@]}" >/dev/null

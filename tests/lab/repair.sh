@@ -1,10 +1,10 @@
 #!/bin/bash
 # repair.sh: control planes that die, on real Kubernetes. Requires root.
 #
-# A linked cluster (linked.yaml, control planes only). A backup control plane's machine is destroyed in the middle of joining etcd, when it
-# is a learner that has not started: the other one waits, its node is removed, Muster takes the learner out, the other joins. The machine comes back
-# empty and joins. Then one that votes is destroyed, and comes back empty under new keys: an operator has its old member taken out, gives the machine its place,
-# and it joins again. At last the machine of the endpoint dies, and the link goes on by another control plane.
+# 1. A machine is destroyed while its etcd member is a learner that has not started. After `muster node remove`, Muster removes the
+#    learner, and the next control plane joins. The first machine is reinstalled and joins too.
+# 2. A voter is destroyed and reinstalled. It joins again after `muster etcd remove` and `muster node approve --replace`.
+# 3. The machine that serves the endpoint is destroyed. Muster reaches the API through another control plane.
 set -euo pipefail
 NODES=(n1 n2 n3)
 # shellcheck source=tests/lab/lab.sh
@@ -19,7 +19,7 @@ await() { # WHAT COMMAND: until it prints something
 
 machines "${NODES[@]}"
 serve
-apply "$HERE/linked.yaml" "${NODES[@]}"
+apply "$HERE/ha.yaml" "${NODES[@]}"
 agent n1
 muster wait cluster/lab --for control-planes=1 --timeout 4m
 
@@ -68,9 +68,11 @@ verify_cluster 3 0
 section "the machine of the endpoint dies"
 node down n1
 kubectl() { node exec n2 kubectl --kubeconfig /etc/kubernetes/admin.conf --server https://192.0.2.12:6443 "$@"; }
-await "the API says that n1 is NotReady" "muster describe node n1 | grep -i 'Node is NotReady'"
-muster describe cluster lab | grep -E '^(Link|Name|Control planes)'
-check "the link goes on by another control plane" "$(muster describe cluster lab | awk '/^Link:/ {print $2}')" Connected
+node_ready() { muster get nodes "$1" -o json | jq -r '(.items[0] // .).conditions[] | select(.type == "NodeReady") | "\(.status)/\(.reason)"'; }
+check_eventually 180 "the API reports n1 as NotReady" False/NotReady node_ready n1
+check_eventually 60 "Muster reaches the API through another control plane" True/Connected condition APIAccess
+check_eventually 60 "it reports the dead endpoint" False/EndpointUnreachable condition EndpointReady
+conditions
 muster get nodes -o wide
 check_approvals
 

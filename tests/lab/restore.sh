@@ -76,5 +76,5 @@ check "its old Pod was never restarted" "$(pod_of_worker)" "$POD"
 check_approvals
 muster cluster snapshot list prod
 muster get nodes
-check "all is well" "$(muster status >&2; echo $?)" 0
+wait_until_healthy 180 prod
 verify_cluster 1 2

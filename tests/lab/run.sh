@@ -51,7 +51,6 @@ node up n5
 muster join-command --cluster lab --node-name n5 >"$WORK/join-line"
 redacted "$WORK/join-line"
 
-# Not before: the token's job might wait behind this one for longer than join-command does.
 section "the certificates of n2 are renewed meanwhile"
 serial() { node exec n2 sh -c 'openssl s_client -connect 127.0.0.1:6443 </dev/null 2>/dev/null | openssl x509 -noout -serial'; }
 SERIAL=$(serial)

@@ -1,12 +1,11 @@
 #!/bin/bash
-# upgrade-by-hand.sh [linked|detached]: a cluster is taken from 1.33.4 to 1.34.3 as Kubernetes' own pages tell it, and nothing is typed to Muster.
+# upgrade-by-hand.sh: a cluster is taken from 1.33.4 to 1.34.3 as Kubernetes' own pages tell it, and nothing is typed to Muster.
 # Needs root, and about six minutes.
 #
 # Within a minute of the end all that was set must be set again, and a machine with the new version must join. Last, the control plane's
-# Node is deleted, and `muster status` must name its member of etcd. APPROVAL=strict works as in linked.sh. UPGRADE=PROGRAM has that
+# Node is deleted, and Muster must report its etcd member. APPROVAL=strict sets csrApproval. UPGRADE=PROGRAM has that
 # program do the upgrade; it is given the folder of the next version.
 set -euo pipefail
-ACCESS=${1:-linked}
 K8S_LAB=$(dirname "$0")/../../target/lab/1.33.4
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
@@ -43,15 +42,13 @@ check_since_end() { # SECONDS WHAT EXPECTED COMMAND…: the command prints that,
 }
 authorities() { node exec n1 awk '/certificate-authority-data/ { print $2 }' "/etc/kubernetes/$1" | base64 -d | grep -c BEGIN; }
 cluster_info() { in_lab curl -sk -o /dev/null -w '%{http_code}' https://192.0.2.11:6443/api/v1/namespaces/kube-public/configmaps/cluster-info; }
-status() { muster status || true; }
 
-section "a $ACCESS cluster of 1.33.4, and a machine of 1.34.3 that waits"
+section "a cluster of 1.33.4, and a machine of 1.34.3 that waits"
 machine n1; machine n2; K8S_LAB=$NEXT machine n3
 for n in n1 n2 n3; do lay_patches $n; done
 serve
 write_service_proxy
-sed "s/access: linked/access: $ACCESS/" "$HERE/upgrade-by-hand.yaml" >"$WORK/given.yaml"
-apply "$WORK/given.yaml" n1 n2 n3
+apply "$HERE/upgrade-by-hand.yaml" n1 n2 n3
 agents n1 n2 n3
 muster wait cluster/lab --for control-planes=1,workers=1 --timeout 5m
 check "the newer machine is held back" "$(muster get nodes | grep -c 'n3 .*Preflight')" 1
@@ -88,5 +85,6 @@ verify_cluster 1 2 v1.34.3
 section "the control plane loses its kubelet and its Node"
 node exec n1 systemctl stop kubelet; kubectl delete node n1
 END=$SECONDS
-check_since_end 120 "status names its member" 1 count '^[^:]*member n1 of the etcd of lab has no Node' status
-status
+check_since_end 60 "its etcd member is reported" 1 count '^EtcdMembersReady False/MemberWithoutNode \[n1\]' conditions
+check "muster status reports a problem" "$(status_code)" 9
+muster status || true

@@ -6,7 +6,6 @@ spec:
   kubernetes:
     version: v1.33.4
     endpoint: "192.0.2.11:6443"
-    access: linked
     csrApproval: muster
     clusterInfo: closed
   admission: bound

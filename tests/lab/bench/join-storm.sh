@@ -1,14 +1,14 @@
 #!/bin/bash
-# join-storm.sh kubeadm|detached|linked [COUNT]: measures how long COUNT workers (300) take to join one real control plane. Requires root.
+# join-storm.sh kubeadm|muster [COUNT]: measures how long COUNT workers (300) take to join one real control plane. Requires root.
 #
-#   kubeadm           a cluster created by plain kubeadm, with one shared token and automatic CSR approval
-#   detached, linked  a Muster cluster with that `access`, and real agents
+#   kubeadm  a cluster created by plain kubeadm, with one shared token and automatic CSR approval
+#   muster   a Muster cluster, with real agents
 #
 # Workers are hollow (hollow_kubelets.py): they have real tokens, certificates and Nodes, but no kubelet. "joins" is the time from when
 # all have started `kubeadm join` to the last Node. "preparation" is approval, preflight and tokens; it is an upper bound, because all
 # agents share this host's cores. Set BIN to a release build.
 set -euo pipefail
-MODE=${1:?name a mode: kubeadm, detached or linked} COUNT=${2:-300}
+MODE=${1:?name a mode: kubeadm or muster} COUNT=${2:-300}
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/../lab.sh"
 # shellcheck source=tests/lab/cluster.sh
@@ -40,11 +40,6 @@ reset*) rm -rf /etc/kubernetes ;;
   echo "\$name \$token \$discovery" | nc 127.0.0.1 7000 | grep -q ok || { echo "error: timed out waiting for the condition" >&2; exit 1; }
   mkdir -p /etc/kubernetes; touch /etc/kubernetes/kubelet.conf ;;
 esac
-END
-  cat >"$1/usr/bin/kubectl" <<END
-#!/bin/sh
-[ "\$1" = version ] && { echo Client Version: $KUBERNETES; exit; }
-echo '{"metadata":{"uid":"u"},"status":{"nodeInfo":{"kubeletVersion":"$KUBERNETES"},"conditions":[{"type":"Ready","status":"True"}]}}'
 END
   printf '#!/bin/sh\necho Kubernetes %s\n' "$KUBERNETES" >"$1/usr/bin/kubelet"
   printf '#!/bin/sh\necho containerd github.com/containerd/containerd/v2 2.1.9 abc\n' >"$1/usr/bin/containerd"
@@ -79,13 +74,13 @@ kubeadm)
   START=$EPOCHREALTIME
   start_hollow_kubelets "$KUBEADM_TOKEN"
   ;;
-detached | linked)
+muster)
   cat >"$WORK/given.yaml" <<END
 apiVersion: muster/v1
 kind: Cluster
 metadata: { name: lab }
 spec:
-  kubernetes: { version: $KUBERNETES, endpoint: "192.0.2.11:6443", podSubnet: $POD_SUBNET, access: $MODE }
+  kubernetes: { version: $KUBERNETES, endpoint: "192.0.2.11:6443", podSubnet: $POD_SUBNET }
   manifests: [network-plugin.yaml]
   pools:
     - { name: cp, role: control-plane, admission: bound, nodes: [{ name: n1 }] }
@@ -103,7 +98,7 @@ END
   START=$EPOCHREALTIME
   muster node approve --all --pool worker --yes >"$WORK/approve.log" 2>&1
   ;;
-*) die "unknown mode $MODE; the modes are kubeadm, detached and linked" ;;
+*) die "unknown mode $MODE; the modes are kubeadm and muster" ;;
 esac
 retry 900 all_ended
 check "all workers have a Node" "$(count ^node/w kubectl get nodes -o name)" "$COUNT"

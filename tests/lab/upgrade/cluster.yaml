@@ -6,7 +6,6 @@ spec:
   kubernetes:
     version: v1.33.4
     endpoint: "ENDPOINT:6443"
-    access: ACCESS
     csrApproval: muster
     clusterInfo: closed
   admission: bound

@@ -1,11 +1,14 @@
 # shellcheck shell=bash
-# Sourced after lab.sh by the tests of upgrades and maintenance.
+# Sourced after lab.sh by the tests of upgrades, maintenance, tunnels and conditions.
 
 PLANES=() WORKERS=()
 cordoned() { kubectl get nodes -o 'jsonpath={.items[?(@.spec.unschedulable)].metadata.name}'; }
 marked() { kubectl get nodes -o 'jsonpath={.items[?(@.metadata.annotations.muster/cordoned)].metadata.name}'; }
+cordons() { echo "$(cordoned)/$(marked)"; }
 is_cordoned() { cordoned | grep -qw "$1"; }
 pod_of() { kubectl get pods -l "app=$1" -o 'jsonpath={.items[*].metadata.name}'; }
+pods_on() { count . kubectl get pods --field-selector "spec.nodeName=$1" -o name; }
+says() { muster describe node "$1" | grep -E -- "$2" >/dev/null && echo yes; } # NODE PATTERN
 
 patches() { # NODE
   node exec "$1" sh -s <<'M'
@@ -20,18 +23,22 @@ listed() { local n; for n; do printf '{ name: %s, address: 192.0.2.1%s }, ' "$n"
 #   ETCD=newer|older   another etcd than kubeadm's
 #   LATE               one more worker for the cluster file, which is not started
 #   EDIT               a sed script for the cluster file
+#   NO_KUBECTL=1       workers have no kubectl
 cluster() { # CONTROL-PLANES WORKERS
   local name endpoint=192.0.2.11
   mapfile -t PLANES < <(seq -f n%g "$1"); mapfile -t WORKERS < <(seq -f n%g $(($1 + 1)) $(($1 + $2)))
   machines "${PLANES[@]}" "${WORKERS[@]}"
+  if [ -n "${NO_KUBECTL:-}" ]; then
+    for name in "${WORKERS[@]}"; do node exec "$name" dpkg --purge --force-hold kubectl >>"$WORK/dpkg.log" 2>&1; done
+  fi
   if [ -n "${ETCD:-}" ]; then
     "$HERE/prepare/images/pack.py" "$WORK/etcd.tar" "$(image etcd)" "/usr/local/bin/etcd=$K8S_LAB/../tools/etcd-$ETCD"
     for name in "${PLANES[@]}"; do import_image "$name" "$WORK/etcd.tar"; done
   fi
-  [ "$1" = 1 ] || { endpoint=192.0.2.1; background "$HERE/balancer.py" 2>>"$WORK/balancer.log"; }
+  [ "$1" = 1 ] || { endpoint=192.0.2.1; start_balancer; }
   serve
   # shellcheck disable=SC2086 # no word, or one
-  sed "s/ENDPOINT/$endpoint/; s/ACCESS/${ACCESS:-detached}/; s/COUNT/$1/; s/CONTROL_PLANES/$(listed "${PLANES[@]}")/
+  sed "s/ENDPOINT/$endpoint/; s/COUNT/$1/; s/CONTROL_PLANES/$(listed "${PLANES[@]}")/
     s/WORKERS/$(listed "${WORKERS[@]}" ${LATE:-})/; ${EDIT:-}" "$HERE/upgrade/cluster.yaml" >"$WORK/given.yaml"
   # shellcheck disable=SC2086
   apply "$WORK/given.yaml" "${PLANES[@]}" "${WORKERS[@]}" ${LATE:-}

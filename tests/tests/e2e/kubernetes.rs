@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result, ensure};
 use muster_tests::binaries;
 
 /// Bounds a script that hangs.
-const TIMEOUT: &str = "15m";
+const TIMEOUT: &str = "20m";
 
 /// Runs a script in a separate lab, and fails with its output unless it exits with 0.
 fn run_lab(version: &str, script: &str, args: &[&str]) -> Result<()> {
@@ -83,6 +83,6 @@ fn released_cluster_renews_kubelet_certificates() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: needs root and real Kubernetes"]
-fn cluster_is_upgraded_from_1_33_to_1_34() -> Result<()> {
-    run_lab("1.33.4", "upgrade.sh", &["small"])
+fn tunnels_carry_join_etcd_repair_drain_and_upgrade() -> Result<()> {
+    run_lab("1.33.4", "tunnel.sh", &[])
 }

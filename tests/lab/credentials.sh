@@ -1,16 +1,12 @@
 #!/bin/bash
-# linked.sh: a linked cluster of three control planes and two workers on real Kubernetes. Requires root.
+# credentials.sh: checks the lifetime of join credentials in a cluster of three control planes and two workers. Requires root.
 #
-# APPROVAL=strict has requests held until nobody else can make one with the same token; so it does with run.sh.
-#
-# Starts `muster serve`, applies linked.yaml, runs the five printed lines verbatim on five machines, and does nothing else. A watcher
-# in the first machine notes when each bootstrap token's Secret comes and goes. Then it looks: all Ready, every token gone within 15 s
-# of its node's join, no kubeadm-certs, nobody but Muster approves, cluster-info closed, and the chain of each node.
+# All five agents start at once. Within 15 s of the last join, no bootstrap token and no kubeadm-certs may be left. Only Muster may have
+# approved CSRs, cluster-info must be closed, and the workers must have their labels and taints. APPROVAL=strict sets csrApproval.
 set -euo pipefail
 NODES=(n1 n2 n3 n4 n5)
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
-
 
 section "five machines"
 machines "${NODES[@]}"
@@ -19,7 +15,7 @@ section "muster serve"
 serve
 
 section "muster cluster apply"
-apply "$HERE/linked.yaml" "${NODES[@]}"
+apply "$HERE/ha.yaml" "${NODES[@]}"
 
 section "the five lines, all at once"
 START=$(date +%s)
@@ -44,13 +40,7 @@ muster events | grep Csr || true
 check "all Nodes are Ready" "$(kubectl get nodes --no-headers | awk '$2 == "Ready"' | wc -l)" 5
 check "workers have the label that no kubelet may set" "$(kubectl get nodes -l node-role.kubernetes.io/worker -o name | wc -l)" 2
 check "workers have their pool's taint" "$(kubectl get nodes -o jsonpath='{.items[*].spec.taints[?(@.key=="muster.example/lab")].value}')" "yes yes"
-if [ "$(cut -d. -f2 <<<"$KUBERNETES")" -ge 30 ]; then
-  check "no Secret is left: no bootstrap token, no kubeadm-certs" "$(kubectl -n kube-system get secrets -o name | wc -l)" 0
-else # the link may touch no Secret, and what kubeadm has uploaded ends by itself after two hours
-  OWNER=$(kubectl -n kube-system get secret kubeadm-certs -o jsonpath='{.metadata.ownerReferences[0].name}')
-  check "no Secret is left but kubeadm-certs and its owner" "$(kubectl -n kube-system get secrets -o name | xargs)" "secret/$OWNER secret/kubeadm-certs"
-  check "that owner expires, and lets nobody in" "$(kubectl -n kube-system get secret "$OWNER" -o jsonpath='{.data}' | grep -oE 'expiration|usage-')" expiration
-fi
+check "no Secret is left: no bootstrap token, no kubeadm-certs" "$(kubectl -n kube-system get secrets -o name | xargs)" ""
 check_approvals
 check "cluster-info is closed to everybody" "$(in_lab curl -sk -o /dev/null -w '%{http_code}' \
   https://192.0.2.11:6443/api/v1/namespaces/kube-public/configmaps/cluster-info)" 403

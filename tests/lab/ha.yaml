@@ -1,5 +1,4 @@
-# Three control planes and two workers of a linked cluster: Muster makes the tokens, approves the certificate requests and uploads
-# kubeadm-certs itself; nobody can read cluster-info.
+# Three control planes and two workers, with a closed cluster-info, labels and a taint.
 apiVersion: muster/v1
 kind: Cluster
 metadata: { name: lab }
@@ -7,7 +6,6 @@ spec:
   kubernetes:
     version: v1.34.3
     endpoint: "192.0.2.11:6443"
-    access: linked
     csrApproval: muster
     clusterInfo: closed
   admission: bound
