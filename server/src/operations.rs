@@ -21,7 +21,6 @@ use urls::{UrlSettings, Urls};
 
 pub mod admit_server;
 pub mod apply_cluster;
-pub mod ask_custodian;
 pub mod audit_log;
 pub mod audit_rate;
 pub mod certificates_object;
@@ -31,7 +30,6 @@ pub mod cluster_pki;
 pub mod cluster_spec;
 pub mod cluster_version;
 pub mod create_cluster;
-pub mod delete_cluster;
 pub mod discovery_file;
 pub mod enrol_machine;
 pub mod found_fleet;
@@ -53,7 +51,7 @@ pub mod manifests;
 pub mod mint_token;
 pub mod own_access;
 pub mod payload;
-mod proof;
+pub mod proof;
 pub mod remove_server;
 pub mod renew_authorities;
 mod requirements;
@@ -150,10 +148,14 @@ impl Server {
         pin.map(|pin| pin.to_string()).unwrap_or_default()
     }
 
-    /// Whether machines accept this server's instructions: it holds the fleet's keys and a voter's
+    /// Checks that this server may serve agents: it votes, and has the fleet's keys and a voter's
     /// certificate.
-    pub fn speaks_to_machines(&self) -> bool {
-        self.keys().is_ok() && self.identity.peer().votes
+    ///
+    /// # Errors
+    /// [`NotAVoter`] on a learner, also during its promotion.
+    pub fn require_voter(&self) -> Result<(), NotAVoter> {
+        self.keys()?;
+        if self.identity.peer().votes && self.ledger.votes() { Ok(()) } else { Err(NotAVoter) }
     }
 
     /// The fleet's keys.
@@ -165,11 +167,9 @@ impl Server {
     }
 }
 
-/// This server has no data keys, because it is not a voter, or not yet.
+/// The request needs a voter, and this server is not one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "this server holds no keys of the fleet, because it is not a voter (yet); call a voter: `muster server list` names them"
-)]
+#[error("this server is not a voter; call a voter: `muster server list` names them")]
 pub struct NotAVoter;
 
 /// The operation needs the leader, which could not be reached.

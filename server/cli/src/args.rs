@@ -86,9 +86,6 @@ pub struct Globals {
     /// File with the contexts [env: MUSTER_CONFIG] [default: ~/.config/muster/config.toml]
     #[arg(long, global = true, value_name = "FILE", help_heading = "Global options")]
     pub config: Option<PathBuf>,
-    /// Read from a relay too; what it says is marked, and may be old or false
-    #[arg(long, global = true, help_heading = "Global options")]
-    pub stale: bool,
     /// How the answer looks
     #[arg(
         short,
@@ -154,7 +151,7 @@ pub enum Command {
     Cluster(ClusterCommand),
     /// Set kubectl up for a cluster; it then gets short-lived certificates by itself
     Kubeconfig(KubeconfigArgs),
-    /// List the members of a linked cluster's etcd, and take one out
+    /// List the members of a cluster's etcd, and take one out
     #[command(subcommand)]
     Etcd(EtcdCommand),
     /// The keys that secrets are sealed with: look at them, start a new one
@@ -187,8 +184,7 @@ pub enum Command {
     Nodes(GetArgs),
     /// One thing in full, with its last events and the next action
     Describe(DescribeArgs),
-    /// The fleet in this terminal, a browser or a telephone: who is how far, who needs you, and the
-    /// actions that help
+    /// Watch the fleet in this terminal, or watch and manage it in a browser
     Dashboard(DashboardArgs),
     /// Whether all is well, and one screen of the fleet; ends with 9 if something needs a person
     Status,
