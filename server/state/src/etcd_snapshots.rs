@@ -36,7 +36,7 @@ impl State {
         snapshot.servers.iter().copied().filter(is_member)
     }
 
-    /// The servers that are to keep all snapshots: the voters, and a relay beside an only voter.
+    /// Lists the servers that store all snapshots: the voters, and a learner beside a sole voter.
     pub fn snapshot_keepers(&self) -> BTreeSet<u64> {
         let with = |standing| self.servers.values().filter(move |it| it.standing == standing).map(|it| it.id);
         let voters = with(ServerStanding::Voter).count();
@@ -89,7 +89,8 @@ impl State {
         if cluster.spec.has_external_etcd() {
             return Err("its etcd is external: whoever runs that etcd backs it up");
         }
-        let mut able: Vec<&Node> = self.joined_control_planes(&cluster.id).filter(|node| node.attached.is_some()).collect();
+        let mut able: Vec<&Node> =
+            self.joined_control_planes(&cluster.id).filter(|node| node.attached.is_some()).collect();
         // Made-up snapshots must not take the place of real ones.
         if self.joined_control_planes(&cluster.id).any(|node| !node.rehearsed) {
             able.retain(|node| !node.rehearsed);

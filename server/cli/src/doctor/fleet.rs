@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use jiff::Timestamp;
+use muster_cluster::condition::ClusterCondition;
 use muster_proto::admin::v1::{Cluster, Event, Node, Server, Status, event::Reason, server::State as ServerState};
 
 use super::ask::{ServerProbe, is_same};
@@ -115,10 +116,8 @@ impl Fleet {
         let about = match problem.kind {
             _ if !problem.nodes.is_empty() => "machines",
             Kind::NoMajority | Kind::NoLeader => "quorum",
-            Kind::CertificatesEnd | Kind::AuthorityEnds => "certificates",
-            Kind::LinkDown | Kind::EtcdMemberDown | Kind::ManifestsFailed | Kind::SnapshotOld | Kind::StalePki => {
-                "clusters"
-            }
+            _ if problem.condition == Some(ClusterCondition::CertificatesValid.into()) => "certificates",
+            Kind::ClusterUnhealthy | Kind::ManifestsFailed | Kind::SnapshotOld | Kind::StalePki => "clusters",
             Kind::MaintenanceStopped | Kind::MaintenanceWaits | Kind::SafetyPause => "clusters",
             _ => "servers",
         };
@@ -174,12 +173,12 @@ impl Fleet {
             let what = format!("{name} was let in: {}", server.message);
             return Some(Finding::warning("servers", what, why, "on its host: systemctl start muster"));
         }
-        let is_relay = server.role == "learner";
-        let matters = if is_relay { LOST_LEARNER } else { LOST };
+        let is_learner = server.role == "learner";
+        let matters = if is_learner { LOST_LEARNER } else { LOST };
         if let Some(ServerProbe { answer: Err(failure), reached, .. }) = asked
             && reached.connection == Connection::Accepted
-            // A relay refuses operators' calls, so only the leader's view of it counts.
-            && !(is_relay && failure.exit == Exit::Unreachable)
+            // A learner refuses operators' calls, so only the leader's view of it counts.
+            && !(is_learner && failure.exit == Exit::Unreachable)
         {
             let fix = failure
                 .next
@@ -196,7 +195,7 @@ impl Fleet {
             let connection = connection.filter(|connection| **connection != Connection::Accepted)?;
             return Some(Finding::problem("servers", format!("{name}: {connection}"), matters, start(connection)));
         }
-        if let Some(connection) = connection.filter(|connection| !is_relay && **connection != Connection::Accepted) {
+        if let Some(connection) = connection.filter(|connection| !is_learner && **connection != Connection::Accepted) {
             let what = format!("{name} works, and this machine does not reach it: {connection}");
             let why = "commands from here can't use it when another server is lost";
             let fix = "open its port for operators (9445) to this machine, or mend its address: [server] advertise";
@@ -283,7 +282,7 @@ impl Fleet {
 /// Why a lost voter matters.
 const LOST: &str = "the fleet stops when no majority of its voters is left";
 /// Why a lost learner matters.
-const LOST_LEARNER: &str = "the machines that it served burden the others";
+const LOST_LEARNER: &str = "it cannot be promoted until it has caught up";
 
 /// What brings back a server that can't be used from here.
 fn start(connection: &Connection) -> &'static str {
