@@ -12,7 +12,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::network::{NetworkHost, command_in};
 use crate::process::{Process, command, tail};
-use crate::{Clock, EnrolmentEndpoint, SOON, binaries, eventually};
+use crate::{Clock, EnrolmentEndpoint, SOON, Server, binaries, eventually};
 
 /// A machine. Dropping it kills its agent.
 #[derive(Debug)]
@@ -85,6 +85,21 @@ impl Machine {
     pub fn set_fault(&self, fault: &str) -> Result<()> {
         fs::DirBuilder::new().recursive(true).mode(0o700).create(self.state_dir())?;
         Ok(fs::write(self.state_dir().join("rehearsal.faults"), fault)?)
+    }
+
+    /// Sets the faults of a joined machine, and waits until `server` has recorded its report of them.
+    /// From then on the simulated cluster shows those that are its own, such as `Blocks=NODE`.
+    ///
+    /// # Errors
+    /// If they cannot be written, or are not reported soon.
+    pub fn report_fault(&self, server: &Server, fault: &str) -> Result<()> {
+        self.set_fault(fault)?;
+        eventually(&format!("{} reports {fault:?}", self.name), SOON, || {
+            let nodes = server.nodes().map_err(|error| format!("{error:#}"))?;
+            let node = nodes.iter().find(|node| node["facts"]["hostname"] == *self.hardware).ok_or("no such node")?;
+            let reported = node["preflight"]["simulatedFaults"].as_str().unwrap_or_default();
+            if reported == fault { Ok(()) } else { Err(node["preflight"].to_string()) }
+        })
     }
 
     /// SIGTERM, as at a shutdown.

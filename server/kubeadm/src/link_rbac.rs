@@ -368,6 +368,16 @@ mod tests {
     }
 
     #[test]
+    fn drains_and_probes_get_only_the_verbs_that_they_use() {
+        for (resource, verb) in
+            [("pods", "list"), ("pods/eviction", "create"), ("leases", "get"), ("endpointslices", "list")]
+        {
+            let granted = rules().into_iter().filter(|rule| rule.0 == resource).flat_map(|rule| rule.1);
+            assert_eq!(granted.collect::<Vec<_>>(), [verb], "{resource}");
+        }
+    }
+
+    #[test]
     fn kubelets_signers_are_the_only_ones_it_approves_for() {
         let signers: Vec<_> = rules().into_iter().filter(|(resources, _, _)| resources == "signers").collect();
         let [(_, verbs, names)] = signers.as_slice() else { panic!("{signers:?}") };

@@ -181,6 +181,8 @@ impl Link<'_> {
             self.repaired = cluster.rbac_installed.then(Instant::now);
             self.needs_rights = false;
         }
+        // An API server without etcd still resumes a watch, which must not count as connected.
+        rights::check(&connected.api.client).await?;
         self.shared.lacks_rights.store(false, Ordering::Relaxed);
         Ok(connected)
     }

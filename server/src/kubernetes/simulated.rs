@@ -129,6 +129,8 @@ impl Simulator {
             let nothing = || Body::from_stream(futures_util::stream::pending::<Result<String, Infallible>>());
             return Ok(Response::new(if path == "/api/v1/nodes" { self.watch_nodes() } else { nothing() }));
         }
+        // The clock reads the state, so it cannot be asked within a read.
+        let now_ms = self.0.server.ledger.clock_ms();
         let (code, body) = match path.split('/').collect::<Vec<_>>()[1..] {
             ["api", _] | ["apis", _, _] => self.discovery(),
             _ => self.0.server.ledger.read(|state| {
@@ -138,7 +140,7 @@ impl Simulator {
                 let own = up.find(|node| node_name.is_empty() || node.label() == node_name);
                 let own =
                     own.ok_or_else(|| Trouble::NotServing(format!("on {node_name}: kube-apiserver is not running")))?;
-                Ok::<_, Trouble>(self.answer(state, cluster, own, request))
+                Ok::<_, Trouble>(self.answer(state, cluster, own, request, now_ms))
             })?,
         };
         let mut response = Response::new(Body::from(body.to_string()));
@@ -146,7 +148,7 @@ impl Simulator {
         Ok(response)
     }
 
-    fn answer(&self, state: &State, cluster: &Cluster, own: &Node, request: &Request<Value>) -> Answer {
+    fn answer(&self, state: &State, cluster: &Cluster, own: &Node, request: &Request<Value>, now_ms: u64) -> Answer {
         let (path, query) = (request.uri().path(), request.uri().query().unwrap_or_default());
         let (parent, name) = path.rsplit_once('/').unwrap_or_default();
         let fault = |key| faults(planes(state, cluster), key);
@@ -167,7 +169,7 @@ impl Simulator {
             }
             (&Method::PATCH, ..) => (200, request.body().clone()),
             (_, "leases", _) => {
-                let now = jiff::Timestamp::from_millisecond(self.0.server.ledger.clock_ms().try_into().unwrap_or_default());
+                let now = jiff::Timestamp::from_millisecond(now_ms.try_into().unwrap_or_default());
                 (200, json!({ "spec": { "renewTime": now.unwrap_or_default().to_string() } }))
             }
             (_, "kube-system", "endpointslices") => {

@@ -18,6 +18,9 @@ use crate::operations::Server;
 const TICK: Duration = Duration::from_secs(5);
 /// After the fleet has had no leader for this long, the recorded conditions are out of date.
 const STALE_AFTER: Duration = Duration::from_secs(20);
+/// For how many seconds in a row a leader must be known before it counts. After a restart, Raft
+/// names the last leader until the election timeout, even if that one is down.
+const LEADER_KNOWN_S: u32 = 5;
 
 /// What the three parts of a cluster's task share.
 pub(super) struct Shared {
@@ -38,9 +41,11 @@ pub async fn run(server: Server) {
     // When this server last knew of a leader, which was observing the clusters.
     let had_leader = Mutex::new(None::<Instant>);
     let follow = async {
+        let mut known_s = 0_u32;
         loop {
             tokio::time::sleep(Duration::from_secs(1)).await;
-            if server.ledger.status().leader.is_some() {
+            known_s = server.ledger.status().leader.map_or(0, |_| known_s.saturating_add(1));
+            if known_s >= LEADER_KNOWN_S {
                 *had_leader.lock() = Some(Instant::now());
             }
         }

@@ -2,6 +2,7 @@
 //! is one.
 
 mod comparing;
+mod conditions;
 mod discovering;
 pub(super) mod double;
 mod endless;
@@ -10,15 +11,18 @@ mod faults;
 mod imported;
 mod journeys;
 mod lines;
+mod maintenance;
 mod outside;
-mod policies;
 mod real;
 mod real_import;
 mod real_strict;
+mod resources;
+mod rights;
 mod secrets;
 mod signing;
 mod strict;
 mod thousand;
+mod tunnels;
 mod windows;
 mod world;
 
@@ -27,7 +31,7 @@ use muster_state::record::LinkCondition;
 use double::Double;
 use world::{World, mk_pki};
 
-/// A linked cluster at a double, with the link up.
+/// Starts a cluster at a double, and waits until the link is connected.
 async fn start() -> (Double, World) {
     let pki = mk_pki();
     let double = Double::start(&pki).await;

@@ -181,8 +181,15 @@ mod tests {
             let id = fixture::worker(&mut state, &format!("w{number}"));
             joined(&mut state, id, version, JobKind::JoinWorker);
         }
-        state.clusters.get_mut(&CLUSTER.into()).unwrap().initialised = true;
+        let cluster = state.clusters.get_mut(&CLUSTER.into()).unwrap();
+        cluster.initialised = true;
+        cluster.health.api_server_versions = by_name(control_planes);
         state
+    }
+
+    /// Names the versions `cp0`, `cp1` and so on.
+    fn by_name(versions: &[&str]) -> BTreeMap<String, String> {
+        (0..).zip(versions).map(|(number, version)| (format!("cp{number}"), (*version).to_owned())).collect()
     }
 
     fn changed(state: &State, to: &str) -> Result<Vec<String>, String> {
@@ -192,19 +199,16 @@ mod tests {
     #[test]
     fn the_file_cannot_name_a_patch_version_that_does_not_run() {
         let mut state = mk_running(&["v1.36.3"], &[]);
-        state
-            .nodes
-            .values_mut()
-            .for_each(|node| node.preflight.as_mut().unwrap().api_server_version = "v1.36.2".into());
+        state.clusters.get_mut(&CLUSTER.into()).unwrap().health.api_server_versions = by_name(&["v1.36.2"]);
         assert!(changed(&state, "v1.36.3").unwrap_err().contains("muster cluster upgrade prod --to v1.36.3"));
         assert!(changed(&state, "v1.36.1").unwrap_err().contains("not downgraded"));
     }
 
     #[test]
     fn the_observed_version_is_that_of_the_oldest_control_plane_and_never_the_desired_one() {
-        let version = |state: State| observed(&state, &state.clusters[&CLUSTER.into()]).map(|it| it.to_string());
+        let version = |state: State| observed(&state.clusters[&CLUSTER.into()]).map(|it| it.to_string());
         assert_eq!(version(mk_running(&["v1.36.1", "v1.36.0"], &["v1.35.0"])).unwrap(), "v1.36.0");
-        assert_eq!(version(mk_running(&["v1.36.1", "?"], &[])), None);
+        assert_eq!(version(mk_running(&["", ""], &[])), None);
         assert_eq!(version(mk_running(&[], &["v1.36.2"])), None);
     }
 
@@ -214,40 +218,37 @@ mod tests {
         let refused = changed(&before, "v1.37.0").unwrap_err();
         assert!(refused.starts_with("spec.kubernetes.version: the cluster runs v1.36.2"), "{refused}");
         assert!(refused.contains("kubeadm upgrade") && refused.contains("follows by itself"), "{refused}");
-        assert_eq!(lag(&before, &before.clusters[&CLUSTER.into()]), None, "one is still to be upgraded");
+        assert_eq!(lag(&before.clusters[&CLUSTER.into()]), None, "one is still to be upgraded");
 
         let after = mk_running(&["v1.37.0", "v1.37.0"], &["v1.36.2"]);
-        let lags = lag(&after, &after.clusters[&CLUSTER.into()]).unwrap();
+        let lags = lag(&after.clusters[&CLUSTER.into()]).unwrap();
         assert!(lags.contains("run v1.37.0, its file says v1.36.2"), "{lags}");
         let said = changed(&after, "v1.37.0").unwrap();
         assert!(said[0].starts_with("still to be upgraded: worker-") && said[0].ends_with("(v1.36.2)"), "{said:?}");
         assert!(changed(&after, "v1.35.0").unwrap_err().contains("not downgraded"));
     }
 
-    /// The version that is followed if the nodes, by id, tell of these API servers.
-    fn followed(mut state: State, api_servers: &[&str], others: &[&str]) -> Option<String> {
-        for (node, version) in state.nodes.values_mut().zip(api_servers) {
-            node.preflight.as_mut().unwrap().api_server_version = (*version).into();
-        }
-        let others: Vec<String> = others.iter().map(|text| (*text).into()).collect();
-        follow(&state, &state.clusters[&CLUSTER.into()], &others).map(|command| command.version)
+    /// Returns the version that is followed with these API servers of Muster's control planes, and
+    /// these kubelets of all control planes.
+    fn followed(api_servers: &[&str], kubelets: &[&str]) -> Option<String> {
+        let state = mk_running(api_servers, &["v1.38.0"]);
+        follow(&state, &state.clusters[&CLUSTER.into()], &by_name(kubelets)).map(|command| command.version)
     }
 
     #[test]
     fn the_version_follows_the_oldest_api_server_and_no_worker() {
-        let old = || mk_running(&["v1.36.2", "v1.36.2"], &["v1.38.0"]);
-        assert_eq!(followed(old(), &["v1.37.0", "v1.36.2", "v1.38.0"], &[]), None);
-        assert_eq!(followed(old(), &["v1.37.1", "v1.37.0_fips", "v1.38.0"], &[]).unwrap(), "v1.37.0");
-        assert_eq!(followed(old(), &["v1.37.0", "v1.37.0"], &["v1.36.2"]), None, "one is not Muster's");
-        assert_eq!(followed(mk_running(&["v1.37.0", "?"], &[]), &[], &[]), None, "one is not known");
-        assert_eq!(followed(mk_running(&[], &["v1.38.0"]), &["v1.38.0"], &[]), None);
-        assert_eq!(followed(mk_running(&[], &[]), &[], &["v1.37.2-eks-4"]).unwrap(), "v1.37.2");
+        assert_eq!(followed(&["v1.37.0", "v1.36.2"], &[]), None);
+        assert_eq!(followed(&["v1.37.1", "v1.37.0_fips"], &["v1.36.2", "v1.36.2"]).unwrap(), "v1.37.0");
+        assert_eq!(followed(&["v1.37.0"], &["v1.37.0", "v1.36.2"]), None, "one is not Muster's");
+        assert_eq!(followed(&["v1.37.3"], &["v1.37.3", "v1.37.2-eks-4"]).unwrap(), "v1.37.2");
+        assert_eq!(followed(&["v1.37.0", ""], &["v1.37.0", "v1.37.0"]), None, "one does not answer");
+        assert_eq!(followed(&[], &["v1.37.0"]), None, "no API server answers");
     }
 
     #[test]
     fn an_api_server_takes_the_version_back_and_a_kubelet_does_not() {
-        assert_eq!(followed(mk_running(&["v1.35.0"], &[]), &[], &[]), None);
-        assert_eq!(followed(mk_running(&["v1.35.0"], &[]), &["v1.35.1"], &[]).unwrap(), "v1.35.1");
+        assert_eq!(followed(&["v1.36.2"], &["v1.35.0", "v1.35.0"]), None);
+        assert_eq!(followed(&["v1.35.1"], &[]).unwrap(), "v1.35.1");
     }
 
     #[test]

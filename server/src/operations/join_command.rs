@@ -255,7 +255,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_detached_cluster_whose_file_closes_cluster_info_gets_lines_by_file_alone() {
+    fn a_cluster_whose_file_closes_cluster_info_gets_lines_by_file_alone() {
         let mut cluster = mk_state().clusters[&ClusterId::from(CLUSTER)].clone();
         cluster.initialised = true;
         let order =

@@ -87,8 +87,8 @@ impl<M: Machine> PeerService for PeerServer<M> {
         let encoded = request.metadata().get_bin(TUNNEL_REQUEST).and_then(|value| value.to_bytes().ok());
         let asked = encoded.and_then(|bytes| TunnelRequest::decode(bytes).ok()).unwrap_or_default();
         let caller = request.extensions().get::<Caller>();
-        self.member(self.sender(caller, asked.envelope.as_ref())?)?;
-        if !caller.is_some_and(|caller| caller.0.votes) {
+        let member = self.member(self.sender(caller, asked.envelope.as_ref())?)?;
+        if !member.votes || !caller.is_some_and(|caller| caller.0.votes) {
             return Err(Status::permission_denied("only a voter may claim a tunnel"));
         }
         let idle = self.sessions.claim_tunnel(&asked.node.as_str().into()).await;

@@ -8,3 +8,4 @@ mod refusals;
 mod replication;
 mod speakers;
 mod starts;
+mod tunnels;

@@ -1,6 +1,6 @@
 //! `muster demo --upgrade`: the next minor version on all machines, with faults.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail, ensure};
 use muster_cli::{
@@ -9,10 +9,10 @@ use muster_cli::{
 };
 use muster_cluster::{ClusterSpec, Role};
 use muster_proto::admin::v1::{
-    ClusterMaintenance, Kind, Node, NodeRequest, UpgradeClusterRequest, UpgradeRelease, WatchRequest,
+    ClusterMaintenance, Kind, ListNodesRequest, Node, NodeRequest, UpgradeClusterRequest, UpgradeRelease, WatchRequest,
     node_maintenance::Step, put::Item,
 };
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::{
     fault,
@@ -25,9 +25,11 @@ use super::{
 
 /// One minor version after that of the rehearsed cluster.
 const TO: &str = "v1.37.0";
-/// The custodians, which find a Pod that can't leave the first worker.
-const CUSTODIANS: &str = "control-plane-";
+/// The name prefix of the control planes, whose faults the simulated cluster shows.
+const CONTROL_PLANES: &str = "control-plane-";
+/// The worker with a Pod that cannot be evicted.
 const BLOCKED: &str = "worker-1";
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The upgrade of a rehearsed cluster whose machines are all Ready.
 pub(super) struct Upgrade<'a> {
@@ -47,7 +49,9 @@ impl Upgrade<'_> {
         // No other name begins with that of the last worker.
         let mut failing = workers.map(|pool| format!("{}-{}", pool.name, pool.count));
         failing.iter().try_for_each(|name| machines.set_faults(name, "Fails=upgrade-kubelet"))?;
-        machines.set_faults(CUSTODIANS, &format!("Blocks={BLOCKED}"))?;
+        let blocks = format!("Blocks={BLOCKED}");
+        machines.set_faults(CONTROL_PLANES, &blocks)?;
+        machines.meanwhile(Box::pin(self.reported(&blocks))).await?;
         let (began, mut said) = (Instant::now(), Instant::now());
         self.begin().await?;
         let request = WatchRequest { cluster: self.spec.name.clone(), ..WatchRequest::default() };
@@ -66,7 +70,7 @@ impl Upgrade<'_> {
             }
             if let Some(wait) = now.waits.iter().find(|wait| is_blocked && wait.contains("allows no eviction")) {
                 self.progress.say(&format!("{wait}. The demo lets that Pod go."));
-                machines.set_faults(CUSTODIANS, "")?;
+                machines.set_faults(CONTROL_PLANES, "")?;
                 is_blocked = false;
             }
             if let Some(node) = failing.take_if(|_| !now.stopped.is_empty()) {
@@ -89,6 +93,20 @@ impl Upgrade<'_> {
         );
         println!("{words}.");
         Ok(words)
+    }
+
+    /// Waits until a control plane has reported `faults`, so that the simulated cluster shows them.
+    async fn reported(&self, faults: &str) -> anyhow::Result<()> {
+        let (cluster, role) = (self.spec.name.clone(), Role::ControlPlane.word().to_owned());
+        let (request, began) = (ListNodesRequest { cluster, role, ..ListNodesRequest::default() }, Instant::now());
+        while began.elapsed() < STANDSTILL {
+            let planes = self.session.call(async |mut client| client.list_nodes(request.clone()).await).await?.items;
+            if planes.iter().flat_map(|node| &node.preflight).any(|report| report.simulated_faults == faults) {
+                return Ok(());
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        bail!(too_slow(format!("no control plane has reported its simulated fault within {STANDSTILL:?}")))
     }
 
     async fn begin(&self) -> anyhow::Result<()> {

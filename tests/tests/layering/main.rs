@@ -51,8 +51,9 @@ const ROOMS: &[(&str, &str)] = &[
     ("agreement", "ledger process"),
     ("history", "ledger process"),
     ("conductor", "clock kubeadm ledger operations sessions"),
-    // The links to clusters' APIs: beside the conductor, and the only room that names `kube`.
-    ("kubernetes", "clock kubeadm ledger operations pki"),
+    // The client of Kubernetes and etcd: beside the conductor, and the only room that names `kube`.
+    // `peers` and `sessions`: it claims an agent's tunnel from the server that holds it.
+    ("kubernetes", "clock kubeadm ledger operations peers pki sessions"),
     ("operations", "audit backup clock history kubeadm ledger peers pki releases seal sessions sign_in"),
     // What it does it with.
     ("ledger", "consensus process web"),
@@ -111,7 +112,13 @@ const WIRE_TYPES: &[(&str, &str)] = &[
     ("agent/src/host/sockets.rs", "the one call of the container runtime's API"),
     ("agent/src/client", "makes tonic's channel, and sends snapshots over it"),
     ("agent/src/etcd.rs", "the calls of etcd's own API"),
-    ("server/src/kubernetes/etcd/client.rs", "etcd's own API, of which the leader uses three calls"),
+    ("agent/src/tunnel", "tonic's client of the tunnel call"),
+    ("server/src/kubernetes/etcd/", "etcd's own API, and the targets of tunnels to it"),
+    ("server/src/kubernetes/route.rs", "opens tunnels"),
+    ("server/src/kubernetes/access.rs", "names the tunnel target of an API server"),
+    ("server/src/kubernetes/health/api_servers.rs", "names the tunnel target of the endpoint"),
+    ("server/src/sessions.rs", "holds the idle tunnels of attached agents"),
+    ("server/src/web/fleet.rs", "exports conditions as the admin API renders them"),
     ("tests/", "scenarios speak the wire"),
 ];
 

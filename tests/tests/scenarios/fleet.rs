@@ -15,7 +15,7 @@ fn three_and_three() -> ClusterFile {
     )
 }
 
-/// A control plane's agent stays attached: it is the cluster's custodian. A worker's may end.
+/// A control plane's agent stays attached, for snapshots and certificates. A worker's may end.
 fn until_when(enrolment: &Enrolment) -> &'static str {
     if enrolment.role == "worker" { "--once" } else { "" }
 }

@@ -6,7 +6,7 @@ use muster_tests::{Archive, ClusterFile, EnrolmentEndpoint, Fleet, Liar, SOON, S
 
 const PKI: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/vectors/cluster-rsa/pki");
 const IMPORT: &[&str] =
-    &["cluster", "import", "old", "--pki", PKI, "--endpoint", "192.0.2.1:6443", "--kubernetes", "v1.34.3"];
+    &["cluster", "import", "old", "--pki", PKI, "--endpoint", "127.0.0.1:1", "--kubernetes", "v1.34.3"];
 const TOKEN: &[&str] = &["token", "create", "--cluster", "prod", "--pool", "worker"];
 
 fn with_cluster(voters: usize) -> Result<Fleet> {

@@ -8,6 +8,7 @@ mod bad_year;
 mod certificates;
 mod clocks;
 mod command_line;
+mod conditions;
 mod connecting;
 mod contexts;
 mod discovery;

@@ -8,7 +8,7 @@ const TO: &str = "v1.37.0";
 const WAIT: [&str; 6] = ["wait", "cluster/prod", "--for", "version=v1.37.0", "--timeout", "2m"];
 
 /// Waits until what the command prints has all these texts.
-fn shows(fleet: &Fleet, command: &[&str], texts: &[&str]) -> Result<()> {
+pub(crate) fn shows(fleet: &Fleet, command: &[&str], texts: &[&str]) -> Result<()> {
     eventually(&format!("{command:?} shows {texts:?}"), WHILE, || {
         let printed = fleet.muster(command).map_err(|error| format!("{error:#}"))?.stdout;
         if texts.iter().all(|text| printed.contains(text)) { Ok(()) } else { Err(printed) }
@@ -16,7 +16,12 @@ fn shows(fleet: &Fleet, command: &[&str], texts: &[&str]) -> Result<()> {
 }
 
 /// Applies a cluster file, and starts all its machines but the last `late` ones.
-fn form(fleet: &Fleet, planes: &[&str], workers: &[&str], late: usize) -> Result<(Vec<Machine>, Vec<Enrolment>)> {
+pub(crate) fn form(
+    fleet: &Fleet,
+    planes: &[&str],
+    workers: &[&str],
+    late: usize,
+) -> Result<(Vec<Machine>, Vec<Enrolment>)> {
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", planes);
     let lines = file.pool("w", "worker", "bound", workers).apply(&fleet.servers[0])?;
     let mut machines: Vec<Machine> = lines.iter().map(|it| fleet.machine(&it.node)).collect::<Result<_>>()?;
@@ -37,10 +42,10 @@ fn items(fleet: &Fleet, command: &[&str]) -> Result<Vec<Value>> {
 fn an_upgrade_goes_on_after_a_failure_a_dead_agent_and_a_killed_leader_and_takes_a_late_machine_along() -> Result<()> {
     let mut fleet = Fleet::of(3)?;
     let (mut machines, lines) = form(&fleet, &["cp1", "cp2"], &["w1", "w2"], 1)?;
-    machines[0].set_fault("OldEtcd=cp1,cp2 Blocks=w1")?;
-    machines[1].set_fault("OldEtcd=cp1,cp2 Blocks=w1 Fails=upgrade-control-plane")?;
+    machines[0].report_fault(&fleet.servers[0], "OldEtcd=cp1 Blocks=w1")?;
+    machines[1].report_fault(&fleet.servers[0], "OldEtcd=cp2 Blocks=w1 Fails=upgrade-control-plane")?;
     let begun = fleet.muster(&["cluster", "upgrade", "prod", "--to", TO, "--yes"])?;
-    let said = ["etcd goes to 3.5.26 on cp1, cp2", "rehearsed/db", "the API is away 6 times"];
+    let said = ["etcd goes to 3.5.26 on cp1, cp2", "simulated/db", "the API is away 6 times"];
     ensure!(begun.code == 0 && said.iter().all(|text| begun.stderr.contains(text)), "{begun:?}");
 
     let stopped = fleet.muster(&WAIT)?;
@@ -55,7 +60,7 @@ fn an_upgrade_goes_on_after_a_failure_a_dead_agent_and_a_killed_leader_and_takes
     shows(&fleet, &["cluster", "describe", "prod"], &["cp2 is waited for: its agent is not connected"])?;
     machines[1].run_as_told_before()?;
 
-    shows(&fleet, &["get", "nodes"], &["budget rehearsed/db allows no eviction of Pod db-0"])?;
+    shows(&fleet, &["get", "nodes"], &["db-0 may not be evicted now", "budget simulated/db allows no eviction"])?;
     let leader = fleet.leader()?;
     fleet.servers[leader].kill()?;
     machines[..2].iter().try_for_each(|machine| machine.set_fault(""))?;
@@ -86,11 +91,11 @@ fn a_plan_names_all_reasons_against_it_at_once_and_machines_are_drained_and_rebo
 {
     let fleet = Fleet::of(1)?;
     let (machines, _) = form(&fleet, &["cp1"], &["w1", "w2"], 0)?;
-    machines[0].set_fault("Etcd=3.4.16 Unavailable=cp1")?;
+    machines[0].report_fault(&fleet.servers[0], "Etcd=3.4.16 Unavailable=cp1")?;
     let refused = fleet.muster(&["cluster", "upgrade", "prod", "--to", "v1.38.0", "--yes"])?;
     let reasons = ["--via v1.37.PATCH", "member cp1 of etcd runs 3.4.16", "not Ready: cp1"];
     ensure!(refused.code == 3 && reasons.iter().all(|text| refused.stderr.contains(text)), "{refused:?}");
-    machines[0].set_fault("")?;
+    machines[0].report_fault(&fleet.servers[0], "")?;
     ensure!(fleet.muster(&["cluster", "upgrade", "--to", "v1.35.0", "--yes"])?.stderr.contains("not downgraded"));
     let plan = fleet.json(&["cluster", "upgrade", "--to", TO, "--dry-run"])?;
     ensure!(plan["workers"] == 2 && plan["warnings"].to_string().contains("the API is away 2 times"), "{plan}");
@@ -133,7 +138,7 @@ fn a_worker_without_a_disk_takes_its_version_by_a_reboot_and_comes_back_by_its_t
     let record = || items(&fleet, &["get", "nodes", "--role", "worker"])?.pop().context("no worker");
     let before = record()?;
 
-    plane.set_fault(&format!("Blocks={}", before["name"].as_str().context("no name")?))?;
+    plane.report_fault(&fleet.servers[0], &format!("Blocks={}", before["name"].as_str().context("no name")?))?;
     fleet.done(&["cluster", "upgrade", "--to", TO, "--yes"])?;
     shows(&fleet, &["get", "nodes"], &["allows no eviction"])?;
     // So it does not get to rehearse its reboot, and loses its power with that job open.

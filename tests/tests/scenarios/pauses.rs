@@ -159,7 +159,9 @@ fn maintenance_hours_follow_the_true_time_during_and_after_a_clock_jump() -> Res
     shows(&server, &["status"], &["1 thing needs you: Muster has paused prod (ClockWentBack)"])?;
     server.done(&["cluster", "resume"])?;
     shows(&server, &["cluster", "describe", "prod"], &["waits for the maintenance hours"])?;
-    ensure!(count_jobs(&server, "drain-nodes")? + count_jobs(&server, "reboot")? == 0);
+    let nodes = server.nodes()?;
+    ensure!(nodes.iter().all(|node| node["maintenance"]["began"].is_null()), "a drain has begun: {nodes:?}");
+    ensure!(count_jobs(&server, "reboot")? == 0);
 
     apply(&server, &hours(23, 2))?;
     shows(&server, &["describe", "node", "w1"], &["last reboot ended"])
@@ -170,7 +172,7 @@ fn maintenance_hours_follow_the_true_time_during_and_after_a_clock_jump() -> Res
 fn an_only_voter_that_was_rolled_back_repeats_no_reboot() -> Result<()> {
     let (mut server, _clock) = server_with("")?;
     let mut machines = join(&server, &["cp1", "w1", "w2"])?;
-    machines[0].set_fault("Blocks=w1")?;
+    machines[0].report_fault(&server, "Blocks=w1")?;
     server.done(&["node", "reboot", "--pool", "w", "--no-wait", "--yes"])?;
     shows(&server, &["get", "nodes"], &["allows no eviction"])?;
     let copy = server.home().join("copy");

@@ -32,13 +32,13 @@ fn an_upgrade_by_hand_is_followed_and_undone_where_it_must_be_and_a_member_witho
     }
     server.done(&["wait", "cluster/prod", "--for", "workers=1", "--timeout", "2m"])?;
     says(&server, &["events"], "its control planes run v1.37.0")?;
-    says(&server, &["events"], "deleted a rehearsed binding")?;
+    says(&server, &["events"], "deleted ClusterRoleBinding kubeadm:")?;
     let again = server.muster_with(&["cluster", "apply", "-f", "-"], &file.text())?;
     let said = format!("{}{}", again.stdout, again.stderr);
     ensure!(again.code == 0 && said.contains("unchanged") && said.contains("stays v1.37.0"), "{again:?}");
 
     second.kill()?;
     let status = says(&server, &["status"], "member cp2 of the etcd of prod has no Node")?;
-    ensure!(status.contains("first take its member out of etcd (etcdctl member remove"), "{status}");
+    ensure!(status.contains("muster etcd remove prod "), "{status}");
     Ok(())
 }

@@ -3,6 +3,7 @@
 mod kubelet_certificates;
 mod lasting_keys;
 mod snapshots;
+mod tunnels;
 
 use muster_proto::enrolment::v1::Statement;
 use muster_secrets::seal::{OwnKeys, SealKey};

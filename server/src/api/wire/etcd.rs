@@ -66,7 +66,11 @@ mod tests {
 
     fn mk_member(id: &str, name: &str, learner: bool, healthy: bool) -> WatchedMember {
         let peer_urls = vec!["https://192.0.2.1:2380".into()];
-        WatchedMember { member: Member { id: id.into(), name: name.into(), peer_urls, learner }, healthy }
+        WatchedMember {
+            member: Member { id: id.into(), name: name.into(), peer_urls, learner },
+            healthy,
+            version: String::new(),
+        }
     }
 
     #[test]
@@ -96,7 +100,7 @@ mod tests {
             (fixture::control_plane(&mut state, "n1", "cp1"), muster_state::ClusterId::from(fixture::CLUSTER));
         let first = |state: &State| last_seen(state, &state.clusters[&id]).map(|etcd| etcd.members[0].id.clone());
         assert_eq!(first(&state), None);
-        let mut jobs = Job::steps(&node, &[JobKind::JoinEtcd, JobKind::ListEtcdMembers], 0);
+        let mut jobs = Job::steps(&node, &[JobKind::JoinEtcd, JobKind::JoinFinish], 0);
         for (job, (member, at_ms)) in jobs.iter_mut().zip([("b", 9), ("a", 5)]) {
             (job.evidence.members, job.finished_ms) = (vec![mk_member(member, "cp1", false, true).member], at_ms);
         }

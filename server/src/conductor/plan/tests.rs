@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use muster_state::{
-    Bytes, ClusterId, Command, Digest, JobId, NodeId, NodeTokens, Phase, Sealed, State, TokenId,
+    Bytes, ClusterId, Command, Digest, NodeId, NodeTokens, Phase, Sealed, State, TokenId,
     command::{CreateCluster, CreateEnrolmentToken, Enrol, JobOutcome, MintBootstrapToken, RecordHello, Report},
     facts::{Facts, Preflight},
     fixture::done,
     record::{
         Admission, CaCertificate, ClusterSpec, CsrApproval, EtcdMember, JobKind, JobState, Kubernetes, NamedNode, Node,
-        Observation, Origin, PermitKind, Pool, Purpose, Role, SealedSecret, Task,
+        Observation, Origin, PermitKind, Pool, Purpose, Role, SealedSecret,
     },
 };
 
@@ -21,8 +21,7 @@ mod field;
 mod imported;
 mod join_model;
 mod joins;
-mod requests;
-mod tasks;
+mod leader;
 
 fn command(planned: &Planned) -> Option<&Command> {
     if let Planned::Propose(command) = planned { Some(command) } else { None }
@@ -48,8 +47,11 @@ struct World {
     /// Nodes whose next report of that step is a failure.
     fails: BTreeMap<(NodeId, &'static str), bool>,
     etcd: Vec<EtcdMember>,
-    /// Of the cluster's API.
-    requests: requests::Requests,
+    /// The IDs of the members that do not answer.
+    etcd_down: BTreeSet<String>,
+    /// Whether the leader's requests to the API server and to etcd succeed.
+    api_is_up: bool,
+    requests: leader::Requests,
 }
 
 impl World {
@@ -77,13 +79,14 @@ impl World {
             attached: BTreeSet::new(),
             fails: BTreeMap::new(),
             etcd: Vec::new(),
-            requests: requests::Requests::default(),
+            etcd_down: BTreeSet::new(),
+            api_is_up: true,
+            requests: leader::Requests::default(),
         };
         let ca = CaCertificate { name: "ca.crt".into(), pem: String::new(), pins: Vec::new(), not_after_ms: u64::MAX };
         let create = CreateCluster {
             id: cluster,
             spec,
-            custodian_secrets: false,
             tokens: NodeTokens::default(),
             origin: Origin::Created,
             certificates: vec![ca],
@@ -200,23 +203,12 @@ impl World {
         };
     }
 
-    fn tasks_of(&self, id: &NodeId) -> impl Iterator<Item = (&JobId, &Task)> {
-        let jobs = self.state.nodes.get(id).into_iter().flat_map(|node| node.open_jobs());
-        jobs.filter_map(|job| Some((&job.id, job.task()?)))
-    }
-
-    /// Every machine does its tasks and its next open step.
+    /// Every machine does its next open step, and then the leader its part.
     fn machines_act(&mut self) {
-        let attached = self.attached.clone();
-        for id in &attached {
-            let tasks: Vec<_> = self.tasks_of(id).map(|(job, task)| (job.clone(), task.clone())).collect();
-            for (job, kind) in tasks {
-                let outcome = self.outcome(kind);
-                let command = Report::new(id.clone(), job, outcome);
-                self.state.apply_command(self.now_ms, command).expect("a task");
-            }
+        for id in &self.attached.clone() {
             self.step(id);
         }
+        self.lead();
     }
 
     fn step(&mut self, id: &NodeId) {
@@ -235,7 +227,12 @@ impl World {
         };
         let joins_etcd = matches!(kind, JobKind::Init | JobKind::JoinEtcd | JobKind::JoinWhole) && !fails;
         if joins_etcd {
-            self.etcd.push(EtcdMember { id: name.clone(), name, peer_urls: Vec::new(), learner: false });
+            self.etcd.push(EtcdMember {
+                id: (self.etcd.len() + 1).to_string(),
+                name,
+                peer_urls: Vec::new(),
+                learner: false,
+            });
         }
         let report = match report {
             JobOutcome::Succeeded { .. } => JobOutcome::Succeeded {
@@ -327,15 +324,13 @@ fn a_worker_that_fails_cleanly_comes_back_with_a_fresh_token() {
 }
 
 #[test]
-fn without_an_attached_custodian_joins_wait() {
+fn joins_wait_while_the_leader_cannot_reach_the_api() {
     let mut world = World::new("v1.36.2", 1, 1);
-    world.run(4);
-    world.attached.remove(&NodeId::from("id-cp0"));
-    world.run(10);
-    let waits = matches!(world.node("w0").phase, Phase::WaitingForToken | Phase::WaitingForInit);
-    let joined_before = world.node("w0").steps.iter().any(|step| step.state == JobState::Done);
-    assert!(waits || joined_before, "{:?}", world.node("w0").phase);
-    world.attached.insert(NodeId::from("id-cp0"));
+    world.api_is_up = false;
+    world.run(14);
+    assert_eq!(world.node("w0").phase, Phase::WaitingForToken);
+    assert!(world.node("w0").steps.is_empty());
+    world.api_is_up = true;
     world.run(20);
     assert!(world.all_ready());
 }
@@ -364,7 +359,7 @@ impl World {
 #[test]
 fn a_failure_after_init_is_retried_in_place_and_nothing_is_initialised_again() {
     let mut world = World::new("v1.36.2", 1, 1);
-    world.fails.insert((NodeId::from("id-cp0"), "custodian"), true);
+    world.fails.insert((NodeId::from("id-cp0"), JobKind::WaitReady.step_id()), true);
     world.run(60);
     assert!(world.all_ready());
     assert_eq!(world.node("cp0").attempt, 2);

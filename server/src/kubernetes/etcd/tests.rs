@@ -3,31 +3,69 @@
 pub(in crate::kubernetes) mod members;
 
 use std::{
+    convert::Infallible,
     sync::Arc,
     time::{Duration, Instant},
 };
 
+use http_body_util::{BodyExt as _, Full};
 use hyper_util::{
     rt::{TokioExecutor, TokioIo},
     server::conn::auto::Builder,
     service::TowerToHyperService,
 };
-use muster_proto::etcd::{
-    Member, MemberListRequest, MemberListResponse, MemberRemoveRequest, MemberRemoveResponse,
-    cluster_server::{Cluster, ClusterServer},
-};
+use muster_proto::etcd::{Member, MemberListResponse, ResponseHeader, StatusResponse};
 use muster_secrets::pki::{ClientTerms, ClusterPki, KeyAlgorithm, PkiFile, file, issue_for_link};
 use muster_state::{etcd::check_removal, limits, record::WatchedMember};
+use muster_trust::TlsIdentity;
+use prost::Message as _;
 use tokio::net::TcpListener;
-use tokio_rustls::TlsAcceptor;
-use tonic::{Request, Response, Status};
+use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use self::members::Etcd;
-use super::client::{Client, EtcdError};
+use super::{
+    Observed,
+    client::{self, EtcdError},
+    watched,
+};
 use crate::{
     clock::now_ms,
-    kubernetes::{tests::double, transport::Target},
+    kubernetes::{
+        route::{Destination, Dialer, Target},
+        tests::double,
+        transport,
+    },
 };
+
+fn dialer(authority: &str, identity: TlsIdentity) -> Dialer {
+    let tls = transport::tls(authority, Some(identity), &[muster_trust::ALPN_H2]).unwrap();
+    Dialer { tls: TlsConnector::from(Arc::new(tls)), server: None }
+}
+
+/// The real client, with fixed seeds.
+struct Client {
+    inner: client::Client,
+    seeds: Vec<Destination>,
+}
+
+impl Client {
+    fn new(seeds: Vec<Target>, authority: &str, identity: TlsIdentity) -> Self {
+        let inner = client::Client::new(dialer(authority, identity));
+        Self { inner, seeds: seeds.into_iter().map(Destination::at).collect() }
+    }
+
+    /// Returns the members if a quorum lists them.
+    async fn look(&mut self) -> Result<Vec<WatchedMember>, String> {
+        match Box::pin(self.inner.observe(&self.seeds)).await {
+            Ok(report) if report.has_quorum => Ok(report.members.into_iter().map(watched).collect()),
+            other => Err(other.map_or_else(Observed::Failed, Observed::Report).problem()),
+        }
+    }
+
+    async fn remove(&self, id: &str) -> Result<(), EtcdError> {
+        self.inner.remove(id).await
+    }
+}
 
 fn mk_pki() -> ClusterPki {
     ClusterPki::generate(KeyAlgorithm::EcdsaP256, now_ms()).unwrap()
@@ -44,7 +82,7 @@ fn told(members: &[WatchedMember]) -> Vec<(&str, bool, bool)> {
 #[ignore = "e2e: needs etcd"]
 async fn members_are_seen_as_they_are_and_a_learner_that_never_started_is_taken_out() {
     let mut etcd = Etcd::start(mk_pki(), 3).await;
-    let client = etcd.client(&[1, 2, 3]);
+    let mut client = etcd.client(&[1, 2, 3]);
     let id = etcd.add(4, true).await;
     let seen = client.look().await.unwrap();
     assert_eq!(told(&seen), [("", false, false), ("cp1", true, true), ("cp2", true, true), ("cp3", true, true)]);
@@ -73,7 +111,7 @@ async fn members_that_are_gone_or_frozen_are_passed_over_in_time_and_without_a_m
     let silent = TcpListener::bind(format!("{}:0", etcd.address(9))).await.unwrap();
     let silent = Target { host: etcd.address(9), port: silent.local_addr().unwrap().port() };
     let dead = Target { host: etcd.address(10), port: 2379 };
-    let client = etcd.client_of(vec![dead, silent, etcd.target(1), etcd.target(2)]);
+    let mut client = etcd.client_of(vec![dead, silent, etcd.target(1), etcd.target(2)]);
     let began = Instant::now();
     assert_eq!(client.look().await.unwrap().len(), 3);
     assert!(began.elapsed() < Duration::from_secs(9), "{:?}", began.elapsed());
@@ -92,7 +130,8 @@ async fn members_that_are_gone_or_frozen_are_passed_over_in_time_and_without_a_m
     assert_eq!(told(&seen), [("cp1", true, false), ("cp2", true, true), ("cp3", true, true)]);
     etcd.kill(3);
     let err = client.look().await.unwrap_err();
-    assert!(matches!(err, EtcdError::Unreachable(_)), "{err}");
+    assert_eq!(err, "it has no quorum");
+    assert!(matches!(client.remove(&seen[0].member.id).await, Err(EtcdError::Unreachable(_))));
     etcd.freeze(1, false);
 }
 
@@ -107,31 +146,49 @@ async fn who_is_not_of_etcds_authority_is_told_nothing_and_tells_nothing() {
         issue_for_link(&text(pki, crt), text(pki, key).as_bytes(), terms, now_ms()).unwrap()
     };
     let (crt, key) = (file::ETCD_CA_CRT, file::ETCD_CA_KEY);
-    let wrong_anchor = Client::new(vec![etcd.target(1)], &text(&other, crt), identity(&etcd.pki, crt, key)).unwrap();
+    let mut wrong_anchor = Client::new(vec![etcd.target(1)], &text(&other, crt), identity(&etcd.pki, crt, key));
     let err = wrong_anchor.look().await.unwrap_err();
-    assert!(err.to_string().contains("certificate"), "{err}");
+    assert!(err.contains("certificate"), "{err}");
     let stranger = identity(&other, crt, key);
-    let wrong_identity = Client::new(vec![etcd.target(1)], &text(&etcd.pki, crt), stranger).unwrap();
+    let mut wrong_identity = Client::new(vec![etcd.target(1)], &text(&etcd.pki, crt), stranger);
     wrong_identity.look().await.unwrap_err();
     // The authority of the cluster itself is another one.
     let of_cluster = identity(&etcd.pki, file::CA_CRT, file::CA_KEY);
-    Client::new(vec![etcd.target(1)], &text(&etcd.pki, crt), of_cluster).unwrap().look().await.unwrap_err();
+    Client::new(vec![etcd.target(1)], &text(&etcd.pki, crt), of_cluster).look().await.unwrap_err();
 }
 
-/// Lists as many members as it is told, all at one address.
-struct Crowded(usize, String);
-
-#[tonic::async_trait]
-impl Cluster for Crowded {
-    async fn member_list(&self, _: Request<MemberListRequest>) -> Result<Response<MemberListResponse>, Status> {
-        let member = |id| Member { id, client_ur_ls: vec![self.1.clone()], ..Member::default() };
-        let members = (1..).take(self.0).map(member).collect();
-        Ok(Response::new(MemberListResponse { members, ..MemberListResponse::default() }))
+fn mk_status(member_id: u64, leader: u64, errors: &[&str]) -> StatusResponse {
+    StatusResponse {
+        header: Some(ResponseHeader { member_id, ..ResponseHeader::default() }),
+        version: "3.6.5".into(),
+        leader,
+        errors: errors.iter().map(|text| (*text).to_owned()).collect(),
+        ..StatusResponse::default()
     }
+}
 
-    async fn member_remove(&self, _: Request<MemberRemoveRequest>) -> Result<Response<MemberRemoveResponse>, Status> {
-        Err(Status::unimplemented("nobody is taken out"))
-    }
+#[test]
+fn a_member_is_healthy_only_under_its_own_id_and_with_a_leader_and_its_alarms_are_reported() {
+    let report = |id, status: StatusResponse| Member { id, ..Member::default() }.into_report(Some(&status));
+    let healthy = watched(report(26, mk_status(26, 1, &[])));
+    assert!(healthy.healthy && healthy.member.id == "1a" && healthy.version == "3.6.5", "{healthy:?}");
+    assert_eq!(report(7, mk_status(8, 1, &[])).status, None, "another member answers there");
+    assert_eq!(report(0, StatusResponse::default()).status, None, "no header");
+    assert!(!watched(report(7, mk_status(7, 0, &[]))).healthy);
+    let errors = ["etcdserver: no leader", "memberID:7 alarm:NOSPACE "];
+    assert_eq!(report(7, mk_status(7, 1, &errors)).status.unwrap().alarms, ["NOSPACE"]);
+}
+
+/// Answers a gRPC call as an etcd with too many members, which are all at `url`.
+fn crowded(path: &str, url: &str) -> http::Response<axum::body::Body> {
+    let member = |id| Member { id, client_ur_ls: vec![url.to_owned()], ..Member::default() };
+    let members = (1..).take(limits::ETCD_MEMBERS_MAX + 1).map(member).collect();
+    let list = MemberListResponse { members, ..MemberListResponse::default() };
+    let message = if path.ends_with("/Status") { mk_status(1, 1, &[]).encode_to_vec() } else { list.encode_to_vec() };
+    let frame = [&[0][..], &u32::try_from(message.len()).unwrap().to_be_bytes(), &message].concat();
+    let trailers = http::HeaderMap::from_iter([(http::HeaderName::from_static("grpc-status"), 0.into())]);
+    let body = Full::<axum::body::Bytes>::from(frame).with_trailers(std::future::ready(Some(Ok(trailers))));
+    http::Response::new(axum::body::Body::new(body))
 }
 
 #[tokio::test]
@@ -141,7 +198,9 @@ async fn an_etcd_with_more_members_than_any_has_is_not_believed_and_none_of_them
     let target = Target { host: "127.0.0.1".into(), port: listener.local_addr().unwrap().port() };
     let url = format!("https://{}", members.local_addr().unwrap());
     let acceptor = TlsAcceptor::from(Arc::new(double::tls(&pki)));
-    let crowded = ClusterServer::new(Crowded(limits::ETCD_MEMBERS_MAX + 1, url));
+    let crowded = tower::service_fn(move |request: http::Request<_>| {
+        std::future::ready(Ok::<_, Infallible>(crowded(request.uri().path(), &url)))
+    });
     tokio::spawn(async move {
         let stream = acceptor.accept(listener.accept().await.unwrap().0).await.unwrap();
         let served = Builder::new(TokioExecutor::new());
@@ -150,10 +209,10 @@ async fn an_etcd_with_more_members_than_any_has_is_not_believed_and_none_of_them
     let text = |name| pki.files.get(name).map(PkiFile::expose).unwrap();
     let terms = ClientTerms { user: "muster:server:1", group: "muster:link" };
     let identity = issue_for_link(text(file::CA_CRT), text(file::CA_KEY).as_bytes(), terms, now_ms()).unwrap();
-    let client = Client::new(vec![target], text(file::CA_CRT), identity).unwrap();
+    let mut client = Client::new(vec![target], text(file::CA_CRT), identity);
     tokio::select! {
         seen = client.look() => {
-            let why = seen.unwrap_err().to_string();
+            let why = seen.unwrap_err();
             assert!(why.contains("lists 65 members, more than 64"), "{why}");
         }
         _ = members.accept() => panic!("a member was dialled"),

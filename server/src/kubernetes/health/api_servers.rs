@@ -231,3 +231,6 @@ fn judge(probes: &[Probe], pods: &[StaticPod]) -> Condition {
         None => Condition { status: Unknown, ..caused_by("Unreachable", &unknown) },
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -177,6 +177,9 @@ impl Components {
             |reason, message: String| Condition::new(False, reason, message).on_nodes(stopped.map(|it| it.label()));
         if pods().any(|pod| pod.flag("leader-elect") == Some("false")) {
             return match pods().any(|pod| pod.is_ready) {
+                _ if pods().any(|pod| !pod.is_current) => {
+                    Condition::new(Unknown, "APIUnavailable", format!("the Pods of {component} cannot be read"))
+                }
                 true => Condition::new(True, "Running", format!("{component} runs without leader election")),
                 false => failed("NotRunning", format!("no Pod of {component} is ready")),
             };
@@ -258,3 +261,6 @@ fn of_dns(cluster: &Cluster, slices: &[Value]) -> Condition {
     let hosts = endpoints().filter_map(|endpoint| endpoint["nodeName"].as_str());
     Condition::new(False, reason, "Service kube-dns in kube-system has no ready endpoint").on_nodes(hosts)
 }
+
+#[cfg(test)]
+pub(super) mod tests;

@@ -162,3 +162,6 @@ fn of_space(report: &EtcdReport, quotas: &BTreeMap<String, u64>) -> Condition {
         details => caused_by("NearQuota", details),
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,4 +1,28 @@
+use muster_state::{
+    State, fixture,
+    record::{Cluster, Job, JobKind, JobState},
+};
+
 use super::*;
+
+/// Returns a state with the joined control planes `cp1` to `cp3`, and a copy of their cluster.
+pub(super) fn mk_cluster() -> (State, Cluster) {
+    let mut state = fixture::mk_state();
+    for name in ["cp1", "cp2", "cp3"] {
+        let id = fixture::control_plane(&mut state, name, name);
+        let node = state.nodes.get_mut(&id).unwrap();
+        node.steps = vec![Job { state: JobState::Done, ..Job::steps(&id, &[JobKind::Init], 0).remove(0) }];
+        (node.rehearsed, node.identity.generation) = (false, 1);
+    }
+    let cluster = state.clusters[&fixture::CLUSTER.into()].clone();
+    (state, cluster)
+}
+
+/// Formats a condition as its status, reason and nodes.
+pub(super) fn summary(condition: &Condition) -> String {
+    let nodes: String = condition.nodes.iter().flat_map(|node| [" ", node]).collect();
+    format!("{} {}{nodes}", condition.status, condition.reason)
+}
 
 #[test]
 fn an_unhealthy_condition_is_recorded_once_it_has_lasted_and_a_healthy_one_at_once() {

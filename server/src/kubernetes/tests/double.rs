@@ -33,8 +33,8 @@ use tokio_rustls::TlsAcceptor;
 use tokio_stream::wrappers::ReceiverStream;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-use super::outside;
 use super::secrets::{self, CLUSTER_INFO, Signer};
+use super::{outside, resources};
 
 const BOOKMARK_EVERY: Duration = Duration::from_millis(100);
 
@@ -55,6 +55,8 @@ pub(super) enum Fault {
     ConflictOnce,
     /// A Node is patched, but the answer is an error.
     PatchAnswerLost,
+    /// etcd has no quorum: only watches work, from the cache.
+    EtcdDown,
 }
 
 #[derive(Default)]
@@ -67,6 +69,7 @@ struct Objects {
     /// Versions up to this one are forgotten.
     forgotten: u64,
     calls: Vec<String>,
+    node_lists: usize,
     signer: Signer,
     /// How often everybody's right has been asked for since it was taken away.
     asked_after: u32,
@@ -84,6 +87,8 @@ pub(super) struct Double {
 pub(super) const NODES: &str = "/api/v1/nodes";
 pub(super) const REQUESTS: &str = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
 pub(super) const SECRETS: &str = "/api/v1/namespaces/kube-system/secrets";
+pub(super) const CLUSTER_BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings";
+pub(super) const BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system/rolebindings";
 pub(super) const PUBLIC_BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-public/rolebindings";
 
 impl Double {
@@ -98,7 +103,9 @@ impl Double {
             port,
         };
         double.put(PUBLIC_BINDINGS, json!({ "metadata": { "name": CLUSTER_INFO_BINDING } }));
-        let acceptor = TlsAcceptor::from(Arc::new(tls(pki)));
+        let mut tls = tls(pki);
+        tls.alpn_protocols = vec![muster_trust::ALPN_H2.to_vec(), b"http/1.1".to_vec()];
+        let acceptor = TlsAcceptor::from(Arc::new(tls));
         let served = double.clone();
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
@@ -134,6 +141,11 @@ impl Double {
     /// certificate `METHOD path by anybody`.
     pub(super) fn calls(&self) -> Vec<String> {
         self.objects().calls.clone()
+    }
+
+    /// Returns how often all Nodes were listed.
+    pub(super) fn node_lists(&self) -> usize {
+        self.objects().node_lists
     }
 
     /// Puts an object there, new or changed, as somebody else would.
@@ -206,7 +218,8 @@ pub(in crate::kubernetes) fn tls(pki: &ClusterPki) -> ServerConfig {
     let ca = CertificateDer::from_pem_slice(text(file::CA_CRT).as_bytes()).unwrap();
     let issuer = Issuer::from_ca_cert_der(&ca, KeyPair::from_pem(text(file::CA_KEY)).unwrap()).unwrap();
     let key = KeyPair::generate().unwrap();
-    let mut params = rcgen::CertificateParams::new(["k8s.site.example".to_owned()]).unwrap();
+    let mut params =
+        rcgen::CertificateParams::new(["k8s.site.example", "kubernetes.default.svc"].map(str::to_owned)).unwrap();
     params.distinguished_name.push(DnType::CommonName, "kube-apiserver");
     params.subject_alt_names.push(SanType::IpAddress([127, 0, 0, 1].into()));
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
@@ -252,7 +265,19 @@ async fn answer(
     match fault {
         Fault::Silent => std::future::pending().await,
         Fault::Status(code) => return status(code, "a fault was asked for"),
-        Fault::None | Fault::WatchesEnd | Fault::WatchesExpire | Fault::ConflictOnce | Fault::PatchAnswerLost => {}
+        Fault::EtcdDown if path == "/readyz" => {
+            return (StatusCode::INTERNAL_SERVER_ERROR, "[+]ping ok\n[-]etcd failed: reason withheld\n")
+                .into_response();
+        }
+        Fault::EtcdDown if !uri.query().is_some_and(|query| query.contains("watch=true")) => {
+            return status(500, "etcdserver: request timed out");
+        }
+        Fault::EtcdDown
+        | Fault::None
+        | Fault::WatchesEnd
+        | Fault::WatchesExpire
+        | Fault::ConflictOnce
+        | Fault::PatchAnswerLost => {}
     }
     if groups.is_none() && (&method, path.as_str()) == (&Method::GET, CLUSTER_INFO) {
         // An API server hears of a binding's end by a watch.
@@ -267,16 +292,28 @@ async fn answer(
     let Some(groups) = groups.or_else(|| outside::groups_of_token(&headers)) else {
         return status(401, "Unauthorized");
     };
+    if path == "/readyz" {
+        return "ok".into_response();
+    }
     if path == "/version" {
         return shown(&version());
     }
     if let Some(answer) = outside::answer(&double, &groups, &method, &path, &body) {
         return answer;
     }
-    if !groups.iter().any(|group| [GROUP, outside::ADMINS, outside::OPERATORS].contains(&group.as_str())) {
+    let (query, signer) = (uri.query().unwrap_or_default(), double.objects().signer);
+    let is_in = |group: &str| groups.iter().any(|own| own == group);
+    if is_in("system:masters") {
+        return resources::administer(&double, &method, &path, &body);
+    }
+    let bindings = if path.contains("/kube-system/") && !path.ends_with("/pods") { BINDINGS } else { CLUSTER_BINDINGS };
+    let is_bound = is_in(GROUP) && double.get(bindings, GROUP).is_some();
+    if !is_bound && !is_in(outside::ADMINS) && !is_in(outside::OPERATORS) {
         return status(403, "forbidden");
     }
-    let (query, signer) = (uri.query().unwrap_or_default(), double.objects().signer);
+    if let Some(answer) = resources::answer(&double, &method, &path, query, &body) {
+        return answer;
+    }
     match (&method, path.as_str()) {
         (&Method::GET, NODES | REQUESTS) if query.contains("watch=true") => watch_from(&double, path, query, fault),
         (&Method::GET, NODES | REQUESTS) => list(&double, &path),
@@ -288,7 +325,7 @@ async fn answer(
             let found = double.get(NODES, path.rsplit('/').next().unwrap_or_default());
             found.map_or_else(|| status(404, "not found"), |node| shown(&node))
         }
-        (&Method::PATCH, path) if path.starts_with(NODES) => label(&double, path, &body),
+        (&Method::PATCH, path) if path.starts_with(NODES) => patch_node(&double, path, &body),
         (&Method::DELETE, path) if path.starts_with(PUBLIC_BINDINGS) => {
             match double.remove(PUBLIC_BINDINGS, path.rsplit('/').next().unwrap_or_default()) {
                 Some(_) => shown(&json!({ "kind": "Status", "apiVersion": "v1", "status": "Success" })),
@@ -309,7 +346,8 @@ fn version() -> Value {
 }
 
 fn list(double: &Double, collection: &str) -> Response {
-    let objects = double.objects();
+    let mut objects = double.objects();
+    objects.node_lists += usize::from(collection == NODES);
     let items: Vec<&Value> = objects.all.get(collection).into_iter().flat_map(BTreeMap::values).collect();
     let metadata = json!({ "resourceVersion": objects.version.to_string() });
     shown(&json!({ "kind": "List", "apiVersion": "v1", "metadata": metadata, "items": items }))
@@ -386,14 +424,11 @@ fn approve(double: &Double, body: &[u8], fault: Fault) -> Response {
     shown(&double.get(REQUESTS, &name).unwrap())
 }
 
-/// A merge patch of labels and taints.
-fn label(double: &Double, path: &str, body: &[u8]) -> Response {
+/// Applies a merge patch to a Node.
+fn patch_node(double: &Double, path: &str, body: &[u8]) -> Response {
     let sent: Value = serde_json::from_slice(body).unwrap_or_default();
     let Some(mut node) = double.get(NODES, path.rsplit('/').next().unwrap()) else { return status(404, "not found") };
-    let labels = sent["metadata"]["labels"].as_object().into_iter().flatten();
-    labels.for_each(|(key, value)| node["metadata"]["labels"][key] = value.clone());
-    node["metadata"]["labels"].as_object_mut().into_iter().for_each(|all| all.retain(|_, value| !value.is_null()));
-    sent.get("spec").into_iter().for_each(|spec| node["spec"] = spec.clone());
+    json_patch::merge(&mut node, &sent);
     double.put(NODES, node.clone());
     if *double.fault.borrow() == Fault::PatchAnswerLost { status(500, "a fault was asked for") } else { shown(&node) }
 }

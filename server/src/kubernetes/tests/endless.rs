@@ -29,9 +29,10 @@ use crate::{
     config::LogFormat,
     kubernetes::{
         bounded::{ANSWER_BYTES_MAX, OBJECT_BYTES_MAX},
-        follow,
-        transport::{self, Target},
+        route::{Destination, Target},
+        transport::Transport,
         trouble::Trouble,
+        watcher::Watcher,
     },
     logging,
 };
@@ -98,17 +99,18 @@ impl Babbler {
     }
 }
 
-fn client(pki: &ClusterPki, port: u16) -> Client {
+pub(super) fn client(pki: &ClusterPki, port: u16) -> Client {
     let target = Target { host: "127.0.0.1".into(), port };
-    transport::client(vec![target], pki.files.get(file::CA_CRT).map(PkiFile::expose).unwrap(), None).unwrap()
+    let transport = Transport::new(None, pki.files.get(file::CA_CRT).map(PkiFile::expose).unwrap(), None).unwrap();
+    transport.client(Destination::at(target)).unwrap().client
 }
 
 #[tokio::test]
 async fn a_cluster_that_answers_without_end_or_sense_is_cut_off_and_writes_nothing_into_the_log() {
     let babble = |status, times| Babbler::new(status, CANARY.repeat(10_000), times);
     for (format, babbler, why) in [
-        (LogFormat::Text, babble(200, 1), "can't be read"),
-        (LogFormat::Json, babble(200, 1), "can't be read"),
+        (LogFormat::Text, babble(200, 1), "cannot be parsed"),
+        (LogFormat::Json, babble(200, 1), "cannot be parsed"),
         (LogFormat::Text, babble(200, usize::MAX), "more than 16 MiB"),
         (LogFormat::Json, babble(500, usize::MAX), "more than 16 MiB"),
     ] {
@@ -119,6 +121,8 @@ async fn a_cluster_that_answers_without_end_or_sense_is_cut_off_and_writes_nothi
         let link = world.state(|state| state.clusters[&ClusterId::from(CLUSTER)].link.clone()).unwrap();
         assert!(link.message.contains(why), "{link:?}");
         world.stop().await;
+        // kube itself logs a response that it cannot parse.
+        Api::<Node>::all(client(&pki, port)).get("w1").await.unwrap_err();
         assert!(babbler.taken().await <= ANSWER_BYTES_MAX + ON_THE_WAY);
         drop(guard);
         let log = log.text();
@@ -156,7 +160,7 @@ async fn a_list_whose_pages_do_not_end_is_given_up() {
     let items = vec![json!({ "metadata": { "name": "w1" } }); 5_000];
     let page = json!({ "metadata": { "resourceVersion": "7", "continue": "more" }, "items": items });
     let babbler = Babbler::new(200, page.to_string(), 1);
-    let api: Api<Node> = Api::all(client(&pki, babbler.start(&pki).await));
-    let trouble = within("the end of a list", follow::list(&api)).await.unwrap_err();
+    let mut watcher = Watcher::<Node>::new(client(&pki, babbler.start(&pki).await));
+    let trouble = within("the end of a list", watcher.list()).await.map(drop).unwrap_err();
     assert!(trouble.to_string().contains("/api/v1/nodes has more than 20000 objects"), "{trouble}");
 }

@@ -12,7 +12,11 @@ use super::{
 };
 use crate::{
     clock::now_ms,
-    kubernetes::transport::{self, Target},
+    kubernetes::{
+        access::Access,
+        route::{Destination, Target},
+        transport::Transport,
+    },
     operations::link_identity::LinkCredential,
 };
 
@@ -99,9 +103,10 @@ async fn the_first_address_that_answers_as_the_cluster_is_taken() {
     let text = |name| pki.files.get(name).map(PkiFile::expose).unwrap();
     let terms = ClientTerms { user: "muster:server:1", group: muster_kubeadm::link_rbac::GROUP };
     let identity = issue_for_link(text(file::CA_CRT), text(file::CA_KEY).as_bytes(), terms, now_ms()).unwrap();
-    let target = |port| Target { host: "127.0.0.1".into(), port };
+    let target = |port| Destination::at(Target { host: "127.0.0.1".into(), port });
     let targets = vec![target(1), target(stranger.port), target(double.port)];
-    let client = transport::client(targets, text(file::CA_CRT), Some(LinkCredential::Certificate(identity))).unwrap();
+    let transport = Transport::new(None, text(file::CA_CRT), Some(LinkCredential::Certificate(identity))).unwrap();
+    let client = Access::Real(Box::new(transport)).connect(targets).await.unwrap().api.client;
     let version = within("the version", client.apiserver_version()).await.unwrap();
     assert_eq!(version.minor, "36");
     assert!(stranger.calls().is_empty());

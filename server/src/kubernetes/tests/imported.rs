@@ -16,9 +16,10 @@ use muster_state::{
 };
 
 use super::{
-    double::{Double, Fault, NODES, SECRETS},
+    double::{BINDINGS, CLUSTER_BINDINGS, Double, Fault, NODES, SECRETS},
     outside::{ADMINS, CONFIG_MAPS, OPERATORS, TOKEN, kubeadm_config},
-    world::{World, mk_pki, node, until},
+    start,
+    world::{World, mk_imported, mk_pki, node, until},
 };
 use crate::{clock::now_ms, kubernetes::survey, operations::set_credentials};
 
@@ -43,9 +44,6 @@ fn certified(pki: &ClusterPki, group: &str) -> Login {
 fn token(text: &str) -> Login {
     Login::Token(text.to_owned().into())
 }
-
-const CLUSTER_BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings";
-const BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system/rolebindings";
 
 fn patches(double: &Double) -> usize {
     double.calls().iter().filter(|call| call.starts_with("PATCH")).count()
@@ -135,8 +133,8 @@ async fn credentials_that_have_run_out_are_replaced_and_the_link_comes_back() {
         muster_state::Request { caller: "ann".into(), id: "r2".into(), digest: muster_state::Digest([2; 32]) };
     let other = mk_kubeconfig(&pki, double.port, token(TOKEN));
     set_credentials::run(&world.server, request, &ClusterId::from(CLUSTER), &other).await.unwrap();
-    // The link that is up lets go of the old ones too: it lists anew.
-    until("another list", async || {
+    // The link that is up lets go of the old ones too: it watches with the new ones.
+    until("another watch", async || {
         let calls = double.calls()[calls..].to_vec();
         let lists = format!("GET {NODES} ");
         if calls.iter().any(|call| call.starts_with(&lists)) { Ok(()) } else { Err(calls) }
@@ -165,4 +163,22 @@ async fn a_cluster_is_asked_what_it_is_and_only_by_who_knows_it() {
     assert_eq!(double.calls().len(), calls, "who can't show the authority is told nothing");
     let refused = survey(&mk_kubeconfig(&pki, 1, token(TOKEN))).await.unwrap_err();
     assert!(refused.contains("127.0.0.1"), "{refused}");
+}
+
+#[tokio::test]
+async fn a_silent_cluster_delays_no_other() {
+    let ((_double, mut world), pki) = (start().await, mk_pki());
+    let silent = Double::start(&pki).await;
+    silent.fault(Fault::Silent);
+    // Its ID sorts first, so its task is started first.
+    let id = ClusterId::from("00000000-0000-4000-8000-000000000001");
+    let mut create = mk_imported(&world.server, id.clone(), &pki, &mk_kubeconfig(&pki, silent.port, token(TOKEN)), "");
+    create.spec.name = "silent".into();
+    world.server.ledger.propose(create).await.unwrap();
+    world.reconnect().await;
+    until("a request", async || if silent.calls().is_empty() { Err(()) } else { Ok(()) }).await;
+    let (_, token) = world.worker("machine-w1", "w1").await;
+    world.until_token(&token, BootstrapTokenState::Present).await;
+    assert_eq!(world.state(|state| state.clusters[&id].link.clone()), None, "its first request has not timed out yet");
+    world.stop().await;
 }

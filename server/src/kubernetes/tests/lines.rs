@@ -1,4 +1,4 @@
-//! Printed join lines in a linked cluster: no custodian is needed, and for one name no person.
+//! Printed join lines. One for a single name needs no approval by a person.
 
 use muster_state::fixture::CLUSTER;
 use muster_state::{
@@ -117,7 +117,7 @@ async fn a_name_that_a_ready_node_or_a_machine_of_musters_has_is_refused() {
 async fn a_line_that_was_printed_before_the_cluster_was_up_works_from_then_on_and_nobody_approves_by_hand() {
     let pki = mk_pki();
     let double = Double::start(&pki).await;
-    let world = World::early(&pki, &format!("127.0.0.1:{}", double.port), false).await;
+    let world = World::early(&pki, &format!("127.0.0.1:{}", double.port)).await;
     let named = |name: &str| Some(NodeName::parse(name).unwrap());
     for (name, discovery, why) in
         [(None, Discovery::Token, "--node-name"), (named("w9"), Discovery::Https, "--discovery token")]

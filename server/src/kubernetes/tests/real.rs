@@ -5,7 +5,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use muster_kubeadm::{group::Role, jws, link_rbac, rbac, token::BootstrapToken};
+use muster_kubeadm::{jws, token::BootstrapToken};
 use muster_state::record::{self as state, BootstrapTokenState, LinkCondition, Purpose};
 use serde_json::Value;
 
@@ -98,14 +98,6 @@ impl Drop for Lab {
     }
 }
 
-pub(super) fn install_rights(lab: &Lab) {
-    let mut objects = link_rbac::objects("prod", true).unwrap();
-    for role in [Role::Worker, Role::ControlPlane] {
-        objects.extend(rbac::bindings("prod", role, rbac::CsrApproval::Muster).unwrap());
-    }
-    objects.iter().for_each(|object| lab.apply(object));
-}
-
 pub(super) fn secrets(lab: &Lab) -> Vec<String> {
     let list = lab.kubectl(None, &["-n", "kube-system", "get", "secrets", "-o", "json"], &Value::Null).unwrap();
     let names = list["items"].as_array().unwrap().iter().filter_map(|item| item["metadata"]["name"].as_str());
@@ -120,7 +112,6 @@ pub(super) fn pki(lab: &Lab) -> muster_secrets::pki::ClusterPki {
 #[ignore = "long: needs an API server"]
 async fn on_real_kubernetes_only_the_machine_that_holds_its_token_gets_a_certificate() {
     let lab = lab_at(PORT);
-    install_rights(&lab);
     let mut world = World::start(&pki(&lab), &format!("127.0.0.1:{PORT}")).await;
     world.until_condition(LinkCondition::Connected).await;
     let (id, token) = world.worker("machine-w1", "w1").await;

@@ -78,7 +78,7 @@ async fn outcome_of(world: &World, id: &str, text: &str) -> ManifestsOutcome {
     outcome()
 }
 
-/// There is no custodian, so the link applies manifests and bindings.
+/// Checks that the leader applies manifests and the operators' bindings.
 async fn the_link_applies(world: &World, lab: &Lab) {
     let cluster = || world.state(|state| state.clusters[&ClusterId::from(CLUSTER)].clone());
     let refused = outcome_of(world, "m1", &MANIFESTS.replace("stringData", "data")).await;

@@ -5,7 +5,7 @@ use muster_state::record::{BootstrapTokenState, LinkCondition};
 use serde_json::Value;
 
 use super::{
-    real::{Lab, install_rights, lab_at, pki, secrets},
+    real::{Lab, lab_at, pki, secrets},
     strict::become_strict,
     world::{World, pkcs10, until},
 };
@@ -21,7 +21,6 @@ fn authenticates(lab: &Lab, token: &str) -> bool {
 #[ignore = "long: needs an API server"]
 async fn on_real_kubernetes_a_request_is_approved_when_its_token_lets_nobody_in_and_it_was_the_only_one() {
     let lab = lab_at(PORT);
-    install_rights(&lab);
     let world = World::start(&pki(&lab), &format!("127.0.0.1:{PORT}")).await;
     world.until_condition(LinkCondition::Connected).await;
     become_strict(&world).await;

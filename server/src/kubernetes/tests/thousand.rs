@@ -10,7 +10,6 @@ use std::{
 
 use http::{Method, Request};
 use kube::Client;
-use muster_secrets::pki::{PkiFile, file};
 use muster_state::fixture::CLUSTER;
 use muster_state::{
     ClusterId, NodeId, TokenId,
@@ -21,13 +20,10 @@ use serde_json::Value;
 use tokio::{sync::Semaphore, task::JoinSet};
 
 use super::{
-    real::{Lab, install_rights, lab_at, pki, secrets},
+    real::{Lab, lab_at, pki, secrets},
     world::{World, csr, pkcs10, until},
 };
-use crate::{
-    kubernetes::transport::{self, Target},
-    operations::mint_token,
-};
+use crate::operations::mint_token;
 
 const PORT: u16 = 17_543;
 /// Calls of the link for one token at most: whether its name is taken, its Secret, its request, its
@@ -147,9 +143,7 @@ async fn used(lab: &Lab, world: &Arc<World>, all: &[(NodeId, TokenId)]) -> [Dura
         }
     })
     .await;
-    let pki = pki(lab);
-    let authority = pki.files.get(file::CA_CRT).map(PkiFile::expose).unwrap();
-    let client = transport::client(vec![Target { host: "127.0.0.1".into(), port: PORT }], authority, None).unwrap();
+    let client = super::endless::client(&pki(lab), PORT);
     let name = |node: &NodeId| world.node(node).placement().unwrap().name.to_string();
     let posts: Vec<_> = all.iter().map(|(node, token)| (world.whole_token(token), name(node))).collect();
     let began = Instant::now();
@@ -176,7 +170,6 @@ async fn swept(world: &Arc<World>, nodes: &[NodeId]) -> Duration {
 #[ignore = "long: needs an API server"]
 async fn a_thousand_tokens_are_made_used_and_swept_with_few_calls_each() {
     let lab = lab_at(PORT);
-    install_rights(&lab);
     let world = Arc::new(World::start(&pki(&lab), &format!("127.0.0.1:{PORT}")).await);
     world.until_condition(LinkCondition::Connected).await;
     let names: Vec<String> = (0..machines()).map(|number| format!("t{number}")).collect();

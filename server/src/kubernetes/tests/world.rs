@@ -1,4 +1,4 @@
-//! A server with a real log that leads a fleet with one linked cluster, and machines that do what
+//! A server with a real log that leads a fleet with one cluster, and machines that do what
 //! the state asks of them.
 
 use std::{
@@ -6,16 +6,19 @@ use std::{
     time::{Duration, Instant},
 };
 
+use muster_cluster::condition::ClusterCondition;
 use muster_kubeadm::certificate_key::CertificateKey;
 use muster_secrets::pki::{ClusterPki, KeyAlgorithm, kubeconfig::Kubeconfig};
 use muster_state::fixture::{CLUSTER, key_of, mk_approval, mk_enrol, mk_hello, mk_spec};
 use muster_state::{
     ClusterId, NodeId, NodeTokens, State, TokenId,
-    command::{CreateCluster, GrantPermit, Instruct, IssueCertificate, JobOutcome, JudgePreflight, Report},
+    command::{
+        CreateCluster, GrantPermit, Instruct, IssueCertificate, JobOutcome, JudgePreflight, RecordHello, Report,
+    },
     facts::Facts,
     record::{
-        Access, Attachment, BootstrapTokenState, Certificate, Cluster, CsrApproval, JobKind, LinkCondition, Node,
-        Observation, Origin, PermitKind, Purpose, Role,
+        Attachment, BootstrapTokenState, Certificate, Cluster, CsrApproval, JobKind, LinkCondition, Node, Observation,
+        Origin, PermitKind, Purpose, Role,
     },
 };
 use rcgen::{DnType, KeyPair};
@@ -66,22 +69,17 @@ impl World {
 
     /// The same, and `cp1` says that it is at that address.
     pub(super) async fn start_at(pki: &ClusterPki, endpoint: &str, address: &str) -> Self {
-        Self::start_as(pki, endpoint, address, false).await
-    }
-
-    /// The same; perhaps the API server knows no admission policies.
-    pub(super) async fn start_as(pki: &ClusterPki, endpoint: &str, address: &str, custodian_secrets: bool) -> Self {
-        let world = Self::early(pki, endpoint, custodian_secrets).await;
+        let world = Self::early(pki, endpoint).await;
         world.comes_up(address).await;
         world
     }
 
     /// A cluster of that PKI at that endpoint, without any machine. The links run.
-    pub(super) async fn early(pki: &ClusterPki, endpoint: &str, custodian_secrets: bool) -> Self {
+    pub(super) async fn early(pki: &ClusterPki, endpoint: &str) -> Self {
         let founded = Founded::start(UrlSettings::default()).await;
-        let create = mk_create(&founded.server, pki, endpoint);
-        founded.server.ledger.propose(CreateCluster { custodian_secrets, ..create }).await.unwrap();
-        Self::linked(founded)
+        let create = mk_create(&founded.server, CLUSTER.into(), pki, endpoint);
+        founded.server.ledger.propose(create).await.unwrap();
+        Self::leading(founded)
     }
 
     /// The first control plane `cp1` joins, and says that it is at that address.
@@ -92,12 +90,12 @@ impl World {
     /// A cluster that exists, with that PKI, brought in by that kubeconfig. The links run.
     pub(super) async fn imported(pki: &ClusterPki, kubeconfig: &Kubeconfig, workers_only: &str) -> Self {
         let founded = Founded::start(UrlSettings::default()).await;
-        let create = mk_imported(&founded.server, pki, kubeconfig, workers_only);
+        let create = mk_imported(&founded.server, CLUSTER.into(), pki, kubeconfig, workers_only);
         founded.server.ledger.propose(create).await.unwrap();
-        Self::linked(founded)
+        Self::leading(founded)
     }
 
-    fn linked(founded: Founded) -> Self {
+    fn leading(founded: Founded) -> Self {
         let (server, stop) = (founded.server.clone(), CancellationToken::new());
         let links = tokio::spawn(stop.clone().run_until_cancelled_owned(kubernetes::run(server.clone())));
         Self { server, founded, stop, links }
@@ -139,6 +137,15 @@ impl World {
         .await;
     }
 
+    /// Waits until a probed condition has this reason.
+    pub(super) async fn until_reason(&self, kind: ClusterCondition, reason: &str) {
+        until(reason, async || match self.cluster().condition(kind) {
+            seen if seen.reason == reason => Ok(()),
+            seen => Err(seen),
+        })
+        .await;
+    }
+
     pub(super) async fn until_token(&self, id: &TokenId, wanted: BootstrapTokenState) {
         let seen = || {
             self.state(|state| {
@@ -156,7 +163,11 @@ impl World {
     /// Its agent comes again, by a stream.
     pub(super) async fn attaches(&self, node: &NodeId) {
         let stream = Attachment { server: 1, start: 1, stream: 1 };
-        self.server.ledger.propose(mk_hello(node, self.node(node).facts, Some(stream))).await.unwrap();
+        self.server
+            .ledger
+            .propose(RecordHello { rehearsed: false, ..mk_hello(node, self.node(node).facts, Some(stream)) })
+            .await
+            .unwrap();
     }
 
     /// The same with a token, not yet known to the cluster.
@@ -261,8 +272,14 @@ impl World {
     }
 }
 
-fn mk_imported(server: &Server, pki: &ClusterPki, kubeconfig: &Kubeconfig, workers_only: &str) -> CreateCluster {
-    let create = mk_create(server, pki, &kubeconfig.server);
+pub(super) fn mk_imported(
+    server: &Server,
+    id: ClusterId,
+    pki: &ClusterPki,
+    kubeconfig: &Kubeconfig,
+    workers_only: &str,
+) -> CreateCluster {
+    let create = mk_create(server, id, pki, &kubeconfig.server);
     let credentials = set_credentials::seal(&server.keys().unwrap().sealer, &create.id, 1, kubeconfig).unwrap();
     let mut spec = create.spec.clone();
     spec.pools.retain(|pool| workers_only.is_empty() || pool.role == Role::Worker);
@@ -270,17 +287,15 @@ fn mk_imported(server: &Server, pki: &ClusterPki, kubeconfig: &Kubeconfig, worke
     CreateCluster { spec, origin: Origin::Imported, credentials, workers_only, ..create }
 }
 
-fn mk_create(server: &Server, pki: &ClusterPki, endpoint: &str) -> CreateCluster {
-    let id = ClusterId::from(CLUSTER);
+fn mk_create(server: &Server, id: ClusterId, pki: &ClusterPki, endpoint: &str) -> CreateCluster {
     let keys = server.keys().unwrap();
     let stored = cluster_pki::store(&keys.sealer, &id, pki).unwrap();
     let key = CertificateKey::generate().unwrap();
     let mut spec = mk_spec();
     let own = &mut spec.kubernetes;
-    (own.endpoint, own.access, own.csr_approval) = (endpoint.into(), Some(Access::Linked), Some(CsrApproval::Muster));
+    (own.endpoint, own.csr_approval) = (endpoint.into(), Some(CsrApproval::Muster));
     CreateCluster {
         spec,
-        custodian_secrets: false,
         tokens: NodeTokens::default(),
         origin: Origin::Created,
         certificates: stored.certificates,
@@ -299,9 +314,9 @@ async fn first_control_plane(server: &Server, address: &str) {
     let node = admit(server, "machine-cp1", "cp", "cp1", address).await;
     let grant = GrantPermit { cluster: CLUSTER.into(), kind: PermitKind::Init, node: node.clone() };
     server.ledger.propose(grant).await.unwrap();
-    let steps = vec![JobKind::Init, JobKind::Custodian, JobKind::WaitReady];
+    let steps = vec![JobKind::Init, JobKind::WaitReady];
     server.ledger.propose(Instruct { node: node.clone(), steps, token: None, certify_kubelet: false }).await.unwrap();
-    for step in [JobKind::Init, JobKind::Custodian, JobKind::WaitReady] {
+    for step in [JobKind::Init, JobKind::WaitReady] {
         succeed(server, &node, step).await;
     }
 }
@@ -316,7 +331,7 @@ async fn admit(server: &Server, id: &str, pool: &str, name: &str, address: &str)
     ledger.propose(IssueCertificate { node: node.clone(), key, certificate }).await.unwrap();
     let some = |text: &str| (!text.is_empty()).then(|| text.to_owned());
     let facts = Facts { uuid: id.into(), addresses: Vec::from_iter(some(address)), ..Facts::default() };
-    ledger.propose(mk_hello(&node, facts, None)).await.unwrap();
+    ledger.propose(RecordHello { rehearsed: false, ..mk_hello(&node, facts, None) }).await.unwrap();
     let revision = ledger.read(|state| state.nodes[&node].preflight_revision);
     ledger.propose(JudgePreflight { node: node.clone(), revision, problem: String::new() }).await.unwrap();
     node

@@ -130,8 +130,8 @@ async fn a_kubeconfig_alone_brings_in_a_cluster_to_which_workers_can_be_added() 
     assert_eq!((cluster.origin, cluster.initialised, cluster.keys.len()), (Origin::Imported, true, 0));
     assert_eq!(roles(&cluster.spec), [Role::Worker]);
     assert!(cluster.workers_only.contains("PKI"), "{}", cluster.workers_only);
-    assert!(cluster.is_linked_from_outside());
-    assert_eq!((cluster.spec.is_linked(), cluster.spec.csr_approval()), (true, CsrApproval::Muster));
+    assert!(cluster.credentials.is_some());
+    assert_eq!(cluster.spec.csr_approval(), CsrApproval::Muster);
     assert_eq!(cluster.certificates[0].pins.len(), 1);
     // It is sealed: nothing of it is in the state, and only a voter opens it.
     let state = founded.server.ledger.read(|state| String::from_utf8(state.to_snapshot().unwrap()).unwrap());
@@ -193,7 +193,7 @@ async fn a_cluster_file_need_not_repeat_what_the_cluster_said_of_itself() {
     apply_cluster::run(&founded.server, request("r2"), order(spec())).await.unwrap();
     let cluster = founded.server.ledger.read(|state| state.clusters[&id].clone());
     assert_eq!((cluster.spec.kubernetes.pod_subnet.as_str(), cluster.spec.pools[0].count), ("198.19.0.0/16", 7));
-    assert!(cluster.is_linked_from_outside());
+    assert!(cluster.credentials.is_some());
     let mut other = spec();
     other.kubernetes.pod_subnet = "10.244.0.0/16".into();
     assert!(apply_cluster::run(&founded.server, request("r3"), order(other)).await.is_err());

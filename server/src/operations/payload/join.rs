@@ -75,7 +75,7 @@ pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyho
         let resume = JoinInputs { discovery: by_kubeconfig().way, tls_bootstrap_token: None, ..inputs };
         files.push(File { path: RESUME_CONFIG.into(), ..File::transient(CONFIG, render_join(&resume)?.file.expose()) });
     }
-    Ok(Payload { files, config_path, scrub, needs_kubelet_certificate, ..Payload::default() })
+    Ok(Payload { files, config_path, scrub, needs_kubelet_certificate })
 }
 
 /// The discovery method, and the token for the kubelet's TLS bootstrap.

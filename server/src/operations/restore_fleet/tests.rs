@@ -38,7 +38,6 @@ pub(crate) fn mk_contents() -> Contents {
     let create = CreateCluster {
         id: cluster.clone(),
         spec: mk_spec(),
-        custodian_secrets: false,
         tokens: NodeTokens::default(),
         origin: Origin::Created,
         certificates: vec![CaCertificate { name: "ca.crt".into(), pem: String::new(), pins: vec![], not_after_ms: 1 }],

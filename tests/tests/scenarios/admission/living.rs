@@ -118,7 +118,7 @@ fn an_only_control_plane_is_removed_only_by_force_and_comes_back_as_it_was() -> 
     site.refused(&format!("node approve {id} --pool worker --yes"), "holds its data")?;
     site.run(&format!("node approve {id} --pool cp --yes"))?;
     ensure!(site.ready("cp-1")?["id"] == was["id"]);
-    // It is custodian again.
+    // Workers can join through it again.
     site.worker("w1").map(drop)
 }
 

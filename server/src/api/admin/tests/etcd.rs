@@ -14,7 +14,11 @@ use super::harness::{Served, apply, spec, word};
 
 fn watched(id: &str, name: &str, healthy: bool) -> WatchedMember {
     let peer_urls = vec![format!("https://{name}:2380")];
-    WatchedMember { member: EtcdMember { id: id.into(), name: name.into(), peer_urls, learner: false }, healthy }
+    WatchedMember {
+        member: EtcdMember { id: id.into(), name: name.into(), peer_urls, learner: false },
+        healthy,
+        version: String::new(),
+    }
 }
 
 impl Served {
@@ -38,9 +42,7 @@ impl Served {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_voter_is_taken_out_by_an_operator_unless_etcd_would_stop_and_it_is_told() {
     let served = Served::start().await;
-    let mut linked = spec();
-    linked.kubernetes.access = Some(muster_cluster::Access::Linked);
-    let made = served.admin.apply_cluster(served.ask(apply("r1", linked, false))).await.unwrap().into_inner();
+    let made = served.admin.apply_cluster(served.ask(apply("r1", spec(), false))).await.unwrap().into_inner();
     let cluster = made.cluster.unwrap();
     assert_eq!(cluster.etcd, None);
     assert_eq!(served.removes("r2", "a").await.unwrap_err().code(), Code::FailedPrecondition, "nothing was seen yet");

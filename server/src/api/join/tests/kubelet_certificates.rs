@@ -2,10 +2,13 @@
 
 use muster_state::{
     ClusterId, TokenId,
-    command::{ApproveNode, Enrol, GrantPermit, Instruct, JobOutcome, JudgePreflight, LockNode, OpenTask, Report},
+    command::{
+        ApproveNode, Enrol, GrantPermit, Instruct, JudgePreflight, LockNode, MoveTokens, ObserveNodes, Report,
+        TokenStep,
+    },
     facts::Preflight,
     fixture::{done, mk_approval, mk_enrol},
-    record::{self, JobKind, PermitKind, Task},
+    record::{self, JobKind, PermitKind},
 };
 use x509_parser::parse_x509_certificate;
 
@@ -29,9 +32,8 @@ async fn approve(
     node
 }
 
-/// Starts the join of the worker w1. The control plane reports this signing duration, and this
-/// outcome for the creation of the worker's token.
-async fn joining(server: &Server, machine: &Machine, signing_duration: &str, applied: JobOutcome) -> NodeId {
+/// Starts the join of the worker w1. The control plane reports this signing duration.
+async fn joining(server: &Server, machine: &Machine, signing_duration: &str) -> NodeId {
     let ledger = &server.ledger;
     let cluster = ledger.read(|state| state.cluster_named("prod").unwrap().id.clone());
     let preflight = Preflight { signing_duration: signing_duration.into(), ..Preflight::default() };
@@ -45,9 +47,9 @@ async fn joining(server: &Server, machine: &Machine, signing_duration: &str, app
     ledger.propose(Report { attempt, ..Report::new(first.clone(), "init".into(), done(None)) }).await.unwrap();
     let node = approve(server, &cluster, machine, ("worker", "w1"), Preflight::default()).await;
     let token: TokenId = mint_token::run(server, &cluster, record::Purpose::Node(node.clone()), 60_000).await.unwrap();
-    let task = OpenTask { cluster, task: Task::ApplyTokens(vec![token.clone()]), custodian: first.clone() };
-    let job = muster_state::JobId::numbered(ledger.propose(task).await.unwrap());
-    ledger.propose(Report::new(first, job, applied)).await.unwrap();
+    for to in [TokenStep::Offered, TokenStep::Present] {
+        ledger.propose(MoveTokens { cluster: cluster.clone(), tokens: vec![token.clone()], to }).await.unwrap();
+    }
     let join =
         Instruct { node: node.clone(), steps: vec![JobKind::JoinWorker], token: Some(token), certify_kubelet: true };
     ledger.propose(join).await.unwrap();
@@ -72,7 +74,7 @@ async fn the_certificate_has_the_nodes_name_and_no_longer_a_lifetime_than_the_cl
     for (flag, hours) in [("", 365 * 24), ("2h", 2), ("87600h", 365 * 24)] {
         let (founded, machine) = (fleet_with_a_token().await, Machine::new());
         let server = &founded.server;
-        let node = joining(server, &machine, flag, done(None)).await;
+        let node = joining(server, &machine, flag).await;
         let der = kubelet_certificate::issue(server, request(server, &node)).await.unwrap();
         let (_, certificate) = parse_x509_certificate(&der.0).unwrap();
         assert_eq!(certificate.subject().to_string(), "CN=system:node:w1, O=system:nodes");
@@ -88,7 +90,7 @@ async fn the_certificate_has_the_nodes_name_and_no_longer_a_lifetime_than_the_cl
 async fn only_the_unlocked_node_itself_gets_a_few_certificates_in_its_current_attempt() {
     let (founded, machine) = (fleet_with_a_token().await, Machine::new());
     let server = &founded.server;
-    let node = joining(server, &machine, "", done(None)).await;
+    let node = joining(server, &machine, "").await;
     let forged =
         kubelet_certificate::issue(server, KubeletCertificateAsk { key: Digest([9; 32]), ..request(server, &node) })
             .await;
@@ -112,7 +114,12 @@ async fn only_the_unlocked_node_itself_gets_a_few_certificates_in_its_current_at
 async fn no_certificate_is_issued_for_the_name_of_a_ready_node() {
     let (founded, machine) = (fleet_with_a_token().await, Machine::new());
     let server = &founded.server;
-    let node = joining(server, &machine, "", JobOutcome::Found(r#"["w1"]"#.into())).await;
+    let node = joining(server, &machine, "").await;
+    let cluster = server.ledger.read(|state| state.cluster_named("prod").unwrap().id.clone());
+    let other =
+        record::ApiNode { uid: "u".into(), ready: true, message: String::new(), kubelet_version: String::new() };
+    let nodes = [("w1".to_owned().try_into().unwrap(), Some(other))].into();
+    server.ledger.propose(ObserveNodes { cluster, nodes }).await.unwrap();
     let refused = kubelet_certificate::issue(server, request(server, &node)).await;
     assert!(matches!(refused, Err(SignError::Refused(Refusal::Exists { .. }))), "{refused:?}");
     founded.stop().await;

@@ -62,7 +62,7 @@ async fn asked(server: &Server, machine: &Machine, id: &str) -> NodeId {
     ledger.propose(Report { attempt, ..Report::new(node.clone(), "init".into(), done(None)) }).await.unwrap();
     let secret = Secret::SnapshotKey(&cluster, id).seal(&server.keys().unwrap().sealer, 1, &KEY).unwrap();
     let key = SnapshotKey { id: id.to_owned(), secret };
-    ledger.propose(BeginSnapshot { cluster, custodian: node.clone(), key }).await.unwrap();
+    ledger.propose(BeginSnapshot { cluster, node: node.clone(), key }).await.unwrap();
     node
 }
 

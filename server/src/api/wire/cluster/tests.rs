@@ -38,7 +38,7 @@ fn a_spec_comes_back_as_it_was_stored_and_none_is_refused() {
 }
 
 #[test]
-fn a_cluster_shows_its_pins_its_custodian_and_how_far_it_is() {
+fn a_cluster_shows_its_pins_and_how_far_it_is() {
     let mut state = mk_state();
     let first = control_plane(&mut state, "6e0f3a51-0000-4000-8000-000000000001", "cp-1");
     worker(&mut state, "6e0f3a51-0000-4000-8000-000000000002");
@@ -54,10 +54,7 @@ fn a_cluster_shows_its_pins_its_custodian_and_how_far_it_is() {
     assert!(view.ca_certificate_pem.contains("ca.crt") && !view.ca_certificate_pem.contains("proxy"));
     let expiring: Vec<&str> = view.certificates.iter().map(|certificate| certificate.name.as_str()).collect();
     assert_eq!(expiring, ["ca.crt", "front-proxy-ca.crt", "etcd/ca.crt"]);
-    assert_eq!(
-        (view.mode.as_str(), view.origin.as_str(), view.custodian.as_str()),
-        ("Detached", "created", first.as_str())
-    );
+    assert_eq!(view.origin, "created");
     assert_eq!((view.control_planes_ready, view.control_planes_wanted), (1, 3));
     assert_eq!((view.workers_ready, view.workers_wanted), (0, 2));
 }

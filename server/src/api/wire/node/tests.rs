@@ -141,22 +141,6 @@ fn ready_says_who_says_so_and_whether_it_was_rehearsed() {
 }
 
 #[test]
-fn a_node_that_waits_for_a_custodian_says_so_while_none_is_connected() {
-    let mut state = mk_state();
-    worker(&mut state, ID);
-    let custodian = control_plane(&mut state, "6e0f3a51-0000-4000-8000-000000000002", "cp-1");
-    let step = Job { state: JobState::Done, ..Job::steps(&custodian, &[JobKind::Init], 0).remove(0) };
-    state.nodes.get_mut(&custodian).unwrap().steps = vec![step];
-    let node = state.nodes.get_mut(&ID.into()).unwrap();
-    (node.phase, node.message) = (Phase::WaitingForToken, "a custodian makes its token".into());
-    let away = "a custodian makes its token; no agent of a control plane is connected: cp-1";
-    assert_eq!(view(&state, ID).message, away);
-    let attached = Some(record::Attachment { server: 1, start: 1, stream: 1 });
-    state.nodes.get_mut(&custodian).unwrap().attached = attached;
-    assert_eq!(view(&state, ID).message, "a custodian makes its token");
-}
-
-#[test]
 fn each_phase_has_its_name_on_the_wire() {
     for one in <Phase as strum::VariantArray>::VARIANTS {
         assert_eq!(phase(*one).as_str_name(), one.to_string());

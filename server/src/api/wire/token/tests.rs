@@ -1,5 +1,5 @@
 use muster_state::fixture::{LINE_TOKEN, NOW_MS, TOKEN, mk_state, worker};
-use muster_state::record::{Access, LinkStatus, TokenStanding};
+use muster_state::record::{LinkStatus, TokenStanding};
 
 use super::*;
 
@@ -78,9 +78,6 @@ fn a_bootstrap_token_shows_what_the_cluster_has_of_it_where_that_is_known() {
         bootstrap(state, &BootstrapToken { state: now, differs, ..token.clone() }, NOW_MS).in_cluster
     };
     use BootstrapTokenState::{Deleted, Ending, Minted, Present};
-    assert_eq!(shown(&state, Present, None), "unknown", "nobody looks into a detached cluster");
-    let cluster = state.clusters.get_mut(&token.cluster).unwrap();
-    cluster.spec.kubernetes.access = Some(Access::Linked);
     assert_eq!(shown(&state, Present, None), "unknown", "the link is not up yet");
     let link =
         |condition| Some(LinkStatus { condition, message: String::new(), since_ms: 0, cluster_info_public: None });

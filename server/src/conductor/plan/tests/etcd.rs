@@ -1,20 +1,24 @@
 //! What is planned where the leader sees etcd itself.
 
 use muster_state::{
-    command::{EtcdSeen, FreePermit, ObserveEtcd},
-    record::{Access, WatchedMember},
+    command::{EtcdSeen, FreePermit},
+    record::WatchedMember,
 };
 
 use super::*;
 
 fn watched(id: &str, name: &str, address: &str, learner: bool) -> WatchedMember {
     let peer_urls = vec![format!("https://{address}:2380")];
-    WatchedMember { member: EtcdMember { id: id.into(), name: name.into(), peer_urls, learner }, healthy: true }
+    WatchedMember {
+        member: EtcdMember { id: id.into(), name: name.into(), peer_urls, learner },
+        healthy: true,
+        version: String::new(),
+    }
 }
 
 impl World {
     /// Three control planes, of which the second failed at its etcd step and was reset, and the
-    /// third waits. From then on the leader looks at etcd.
+    /// third waits.
     fn after_a_failed_join() -> Self {
         let mut world = Self::new("v1.36.2", 3, 0);
         for (name, address) in [("cp1", "192.0.2.2"), ("cp2", "192.0.2.3")] {
@@ -25,8 +29,7 @@ impl World {
             world.now_ms += 1_000;
             world.conduct();
             if world.node("cp1").phase == Phase::JoiningEtcd {
-                world.state.clusters.get_mut(&world.cluster).expect("a cluster").spec.kubernetes.access =
-                    Some(Access::Linked);
+                world.add_etcd_key();
                 let report = Report {
                     node: "id-cp1".into(),
                     attempt: world.node("cp1").attempt,
@@ -50,25 +53,17 @@ impl World {
         self.state.clusters[&self.cluster].permit(PermitKind::EtcdJoin)
     }
 
-    fn sees(&mut self, seen: EtcdSeen) {
-        let command = ObserveEtcd { cluster: self.cluster.clone(), after: self.state.last_event, seen };
-        self.state.apply_command(self.now_ms, command).expect("a look");
-    }
-
     /// What is planned about etcd.
     fn planned(&self) -> Vec<Command> {
         let planned = self.plan();
-        let is_about_etcd = |command: &Command| match command {
-            Command::GrantPermit(_) | Command::DropEtcdLearner(_) => true,
-            Command::OpenTask(task) => matches!(task.task, Task::ListEtcdMembers(_)),
-            _ => false,
-        };
+        let is_about_etcd =
+            |command: &Command| matches!(command, Command::GrantPermit(_) | Command::DropEtcdLearner(_));
         planned.iter().filter_map(command).filter(|&command| is_about_etcd(command)).cloned().collect()
     }
 }
 
 #[test]
-fn what_a_failed_join_left_is_taken_out_without_a_custodian_and_then_the_next_one_joins() {
+fn what_a_failed_join_left_is_taken_out_and_then_the_next_one_joins() {
     let mut world = World::after_a_failed_join();
     let (first, left) = (watched("a", "cp0", "192.0.2.1", false), watched("f", "", "192.0.2.2", true));
     world.sees(EtcdSeen::Members(vec![first.clone(), left]));
@@ -90,14 +85,15 @@ fn a_learner_of_somebody_else_is_left_alone_and_waited_for() {
 }
 
 #[test]
-fn a_custodian_looks_where_the_leader_cannot() {
+fn no_learner_is_removed_without_a_current_observation_or_without_the_key_of_etcds_ca() {
     let mut world = World::after_a_failed_join();
-    let is_task = |planned: &[Command]| matches!(planned, [Command::OpenTask(_)]);
-    assert!(is_task(&world.planned()), "it has not looked yet: {:?}", world.planned());
-    world.sees(EtcdSeen::Members(vec![watched("a", "cp0", "192.0.2.1", false), watched("f", "", "192.0.2.9", true)]));
-    assert_eq!(world.planned(), []);
+    world.sees(EtcdSeen::Members(vec![watched("a", "cp0", "192.0.2.1", false), watched("f", "", "192.0.2.2", true)]));
+    assert_eq!(world.planned().len(), 1);
+    let mut keyless = world.clone();
+    keyless.state.clusters.get_mut(&world.cluster).unwrap().keys.clear();
+    assert_eq!(keyless.planned(), []);
     world.sees(EtcdSeen::Nothing("refused".into()));
-    assert!(is_task(&world.planned()), "{:?}", world.planned());
+    assert_eq!(world.planned(), []);
 }
 
 #[test]

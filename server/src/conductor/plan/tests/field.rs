@@ -26,7 +26,7 @@ fn nothing_begins_on_a_report_that_was_made_without_the_settings_of_the_cluster(
         world.node("cp0").steps.len()
     };
     assert_eq!(say(vec![Finding { check: NOT_CHECKED.into(), ..Finding::default() }]), 0);
-    assert_eq!(say(Vec::new()), 3);
+    assert_eq!(say(Vec::new()), 2);
 }
 
 #[test]
@@ -95,7 +95,7 @@ fn a_machine_in_the_pod_subnet_waits_until_the_cluster_has_another_one() {
     assert_eq!(findings(&mut world, "w0"), "");
     spec_of(&mut world).kubernetes.pod_subnet = "10.244.0.0/16".into();
     assert_eq!(findings(&mut world, "cp0"), "");
-    assert_eq!(world.node("cp0").steps.len(), 3);
+    assert_eq!(world.node("cp0").steps.len(), 2);
 }
 
 #[test]

@@ -1,8 +1,9 @@
 //! Model-based test of control-plane joins.
 //!
 //! Real: the replicated state, the planner, the wire conversions, and the agent's decider, executor
-//! and reset guard. Modelled: etcd's membership, the kubelet, kubeadm and the disk. A run numbers
-//! the points that it passes, and injects each fault at the point with its number.
+//! and reset guard. Modelled: etcd's membership, the kubelet, kubeadm, the disk and the leader's
+//! link. A run numbers the points that it passes, and injects each fault at the point with its
+//! number.
 //!
 //! Invariants: no voter's data is deleted, no node is locked, and once the faults have ended the
 //! join completes or names what a user must do.
@@ -14,8 +15,8 @@ mod machine;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_state::command::RetryNode;
-use muster_state::fixture::failed;
+use muster_state::command::{ObserveNodes, RetryNode};
+use muster_state::record::ApiNode;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
@@ -35,7 +36,8 @@ struct Scenario {
     /// The number of control planes before and after.
     size: (usize, usize),
     kubeadm: Kubeadm,
-    /// Whether Muster has the CA key. Without it, each kubelet submits a CSR.
+    /// Whether Muster has the CA keys. Without them, each kubelet submits a CSR, and the leader
+    /// removes no learner.
     has_ca_key: bool,
 }
 
@@ -54,6 +56,9 @@ impl Scenario {
         let cluster = world.state.clusters.get_mut(&world.cluster).unwrap();
         cluster.spec.kubernetes.csr_approval = Some(CsrApproval::Muster);
         cluster.keys.extend(self.has_ca_key.then(|| ("ca.key".to_owned(), sealed())));
+        if self.has_ca_key {
+            world.add_etcd_key();
+        }
         world
     }
 
@@ -106,7 +111,7 @@ impl Scenario {
     }
 }
 
-/// Runs the planner once, and has the custodians do their tasks.
+/// Runs the planner once, and the leader's work in the cluster.
 fn serve(model: &mut Model) {
     model.world.now_ms += u64::try_from(TICK.as_millis()).unwrap();
     model.advance();
@@ -114,18 +119,31 @@ fn serve(model: &mut Model) {
         return;
     }
     model.world.conduct();
-    let has_quorum = model.has_quorum();
-    let world = &mut model.world;
-    for id in world.attached.clone() {
-        for (job, task) in world.tasks_of(&id).map(|(job, task)| (job.clone(), task.clone())).collect::<Vec<_>>() {
-            // The search for CSRs stays open until there is one, which saves most commands of a
-            // run.
-            if matches!(task, Task::ObserveRequests { .. }) && world.requests.pending.is_empty() {
-                continue;
-            }
-            let outcome = if has_quorum { world.outcome(task) } else { failed("etcdserver: request timed out") };
-            world.state.apply_command(world.now_ms, Report::new(id.clone(), job, outcome)).unwrap();
+    model.world.api_is_up = model.has_quorum();
+    if model.world.api_is_up {
+        observe_nodes(model);
+    }
+    model.world.lead();
+    let view = model.world.state.clusters[&model.world.cluster].etcd.as_ref().filter(|view| view.is_current());
+    for removal in view.map(|view| view.removals.clone()).unwrap_or_default() {
+        if model.members.iter().any(|member| !member.learner && member.id.to_string() == removal.member) {
+            model.violation = Some(format!("the leader removed voter {}", removal.member));
         }
+        model.remove_member(&removal.member);
+    }
+}
+
+/// Records the Nodes of the joining machines that have changed.
+fn observe_nodes(model: &mut Model) {
+    let changed = model.machines.iter().filter(|(_, machine)| machine.heartbeat_ms.is_some()).filter_map(|(at, _)| {
+        let (name, ready) = (format!("cp{at}"), model.node_is_ready(*at));
+        let known = model.world.node(&name).api.as_ref().and_then(|seen| seen.node.as_ref()).map(|node| node.ready);
+        let node = ApiNode { uid: "u".into(), ready, message: String::new(), kubelet_version: String::new() };
+        (known != Some(ready)).then(|| (name.try_into().unwrap(), Some(node)))
+    });
+    let command = ObserveNodes { cluster: model.world.cluster.clone(), nodes: changed.collect() };
+    if !command.nodes.is_empty() {
+        model.world.state.apply_command(model.world.now_ms, command).unwrap();
     }
 }
 

@@ -93,7 +93,7 @@ fn a_kubelet_submits_a_csr_only_if_muster_cannot_issue_a_certificate_that_it_wou
 fn a_failed_etcd_join_keeps_the_permit_until_etcd_shows_no_learner() {
     let mut world = World::new("v1.36.2", 3, 0);
     world.run(3);
-    world.etcd.push(EtcdMember { id: "x".into(), name: String::new(), peer_urls: Vec::new(), learner: true });
+    world.etcd.push(EtcdMember { id: "f".into(), name: String::new(), peer_urls: Vec::new(), learner: true });
     for _ in 0..120 {
         world.fails.insert((NodeId::from("id-cp1"), "etcd-join"), false);
         world.run(1);

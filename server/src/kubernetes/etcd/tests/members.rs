@@ -4,10 +4,7 @@
 use std::{
     path::PathBuf,
     process::{Child, Command, Stdio},
-    sync::{
-        Arc,
-        atomic::{AtomicU8, Ordering},
-    },
+    sync::atomic::{AtomicU8, Ordering},
     time::{Duration, Instant},
 };
 
@@ -17,14 +14,14 @@ use prost::Message;
 use rcgen::{ExtendedKeyUsagePurpose, Issuer, KeyPair, SanType};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 use tempfile::TempDir;
-use tokio_rustls::TlsConnector;
 use tonic_prost::ProstCodec;
 
+use super::{Client, dialer};
 use crate::{
     clock::now_ms,
     kubernetes::{
-        etcd::client::{self, Client},
-        transport::{self, Target},
+        etcd::client,
+        route::{Destination, Target},
     },
 };
 
@@ -138,7 +135,7 @@ impl Etcd {
 
     pub(super) fn client_of(&self, targets: Vec<Target>) -> Client {
         let identity = self.identity();
-        Client::new(targets, self.text(file::ETCD_CA_CRT), identity).unwrap()
+        Client::new(targets, self.text(file::ETCD_CA_CRT), identity)
     }
 
     fn identity(&self) -> muster_trust::TlsIdentity {
@@ -149,8 +146,8 @@ impl Etcd {
 
     /// Adds a member as kubeadm does, which does not start it; gives its id.
     pub(in crate::kubernetes) async fn add(&self, number: u8, learner: bool) -> String {
-        let tls = transport::tls(self.text(file::ETCD_CA_CRT), Some(self.identity()), muster_trust::ALPN_H2).unwrap();
-        let channel = client::connect(&TlsConnector::from(Arc::new(tls)), &self.target(1)).await.unwrap();
+        let dialer = dialer(self.text(file::ETCD_CA_CRT), self.identity());
+        let channel = client::connect(&dialer, &Destination::at(self.target(1))).await.unwrap();
         let began = Instant::now();
         loop {
             let request = MemberAddRequest { peer_urls: vec![self.peer_url(number)], learner };

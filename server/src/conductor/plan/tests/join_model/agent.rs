@@ -7,7 +7,7 @@ use std::time::Duration;
 use muster_agent::Kubeadm;
 use muster_agent::client::kubelet_signer::KubeletSigner;
 use muster_agent::executor::{Feed, Job, News};
-use muster_agent::instruction::{FileToLay, Instruction, JobKind, Key, Payload, RequestsTask};
+use muster_agent::instruction::{FileToLay, Instruction, JobKind, Key, Payload};
 use muster_agent::journal::Journal;
 use muster_agent::phase::{Action, Decider, Input, Mode};
 use muster_agent::report::Report;
@@ -38,7 +38,7 @@ struct Process {
     executor: Kubeadm,
     news: (mpsc::Sender<News>, mpsc::Receiver<News>),
     tasks: JoinSet<()>,
-    /// The node's revision when it was last instructed on this stream; `None` while detached.
+    /// The node's revision when it was last instructed on this stream; `None` while disconnected.
     revision: Option<u64>,
     payload: Payload,
 }
@@ -101,7 +101,7 @@ impl Agent {
         let current = instruction::of(&model.lock().world.state, &id).unwrap();
         let mut received: Instruction =
             muster_agent::wire::instruction(wire::instruction::render(&current, revision)).unwrap();
-        // `serve` does the custodians' tasks.
+        // Only the steps of a join are modelled.
         received.steps.retain(|step| step.kind.is_step());
         self.process().executor.require(received.requirements.as_deref().cloned());
         self.step(Input::Instruction(received));
@@ -168,7 +168,6 @@ impl Agent {
             node_name: "node".to_owned(),
             kubernetes_version: "v1.34.3".to_owned(),
             payload: std::mem::take(payload),
-            requests: RequestsTask::default(),
             argument: String::new(),
             config_path: None,
             limit: None,

@@ -6,7 +6,7 @@ use muster_agent::report::{EtcdMember as ListedMember, EtcdMembers};
 use muster_state::record::EtcdMember;
 use muster_state::{TokenId, etcd::quorum};
 
-use super::super::{World, requests};
+use super::super::{World, leader};
 use super::Scenario;
 
 pub(super) const ETCD_MANIFEST: &str = "/etc/kubernetes/manifests/etcd.yaml";
@@ -263,6 +263,8 @@ impl Model {
         let member =
             |it: ListedMember| EtcdMember { id: it.id, name: it.name, peer_urls: it.peer_urls, learner: it.learner };
         self.world.etcd = self.list(0).members.into_iter().map(member).collect();
+        self.world.etcd_down =
+            self.members.iter().filter(|it| !self.is_active(it)).map(|it| it.id.to_string()).collect();
     }
 
     fn advance_etcd(&mut self, at: usize) {
@@ -296,13 +298,13 @@ impl Model {
         if machine.has(KUBELET_CERTIFICATE) && machine.has(KUBELET_CONF) {
             self.machine(at).heartbeat_ms = Some(now_ms);
         } else if let Some(csr) = &machine.csr {
-            if self.world.requests.concluded.iter().any(|verdict| verdict.name == *csr && verdict.approve) {
+            if self.world.requests.approved.contains(csr) {
                 self.machine(at).write(KUBELET_CERTIFICATE, PEM);
             }
         } else if let Some(token) = token.filter(|token| self.token_is_live(token)) {
             self.serial += 1;
             let (name, claim) =
-                (format!("csr-{}", self.serial), requests::claim(&format!("cp{at}"), "control-plane", &token));
+                (format!("csr-{}", self.serial), leader::claim(&format!("cp{at}"), "control-plane", &token));
             self.world.requests.pending.insert(name.clone(), claim);
             self.machine(at).csr = Some(name);
         }

@@ -1,0 +1,87 @@
+//! Who may offer a tunnel.
+
+use muster_proto::join::v1::{
+    TunnelTarget, join_service_client::JoinServiceClient, join_service_server::JoinServiceServer,
+};
+use muster_secrets::pki::LeafTerms;
+use muster_state::{
+    command::{ApproveNode, Enrol, GrantPermit, Instruct, JudgePreflight, LockNode, MoveTokens, Report, TokenStep},
+    fixture::{done, mk_approval, mk_enrol},
+    record::{self, JobKind, PermitKind},
+};
+use muster_trust::Peer;
+use tonic::Code;
+
+use super::*;
+use crate::{clock::now_ms, operations::mint_token};
+
+/// Admits a real machine to a pool, and returns its identity on a connection.
+async fn admit(server: &Server, pool: &str, name: &str) -> (NodeId, Peer) {
+    let identity = server.keys().unwrap().pki.issue(&LeafTerms::node(name), now_ms()).unwrap();
+    let (ledger, peer) = (&server.ledger, Peer::of_certificate(&identity.certified.chain[0]).unwrap());
+    let key = Digest(*peer.spki_fingerprint.as_bytes());
+    let node = ledger.propose(Enrol { key, ..mk_enrol(name, None) }).await.unwrap().node;
+    let cluster = ledger.read(|state| state.cluster_named("prod").map(|cluster| cluster.id.clone()));
+    ledger
+        .propose(ApproveNode { cluster, key, ..ledger.read(|state| mk_approval(state, &node, pool, name)) })
+        .await
+        .unwrap();
+    ledger.propose(RecordHello { rehearsed: false, ..hello(server, &node) }).await.unwrap();
+    let revision = ledger.read(|state| state.nodes[&node].preflight_revision);
+    ledger.propose(JudgePreflight { node: node.clone(), revision, problem: String::new() }).await.unwrap();
+    (node, peer)
+}
+
+async fn join(server: &Server, node: &NodeId, step: JobKind, token: Option<muster_state::TokenId>) {
+    let instruct = Instruct { node: node.clone(), steps: vec![step], token, certify_kubelet: false };
+    let attempt = server.ledger.propose(instruct).await.unwrap();
+    let report = Report { attempt, ..Report::new(node.clone(), step.step_id().into(), done(None)) };
+    server.ledger.propose(report).await.unwrap();
+    assert!(server.ledger.read(|state| state.nodes[node].has_joined()));
+}
+
+/// Calls `Tunnel` as `peer`, and returns the agent's end.
+async fn offer(server: &Server, peer: &Peer) -> Result<Tunnel, Code> {
+    let (sender, frames) = tunnel::channel();
+    let mut request = tonic::Request::new(frames);
+    request.extensions_mut().insert(Connection::new(([127, 0, 0, 1], 1).into(), Some(peer.clone())));
+    let mut client = JoinServiceClient::new(JoinServiceServer::new(Join { server: Arc::new(server.clone()) }));
+    Ok(Tunnel::new(sender, client.tunnel(request).await.map_err(|status| status.code())?.into_inner()))
+}
+
+#[tokio::test]
+async fn only_a_joined_control_plane_offers_tunnels_and_a_lock_ends_them() {
+    let founded = fleet_with_a_token().await;
+    let (server, ledger) = (&founded.server, &founded.server.ledger);
+    let is_refused = async |peer: &Peer| offer(server, peer).await.err() == Some(Code::FailedPrecondition);
+    let cluster = ledger.read(|state| state.cluster_named("prod").unwrap().id.clone());
+    let (plane, peer) = admit(server, "cp", "cp1").await;
+    assert!(is_refused(&peer).await, "it has not joined");
+    ledger
+        .propose(GrantPermit { cluster: cluster.clone(), kind: PermitKind::Init, node: plane.clone() })
+        .await
+        .unwrap();
+    join(server, &plane, JobKind::Init, None).await;
+
+    let (worker, workers_peer) = admit(server, "worker", "w1").await;
+    let token = mint_token::run(server, &cluster, record::Purpose::Node(worker.clone()), 60_000).await.unwrap();
+    for to in [TokenStep::Offered, TokenStep::Present] {
+        ledger.propose(MoveTokens { cluster: cluster.clone(), tokens: vec![token.clone()], to }).await.unwrap();
+    }
+    join(server, &worker, JobKind::JoinWorker, Some(token)).await;
+    assert!(is_refused(&workers_peer).await, "it is a worker");
+    assert!(is_refused(&Peer { spiffe: peer.spiffe.clone(), ..workers_peer }).await, "it has another key");
+
+    let mut agent = offer(server, &peer).await.unwrap();
+    let mut claimed = server.sessions.claim_tunnel(&plane).await.unwrap();
+    let (connection, _service) = tokio::io::duplex(16);
+    let serving = tokio::spawn(async move {
+        assert_eq!(agent.requested().await, Some(TunnelTarget::ApiServer));
+        agent.answer(Ok(connection)).await;
+    });
+    claimed.open(TunnelTarget::ApiServer).await.unwrap();
+    ledger.propose(LockNode { node: plane, reason: String::new() }).await.unwrap();
+    timeout(Duration::from_secs(10), serving).await.expect("the lock ends the open tunnel").unwrap();
+    assert!(is_refused(&peer).await, "it is locked");
+    founded.stop().await;
+}

@@ -1,0 +1,34 @@
+use super::*;
+use crate::kubernetes::health::{components::tests::mk_pod, tests::summary};
+
+fn judged(answers: Vec<Result<Readiness, Trouble>>, pods: &[StaticPod]) -> String {
+    let probe = |(n, readiness)| Probe { node: format!("cp{n}"), readiness, version: String::new() };
+    summary(&judge(&(1..).zip(answers).map(probe).collect::<Vec<_>>(), pods))
+}
+
+#[test]
+fn the_reason_is_that_of_the_worst_api_server_and_silence_is_unknown() {
+    let (ready, unready) = (|| Ok(Readiness::Ready), || Ok(Readiness::NotReady("etcd".into())));
+    let (down, silent) = (|why: &str| Err(Trouble::NotServing(why.into())), || Err(Trouble::silence("GET")));
+    assert_eq!(judged(vec![], &[]), "Unknown APIUnavailable");
+    assert_eq!(judged(vec![ready(), ready()], &[]), "True Ready");
+    assert_eq!(judged(vec![ready(), silent()], &[]), "Unknown Unreachable cp2");
+    assert_eq!(judged(vec![ready(), unready()], &[]), "False NotReady cp2");
+    assert_eq!(judged(vec![unready(), down("refused")], &[]), "False NotRunning cp1 cp2");
+    assert_eq!(judged(vec![down("refused"), down("kube-apiserver is crash-looping")], &[]), "False CrashLoop cp1 cp2");
+}
+
+#[test]
+fn a_current_mirror_pod_is_evidence_only_for_an_api_server_without_a_route() {
+    let with_pod = |trouble: Trouble, change: fn(&mut StaticPod)| {
+        let mut pod = mk_pod(COMPONENT, &[]);
+        change(&mut pod);
+        judged(vec![Err(trouble)], &[pod])
+    };
+    let silent = || Trouble::silence("GET");
+    assert_eq!(with_pod(silent(), |_| {}), "True Ready");
+    assert_eq!(with_pod(silent(), |pod| pod.is_current = false), "Unknown Unreachable cp1");
+    assert_eq!(with_pod(silent(), |pod| pod.is_ready = false), "False NotReady cp1");
+    assert_eq!(with_pod(silent(), |pod| pod.is_crash_looping = true), "False CrashLoop cp1");
+    assert_eq!(with_pod(Trouble::NotServing("refused".into()), |_| {}), "False NotRunning cp1");
+}

@@ -1,0 +1,95 @@
+use muster_state::record::ApiNode;
+use serde_json::json;
+
+use super::*;
+use crate::kubernetes::{
+    health::tests::{mk_cluster, summary},
+    nodes::CachedNode,
+};
+
+/// Returns a ready mirror Pod on `cp1`.
+pub(in crate::kubernetes::health) fn mk_pod(component: &str, command: &[&str]) -> StaticPod {
+    StaticPod::from_object(&json!({
+        "metadata": { "labels": { "component": component } },
+        "spec": { "nodeName": "cp1", "containers": [{ "command": command }] },
+        "status": { "conditions": [{ "type": "Ready", "status": "True" }] },
+    }))
+}
+
+/// Judges the scheduler's Lease at 01:00:00 by this server's clock.
+fn scheduler(components: &mut Components, cluster: &Cluster, renewed: Option<&str>) -> String {
+    let lease = renewed.map(|time| json!({ "spec": { "renewTime": format!("1970-01-01T{time}.000000Z") } }));
+    summary(&components.of_lease(&mk_cluster().0, cluster, ELECTED[1], lease.as_ref(), 3_600_000))
+}
+
+#[test]
+fn a_lease_counts_by_its_renewals_whatever_the_clusters_clock_says() {
+    let cluster = mk_cluster().1;
+    for (first, expected, second) in [
+        ("00:59:58", "True LeaseRenewed", "01:00:00"),
+        ("00:10:00", "Unknown NotObserved", "00:10:02"),
+        ("05:00:00", "Unknown NotObserved", "05:00:02"),
+    ] {
+        let mut components = Components::default();
+        assert_eq!(scheduler(&mut components, &cluster, Some(first)), expected);
+        components.renewals.values_mut().for_each(|renewal| renewal.first_seen -= Duration::from_secs(20));
+        assert_eq!(scheduler(&mut components, &cluster, Some(first)), "False LeaseExpired");
+        assert_eq!(scheduler(&mut components, &cluster, Some(second)), "True LeaseRenewed");
+    }
+}
+
+#[test]
+fn a_new_leader_keeps_a_recorded_failure_but_no_recorded_success() {
+    let mut cluster = mk_cluster().1;
+    for (status, expected) in [(False, "False Earlier"), (True, "Unknown NotObserved")] {
+        cluster.health.conditions.insert(SchedulerReady, Condition::new(status, "Earlier", ""));
+        assert_eq!(scheduler(&mut Components::default(), &cluster, Some("00:10:00")), expected);
+    }
+}
+
+#[test]
+fn a_missing_lease_is_a_failure_unless_the_component_is_absent_or_elects_no_leader() {
+    let judge = |cluster: &Cluster, static_pods| {
+        scheduler(&mut Components { static_pods, ..Components::default() }, cluster, None)
+    };
+    let (mut cluster, sole) =
+        (mk_cluster().1, mk_pod("kube-scheduler", &["--leader-elect=true", "--leader-elect=false"]));
+    assert_eq!(judge(&cluster, vec![]), "False NotRunning");
+    assert_eq!(judge(&cluster, vec![sole.clone()]), "True Running");
+    assert_eq!(judge(&cluster, vec![StaticPod { is_ready: false, ..sole.clone() }]), "False NotRunning");
+    assert_eq!(judge(&cluster, vec![StaticPod { is_current: false, ..sole }]), "Unknown APIUnavailable");
+    cluster.spec.kubeadm.init = json!({ "skipPhases": ["control-plane/scheduler"] });
+    assert_eq!(judge(&cluster, vec![]), "NotApplicable Disabled");
+    assert_eq!(judge(&cluster, vec![mk_pod("kube-scheduler", &[])]), "False NotRunning");
+}
+
+#[test]
+fn a_joined_machine_needs_a_node_and_every_node_must_be_ready() {
+    let (state, cluster) = mk_cluster();
+    let judge = |nodes: &[(&str, bool)]| {
+        let node = |&(name, ready): &(&str, bool)| {
+            let status = ApiNode { uid: String::new(), ready, message: String::new(), kubelet_version: String::new() };
+            (name.to_owned(), CachedNode { status, is_control_plane: false })
+        };
+        summary(&of_nodes(&state, &cluster, &nodes.iter().map(node).collect()))
+    };
+    let nodes = [("cp1", true), ("cp2", true), ("cp3", true), ("foreign", false)];
+    assert_eq!(judge(&nodes[..3]), "True Ready");
+    assert_eq!(judge(&nodes), "False NodeNotReady foreign");
+    assert_eq!(judge(&nodes[1..]), "False NodeMissing cp1");
+}
+
+#[test]
+fn dns_needs_a_ready_endpoint_unless_the_cluster_never_had_the_add_on() {
+    let slices = |ready| [json!({ "endpoints": [{ "nodeName": "w1", "conditions": { "ready": ready } }] })];
+    let mut cluster = mk_cluster().1;
+    assert_eq!(summary(&of_dns(&cluster, &[])), "False Starting");
+    assert_eq!(summary(&of_dns(&cluster, &slices(false))), "False Starting w1");
+    cluster.spec.kubeadm.init = json!({ "skipPhases": ["addon/coredns"] });
+    assert_eq!(summary(&of_dns(&cluster, &[])), "NotApplicable Disabled");
+    let ready = of_dns(&cluster, &slices(true));
+    assert_eq!(summary(&ready), "True Ready");
+    cluster.health.conditions.insert(DnsReady, ready);
+    assert_eq!(summary(&of_dns(&cluster, &slices(false))), "False NoEndpoints w1");
+    assert_eq!(summary(&of_dns(&cluster, &[])), "False NoEndpoints");
+}

@@ -1,0 +1,92 @@
+use muster_cluster::etcd::MemberStatus;
+
+use super::*;
+use crate::kubernetes::{
+    health::tests::{mk_cluster, summary},
+    route::ConnectError,
+};
+
+/// Returns the conditions of quorum, alarms, members and space.
+fn judge(observed: &Observed, change: impl FnOnce(&mut Cluster)) -> Vec<String> {
+    let (state, mut cluster) = mk_cluster();
+    change(&mut cluster);
+    conditions(&state, &cluster, observed, &[("cp2".to_owned(), 1000)].into(), None).values().map(summary).collect()
+}
+
+fn mk_report(change: impl FnOnce(&mut EtcdReport)) -> Observed {
+    let status = Some(MemberStatus { has_leader: true, ..MemberStatus::default() });
+    let member = |name: &str| MemberReport { name: name.into(), status: status.clone(), ..MemberReport::default() };
+    let mut report = EtcdReport { has_quorum: true, members: ["cp1", "cp2", "cp3"].map(member).into() };
+    change(&mut report);
+    Observed::Report(report)
+}
+
+fn status(report: &mut EtcdReport, member: usize) -> &mut MemberStatus {
+    report.members[member].status.as_mut().unwrap()
+}
+
+#[test]
+fn each_fault_has_its_reason_and_names_its_member() {
+    let unhealthy = |change: fn(&mut EtcdReport)| {
+        let all = judge(&mk_report(change), |_| {});
+        all.into_iter().filter(|it| !it.starts_with("True")).collect::<Vec<_>>().join(", ")
+    };
+    assert_eq!(unhealthy(|_| {}), "");
+    assert_eq!(unhealthy(|it| it.members[2].status = None), "False MemberDown cp3");
+    assert_eq!(unhealthy(|it| status(it, 0).has_leader = false), "False MemberDown cp1");
+    assert_eq!(unhealthy(|it| it.members[2].learner = true), "False LearnerNotPromoted cp3");
+    assert_eq!(unhealthy(|it| status(it, 0).alarms = vec!["NOSPACE".into()]), "False NoSpace");
+    assert_eq!(unhealthy(|it| status(it, 0).alarms = vec!["NOSPACE".into(), "CORRUPT".into()]), "False Corrupt");
+    assert_eq!(unhealthy(|it| status(it, 0).alarms = vec!["NEW".into()]), "False Alarm");
+    assert_eq!(unhealthy(|it| status(it, 0).db_bytes = 1700 << 20), "False NearQuota cp1");
+    assert_eq!(unhealthy(|it| status(it, 1).db_bytes = 799), "");
+    assert_eq!(unhealthy(|it| status(it, 1).db_bytes = 800), "False NearQuota cp2", "the flag of its Pod counts");
+    assert_eq!(
+        unhealthy(|it| *status(it, 1) = MemberStatus { db_bytes: 800, quota_bytes: 2000, ..status(it, 1).clone() }),
+        ""
+    );
+    assert_eq!(unhealthy(|it| it.has_quorum = false), "False QuorumLost, Unknown NoQuorum, Unknown NoQuorum");
+    assert_eq!(
+        unhealthy(|it| (it.has_quorum, it.members[1].status, it.members[2].status) = (false, None, None)),
+        "False QuorumLost cp2 cp3, Unknown NoQuorum, False MemberDown cp2 cp3"
+    );
+}
+
+#[test]
+fn a_member_lacks_a_node_only_if_the_nodes_are_known() {
+    let (state, cluster) = mk_cluster();
+    let members =
+        |nodes| summary(&conditions(&state, &cluster, &mk_report(|_| {}), &BTreeMap::new(), nodes)[&EtcdMembersReady]);
+    let none = Nodes::new();
+    assert_eq!([members(None), members(Some(&none))], ["True Ready", "False MemberWithoutNode cp1 cp2 cp3"]);
+}
+
+#[test]
+fn without_an_answer_the_quorum_is_lost_only_if_agents_find_a_majority_down() {
+    let failed = |evidence: [Evidence; 3]| {
+        let errors = (1..)
+            .zip(evidence)
+            .map(|(n, evidence)| (format!("cp{n}"), ConnectError { evidence, message: String::new() }));
+        judge(&Observed::Failed(errors.collect()), |_| {})
+    };
+    assert_eq!(failed([Evidence::Down, Evidence::None, Evidence::Untrusted]), ["Unknown Unreachable"; 4]);
+    let lost = failed([Evidence::Down, Evidence::None, Evidence::Down]);
+    assert!(lost[0] == "False QuorumLost cp1 cp3" && lost[1..] == ["Unknown NoQuorum"; 3], "{lost:?}");
+}
+
+#[test]
+fn without_access_only_the_api_servers_show_the_quorum() {
+    let unobserved = judge(&Observed::NoAccess, |_| {});
+    assert!(unobserved[0] == "Unknown APIUnavailable" && unobserved[1..] == ["NotApplicable NoAccess"; 3]);
+    for (status, message, expected) in [
+        (True, "", "True QuorumAvailable"),
+        (False, "fails its readiness checks: etcd", "False QuorumLost"),
+        (False, "is crash-looping", "Unknown APIUnavailable"),
+    ] {
+        let all = judge(&Observed::NoAccess, |cluster| {
+            cluster.spec.kubeadm.cluster = serde_json::json!({ "etcd": { "external": {} } });
+            cluster.health.conditions.insert(ApiServersReady, Condition::new(status, "", message));
+        });
+        assert!(all[0] == expected && all[1..] == ["NotApplicable ExternalEtcd"; 3], "{all:?}");
+    }
+}

@@ -1,0 +1,79 @@
+//! The probes against the double.
+
+use muster_cluster::condition::ClusterCondition::{self, ApiServersReady, EndpointReady, SchedulerReady};
+use muster_state::{Reason, command::RecordLink, fixture::CLUSTER, record::LinkCondition};
+use strum::VariantArray as _;
+
+use super::{
+    double::{Double, Fault, NODES},
+    start,
+    tunnels::start_behind_agent,
+    world::{World, mk_pki, node, until},
+};
+
+/// Wakes the probes `rounds` times. Each round adds one log entry of its own.
+async fn probe(double: &Double, world: &World, rounds: u64) {
+    let probes = || double.calls().iter().filter(|call| call.ends_with("/endpointslices")).count();
+    for _ in 0..rounds {
+        let (before, condition) = (probes(), LinkCondition::Connected);
+        let unchanged =
+            RecordLink { cluster: CLUSTER.into(), condition, message: String::new(), cluster_info_public: None };
+        world.server.ledger.propose(unchanged).await.unwrap();
+        until("a probe", async || if probes() > before { Ok(()) } else { Err(before) }).await;
+    }
+}
+
+#[tokio::test]
+async fn a_healthy_cluster_has_only_healthy_conditions_and_causes_no_log_entries() {
+    let pki = mk_pki();
+    let double = Double::start(&pki).await;
+    double.put(NODES, node("cp1", "True"));
+    let (world, _) = start_behind_agent(&pki, &double).await;
+    for kind in ClusterCondition::VARIANTS.iter().filter(|kind| kind.is_probed()) {
+        until("a healthy condition", async || {
+            let condition = world.cluster().condition(*kind);
+            if condition.status.is_healthy() { Ok(()) } else { Err((kind, condition)) }
+        })
+        .await;
+    }
+    assert_eq!(world.cluster().health.api_server_versions["cp1"], "v1.36.2");
+    // The controllers record their first round meanwhile.
+    probe(&double, &world, 2).await;
+    let last_index = || world.server.ledger.status().last_log_index.unwrap();
+    let before = last_index();
+    probe(&double, &world, 4).await;
+    assert_eq!(last_index() - before, 4);
+    world.stop().await;
+}
+
+#[tokio::test]
+async fn an_api_server_without_etcd_is_not_ready_and_the_link_does_not_flap() {
+    let pki = mk_pki();
+    let double = Double::start(&pki).await;
+    let (world, _) = start_behind_agent(&pki, &double).await;
+    world.until_condition(LinkCondition::Connected).await;
+    double.fault(Fault::EtcdDown);
+    world.worker("machine-w1", "w1").await;
+    world.until_condition(LinkCondition::Failing).await;
+    let connects = || world.state(|state| state.events.iter().filter(|event| event.reason == Reason::LinkUp).count());
+    let before = connects();
+    world.until_reason(ApiServersReady, "NotReady").await;
+    world.until_reason(EndpointReady, "EndpointNotReady").await;
+    let condition = world.cluster().condition(ApiServersReady);
+    assert!(condition.message.ends_with("checks: etcd") && condition.nodes.contains("cp1"), "{condition:?}");
+    assert_eq!(connects(), before);
+    double.fault(Fault::None);
+    world.until_reason(ApiServersReady, "Ready").await;
+    world.stop().await;
+}
+
+#[tokio::test]
+async fn conditions_expire_when_a_leader_starts_after_a_time_without_one() {
+    let (double, mut world) = start().await;
+    world.until_reason(SchedulerReady, "LeaseRenewed").await;
+    double.fault(Fault::Silent);
+    world.reconnect().await;
+    world.until_reason(SchedulerReady, "Stale").await;
+    assert!(!world.cluster().condition(SchedulerReady).status.is_healthy());
+    world.stop().await;
+}

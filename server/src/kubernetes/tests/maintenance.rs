@@ -1,0 +1,104 @@
+//! Drain rounds and the reconciliation of settings, against the double.
+
+use muster_cluster::drain::{CORDONED_BY, Drain, DrainedNode};
+use muster_kubeadm::rbac::KUBEADMS_APPROVALS;
+use muster_state::{
+    command::{RecordHello, UpdateCluster},
+    facts::{Facts, Preflight},
+    fixture::mk_hello,
+};
+use serde_json::{Value, json};
+
+use super::{
+    double::{CLUSTER_BINDINGS, Fault, NODES},
+    outside::{CONFIG_MAPS, kubeadm_config},
+    resources::{PODS, now},
+    start,
+    world::{node, until},
+};
+use crate::kubernetes::{
+    access::{Identity, connect},
+    drain::round,
+};
+
+fn mk_pod(name: &str, node: &str, owner: &str) -> Value {
+    let owners = [json!({ "kind": owner, "controller": true })];
+    json!({ "metadata": { "namespace": "shop", "name": name, "ownerReferences": owners }, "spec": { "nodeName": node } })
+}
+
+#[tokio::test]
+async fn a_drain_evicts_what_budgets_allow_and_lifts_only_its_own_cordon() {
+    let (double, world) = start().await;
+    let client = connect(&world.server, &world.cluster(), Identity::Routine).await.unwrap();
+    let (mut foreign, mut guarded) = (node("w2", "False"), mk_pod("db", "w1", "StatefulSet"));
+    (foreign["spec"]["unschedulable"], guarded["metadata"]["annotations"]["budget"]) = (true.into(), "db".into());
+    double.put(NODES, node("w1", "True"));
+    double.put(NODES, foreign);
+    for pod in
+        [guarded, mk_pod("web", "w1", "ReplicaSet"), mk_pod("cni", "w1", "DaemonSet"), mk_pod("other", "w2", "Job")]
+    {
+        double.put(PODS, pod);
+    }
+    let drain = Drain {
+        drain: vec![DrainedNode { name: "w1".into(), why: "reboot".into(), force: false }],
+        ..Drain::default()
+    };
+    let cordon = |name| {
+        let node = double.get(NODES, name).unwrap();
+        json!([node["spec"]["unschedulable"], node["metadata"]["annotations"][CORDONED_BY]])
+    };
+
+    let first = round(&client, &drain).await.unwrap();
+    assert_eq!(cordon("w1"), json!([true, "reboot"]));
+    assert_eq!(double.names(PODS), ["cni", "db", "other"]);
+    assert!(first.nodes[0].waits_for.contains("shop/db may not be evicted now: the disruption budget db"), "{first:?}");
+    assert!(first.not_ready == ["w2"] && first.cordoned_by_others == ["w2"], "{first:?}");
+
+    double.put(PODS, mk_pod("db", "w1", "StatefulSet"));
+    assert_eq!(round(&client, &drain).await.unwrap().nodes[0].pods, 1, "an evicted Pod may still be terminating");
+    assert_eq!(round(&client, &drain).await.unwrap().nodes[0].pods, 0);
+
+    let lifted = round(&client, &Drain { uncordon: vec!["w1".into(), "w2".into()], ..Drain::default() }).await.unwrap();
+    assert!(lifted.uncordoned == ["w1", "w2"] && lifted.still_cordoned == ["w2"], "{lifted:?}");
+    assert_eq!([cordon("w1"), cordon("w2")], [json!([null, null]), json!([true, null])]);
+
+    double.fault(Fault::Status(500));
+    round(&client, &drain).await.expect_err("no answer must not count as an empty Node");
+    world.stop().await;
+}
+
+#[tokio::test]
+async fn what_an_upgrade_restored_is_deleted_and_an_add_on_that_a_user_installed_stays() {
+    const APPS: &str = "/apis/apps/v1/namespaces/kube-system";
+    let (double, world) = start().await;
+    let (daemon_sets, deployments) = (format!("{APPS}/daemonsets"), format!("{APPS}/deployments"));
+    let mut config = kubeadm_config("192.0.2.11:6443");
+    config["metadata"]["managedFields"] = json!([{ "manager": "kubeadm", "time": "2020-01-01T00:00:00Z" }]);
+    double.put(CONFIG_MAPS, config);
+    let mk_object = |name: &str, manager: &str| json!({ "metadata": { "name": name, "creationTimestamp": now(), "managedFields": [{ "manager": manager }] } });
+    double.put(&daemon_sets, mk_object("kube-proxy", "kubeadm"));
+    double.put(&deployments, mk_object("coredns", "helm"));
+    double.put(CLUSTER_BINDINGS, mk_object(KUBEADMS_APPROVALS[1], "kubeadm"));
+    let (mut cluster, ledger) = (world.cluster(), &world.server.ledger);
+    cluster.spec.kubeadm.init = json!({ "skipPhases": ["addon"] });
+    ledger.propose(UpdateCluster::new(cluster.id, cluster.revision, cluster.spec)).await.unwrap();
+    for version in ["v1.36.1", "v1.36.2"] {
+        let preflight = Preflight { api_server_version: version.into(), ..Preflight::default() };
+        let facts = Facts { uuid: "machine-cp1".into(), ..Facts::default() };
+        ledger
+            .propose(RecordHello { preflight, rehearsed: false, ..mk_hello(&"machine-cp1".into(), facts, None) })
+            .await
+            .unwrap();
+    }
+    until("the event", async || {
+        let events: Vec<_> = world.state(|state| state.events.iter().map(|event| event.message.clone()).collect());
+        if events.iter().any(|event| event.contains("deleted DaemonSet kube-proxy")) { Ok(()) } else { Err(events) }
+    })
+    .await;
+    assert!(double.names(&daemon_sets).is_empty() && double.names(&deployments) == ["coredns"]);
+    assert_eq!(double.get(CLUSTER_BINDINGS, KUBEADMS_APPROVALS[1]), None);
+    let config = double.get(CONFIG_MAPS, "kubeadm-config").unwrap();
+    let config: Value = serde_saphyr::from_str(config["data"]["ClusterConfiguration"].as_str().unwrap()).unwrap();
+    assert_eq!(json!([config["proxy"], config["dns"]]), json!([{ "disabled": true }, null]));
+    world.stop().await;
+}

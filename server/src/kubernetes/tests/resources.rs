@@ -1,0 +1,91 @@
+//! The double's resources for probes, drains and administrators.
+
+use axum::{http::Method, response::Response};
+use muster_kubeadm::rbac::KUBEADMS_APPROVALS;
+use serde_json::{Value, json};
+
+use super::double::{CLUSTER_BINDINGS, Double, NODES, shown, status};
+
+/// Holds the Pods of all namespaces. One with the annotation `budget` cannot be evicted.
+pub(super) const PODS: &str = "/api/v1/pods";
+
+/// Returns the current time as the API server writes it.
+pub(super) fn now() -> String {
+    jiff::Timestamp::from_millisecond(crate::clock::now_ms().try_into().unwrap()).unwrap().to_string()
+}
+
+fn found(object: Option<Value>) -> Response {
+    object.map_or_else(|| status(404, "not found"), |object| shown(&object))
+}
+
+/// Serves `system:masters`: discovery, and single objects at any path.
+pub(super) fn administer(double: &Double, method: &Method, path: &str, body: &[u8]) -> Response {
+    let (collection, name) = path.rsplit_once('/').unwrap();
+    match *method {
+        Method::GET if name == "v1" => {
+            let resource = |(kind, name, namespaced)| json!({ "kind": kind, "name": name, "namespaced": namespaced });
+            let resources = [
+                ("Role", "roles", true),
+                ("RoleBinding", "rolebindings", true),
+                ("ClusterRole", "clusterroles", false),
+                ("ClusterRoleBinding", "clusterrolebindings", false),
+                ("ValidatingAdmissionPolicy", "validatingadmissionpolicies", false),
+                ("ValidatingAdmissionPolicyBinding", "validatingadmissionpolicybindings", false),
+            ];
+            shown(&json!({ "resources": resources.map(resource) }))
+        }
+        Method::GET => found(double.get(collection, name)),
+        Method::DELETE => found(double.remove(collection, name)),
+        _ => {
+            double.put(collection, serde_json::from_slice(body).unwrap());
+            found(double.get(collection, name))
+        }
+    }
+}
+
+/// Serves the link's probes, drains and checks of kubeadm's bindings; `None` for other requests.
+pub(super) fn answer(double: &Double, method: &Method, path: &str, query: &str, body: &[u8]) -> Option<Response> {
+    let (collection, name) = path.rsplit_once('/')?;
+    let all = || double.names(path).into_iter().filter_map(|name| double.get(path, &name));
+    let list = |items: Vec<Value>| shown(&json!({ "items": items }));
+    Some(match name {
+        _ if collection.ends_with("/leases") => shown(&json!({ "spec": { "renewTime": now() } })),
+        _ if collection == CLUSTER_BINDINGS && KUBEADMS_APPROVALS.contains(&name) => {
+            administer(double, method, path, body)
+        }
+        "endpointslices" => list(vec![json!({ "endpoints": [{ "conditions": { "ready": true } }] })]),
+        "pods" => {
+            let is_selected =
+                |pod: &Value| query.contains(&format!("%3D{},", pod["spec"]["nodeName"].as_str().unwrap()));
+            list(all().filter(is_selected).collect())
+        }
+        "eviction" => evict(double, &serde_json::from_slice(body).unwrap()),
+        _ if path == NODES && query.contains("unschedulable") => {
+            list(all().filter(|node| node["spec"]["unschedulable"] == true).collect())
+        }
+        _ if path == NODES && query.contains("includeObject") => {
+            let row = |node: Value| {
+                let status = if node["status"]["conditions"][0]["status"] == "True" { "Ready" } else { "NotReady" };
+                json!({ "cells": [node["metadata"]["name"], status, "<none>", "v1.36.2"] })
+            };
+            let columns = ["Name", "Status", "Roles", "Version"].map(|name| json!({ "name": name }));
+            shown(&json!({ "columnDefinitions": columns, "rows": all().map(row).collect::<Vec<_>>() }))
+        }
+        _ => return None,
+    })
+}
+
+fn evict(double: &Double, eviction: &Value) -> Response {
+    let name = eviction["metadata"]["name"].as_str().unwrap();
+    let Some(pod) = double.get(PODS, name) else { return found(None) };
+    if pod["metadata"]["uid"] != eviction["deleteOptions"]["preconditions"]["uid"] {
+        return status(409, "the precondition has failed");
+    }
+    let Some(budget) = pod["metadata"]["annotations"]["budget"].as_str() else {
+        return found(double.remove(PODS, name));
+    };
+    let cause = json!({ "reason": "DisruptionBudget", "message": format!("The disruption budget {budget} needs 1 healthy pods") });
+    let mut refusal = shown(&json!({ "kind": "Status", "details": { "causes": [cause] } }));
+    *refusal.status_mut() = http::StatusCode::TOO_MANY_REQUESTS;
+    refusal
+}

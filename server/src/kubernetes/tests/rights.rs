@@ -1,0 +1,54 @@
+//! The leader installs its own RBAC, and repairs it.
+
+use muster_kubeadm::{link_rbac::GROUP, rbac::KUBEADMS_APPROVALS};
+use muster_state::{
+    command::UpdateCluster,
+    record::{BootstrapTokenState, LinkCondition},
+};
+use serde_json::json;
+
+use super::{
+    double::{BINDINGS, CLUSTER_BINDINGS, Double},
+    start,
+    world::{World, mk_pki, until},
+};
+
+#[tokio::test]
+async fn the_policy_is_installed_from_1_30_on_and_kubeadms_approvals_are_deleted() {
+    for (version, policies) in [("v1.29.4", 0), ("v1.36.2", 1)] {
+        let pki = mk_pki();
+        let double = Double::start(&pki).await;
+        double.put(CLUSTER_BINDINGS, json!({ "metadata": { "name": KUBEADMS_APPROVALS[0] } }));
+        let world = World::early(&pki, &format!("127.0.0.1:{}", double.port)).await;
+        let mut cluster = world.cluster();
+        cluster.spec.kubernetes.version = version.into();
+        world.server.ledger.propose(UpdateCluster::new(cluster.id, cluster.revision, cluster.spec)).await.unwrap();
+        world.comes_up("").await;
+        world.until_condition(LinkCondition::Connected).await;
+        assert_eq!(double.names("/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies").len(), policies);
+        let bindings = double.names(CLUSTER_BINDINGS);
+        assert!(bindings.iter().all(|name| name.starts_with("muster:")), "{bindings:?}");
+        assert!(world.cluster().rbac_installed && world.cluster().operators_bound);
+        let (_, token) = world.worker("machine-w1", "w1").await;
+        world.until_token(&token, BootstrapTokenState::Present).await;
+        world.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn a_deleted_binding_that_a_controller_needs_is_restored() {
+    let (double, world) = start().await;
+    double.remove(CLUSTER_BINDINGS, GROUP).unwrap();
+    let (_, token) = world.worker("machine-w1", "w1").await;
+    world.until_token(&token, BootstrapTokenState::Present).await;
+    assert!(double.get(CLUSTER_BINDINGS, GROUP).is_some());
+    world.stop().await;
+}
+
+#[tokio::test]
+async fn a_deleted_binding_that_only_the_probes_need_is_restored() {
+    let (double, world) = start().await;
+    double.remove(BINDINGS, GROUP).unwrap();
+    until("the binding", async || double.get(BINDINGS, GROUP).map(drop).ok_or_else(|| world.cluster().link)).await;
+    world.stop().await;
+}

@@ -1,0 +1,92 @@
+//! A cluster that the leader can reach only through the agent of its control plane.
+
+use std::sync::Arc;
+
+use futures_util::StreamExt as _;
+use muster_cluster::etcd::{EtcdReport, MemberReport, MemberStatus};
+use muster_proto::{
+    join::v1::TunnelTarget,
+    tunnel::{self, Tunnel},
+};
+use muster_secrets::pki::ClusterPki;
+use muster_state::{
+    NodeId,
+    record::{BootstrapTokenState, LinkCondition},
+};
+use tokio::{net::TcpStream, sync::Notify};
+
+use super::{
+    double::{Double, NODES},
+    world::{World, mk_pki, node, until},
+};
+
+/// Starts a cluster whose addresses refuse connections, and an agent on `cp1` that connects tunnels
+/// to `double`. Notifying all waiters cuts the open tunnels.
+pub(super) async fn start_behind_agent(pki: &ClusterPki, double: &Double) -> (World, Arc<Notify>) {
+    let (world, id) = (World::start_at(pki, "127.0.0.1:1", "127.0.0.9").await, NodeId::from("machine-cp1"));
+    world.attaches(&id).await;
+    let cut = Arc::new(Notify::new());
+    let (sessions, port, cuts) = (world.server.sessions.clone(), double.port, Arc::clone(&cut));
+    tokio::spawn(async move {
+        loop {
+            let ((to_agent, from_server), (to_server, from_agent)) = (tunnel::channel(), tunnel::channel());
+            sessions.offer_tunnel(&id, Tunnel::new(to_agent, from_agent.map(Ok)));
+            let (mut tunnel, cut) = (Tunnel::new(to_server, from_server.map(Ok)), Arc::clone(&cuts));
+            let Some(target) = tunnel.requested().await else { continue };
+            tokio::spawn(async move {
+                tokio::select! {
+                    () = cut.notified() => {}
+                    () = answer(tunnel, target, port) => {}
+                }
+            });
+        }
+    });
+    (world, cut)
+}
+
+async fn answer(tunnel: Tunnel, target: TunnelTarget, port: u16) {
+    if target == TunnelTarget::EtcdReport {
+        let status = Some(MemberStatus { version: "3.6.5".into(), has_leader: true, ..MemberStatus::default() });
+        let members = vec![MemberReport { id: "a".into(), name: "cp1".into(), status, ..MemberReport::default() }];
+        let json = serde_json::to_vec(&EtcdReport { has_quorum: true, members }).unwrap();
+        return tunnel.answer(Ok(tokio::io::join(json.as_slice(), tokio::io::sink()))).await;
+    }
+    let connection = if target == TunnelTarget::Etcd {
+        Err("the etcd tunnel is disabled".to_owned())
+    } else {
+        Ok(TcpStream::connect(("127.0.0.1", port)).await.unwrap())
+    };
+    tunnel.answer(connection).await;
+}
+
+#[tokio::test]
+async fn the_link_works_through_a_tunnel_and_resumes_its_watch_after_a_cut() {
+    let pki = mk_pki();
+    let double = Double::start(&pki).await;
+    let (world, cut) = start_behind_agent(&pki, &double).await;
+    world.until_condition(LinkCondition::Connected).await;
+    assert_eq!(world.cluster().link.unwrap().message, "connected through the agent of cp1");
+    for (name, ready) in [("w1", "True"), ("w2", "False")] {
+        let (_, token) = world.worker(&format!("machine-{name}"), name).await;
+        world.until_token(&token, BootstrapTokenState::Present).await;
+        cut.notify_waiters();
+        double.put(NODES, node("cp1", ready));
+        until("the Node's status", async || {
+            let seen = world.node(&"machine-cp1".into()).api.and_then(|seen| seen.node).map(|node| node.ready);
+            if seen == Some(ready == "True") { Ok(()) } else { Err(world.cluster().link) }
+        })
+        .await;
+    }
+    assert_eq!(double.node_lists(), 1);
+    world.stop().await;
+}
+
+#[tokio::test]
+async fn a_foreign_certificate_behind_a_tunnel_is_rejected() {
+    let stranger = Double::start(&mk_pki()).await;
+    let (world, _) = start_behind_agent(&mk_pki(), &stranger).await;
+    world.until_condition(LinkCondition::Untrusted).await;
+    assert!(world.cluster().link.unwrap().message.contains("through the agent of cp1"));
+    assert!(stranger.calls().is_empty());
+    world.stop().await;
+}
