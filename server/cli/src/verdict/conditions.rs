@@ -108,6 +108,8 @@ impl Subject<'_> {
         let needs_api = is_no_answer || (effect > Type::ApiAccess && reason != "NotRunning");
         match cause {
             _ if of_cause.status() == Status::Unknown => false,
+            Type::EndpointReady => is_no_answer || matches!(effect, Type::NodesReady | Type::DnsReady),
+            _ if effect < cause => false,
             Type::EtcdQuorum => needs_api || matches!(effect, Type::EtcdMembersReady | Type::ApiServersReady),
             Type::EtcdWritable => {
                 matches!(
@@ -115,11 +117,10 @@ impl Subject<'_> {
                     "NearQuota" | "NotReady" | "Failing" | "EndpointNotReady" | "LeaseExpired" | "NodeNotReady"
                 )
             }
-            Type::EtcdMembersReady => of_cause.reason == "MemberDown" && effect > cause && is_on_same_nodes,
+            Type::EtcdMembersReady => of_cause.reason == "MemberDown" && is_on_same_nodes,
             Type::ApiServersReady => {
-                (effect > cause && is_on_same_nodes) || reason == "EndpointNotReady" || (needs_api && is_api_down())
+                is_on_same_nodes || reason == "EndpointNotReady" || (needs_api && is_api_down())
             }
-            Type::EndpointReady => is_no_answer || matches!(effect, Type::NodesReady | Type::DnsReady),
             _ => false,
         }
     }
