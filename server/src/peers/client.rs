@@ -11,12 +11,16 @@ use std::time::Duration;
 use muster_consensus::transport::TransportError;
 use muster_consensus::types::{Peer, ServerId};
 use muster_proto::internal::raft::v1::{Answer, Envelope, Question};
+use muster_proto::internal::raft::v1::{TunnelRequest, peer_service_client::PeerServiceClient};
+use muster_proto::tunnel::{self, Tunnel};
+use muster_state::NodeId;
 use muster_trust::ServerVerifier;
 use parking_lot::{Mutex, RwLock};
 use prost::Message as _;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
+use tonic::metadata::MetadataValue;
 use tonic::{Code, Request, Status, TimeoutExpired};
 
 use super::addresses::PeerAddresses;
@@ -55,7 +59,7 @@ struct Inner {
 #[derive(Clone, Copy, Debug, Default)]
 struct Over {
     voter: bool,
-    relay: bool,
+    learner: bool,
 }
 
 /// A connection, and when it was asked for last.
@@ -65,13 +69,12 @@ struct CachedConnection {
 }
 
 /// Which connection to a server a message uses. Separate connections keep bulk transfers from
-/// delaying heartbeats, and keep bursts of relayed requests or waiting log readers from delaying
-/// commands.
+/// delaying heartbeats, and keep slow requests such as log reads from delaying commands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Lane {
     Steady,
     Bulk,
-    Relayed,
+    Control,
     Logs,
     Snapshots,
 }
@@ -83,8 +86,7 @@ const fn lane(call: PeerCall) -> Lane {
         }
         PeerCall::AnnounceStart | PeerCall::ConfirmStart | PeerCall::ReadClock => Lane::Steady,
         PeerCall::InstallSnapshot | PeerCall::Forward => Lane::Bulk,
-        PeerCall::Enrol | PeerCall::Certify | PeerCall::Attach | PeerCall::Instruct => Lane::Relayed,
-        PeerCall::Progress | PeerCall::HandOver => Lane::Relayed,
+        PeerCall::Progress | PeerCall::HandOver => Lane::Control,
         PeerCall::ReadLog | PeerCall::ReadAudit => Lane::Logs,
         PeerCall::EtcdSnapshot => Lane::Snapshots,
     }
@@ -105,11 +107,11 @@ impl Client {
         &self.inner.addresses
     }
 
-    /// Waits until another server reports that a different process has replaced this one. A relay's
-    /// report counts only if there are no other voters, who would know it too. Otherwise a
-    /// compromised relay could stop one voter after another.
+    /// Waits until another server reports that a different process has replaced this one. A
+    /// learner's report counts only if there are no other voters, so that a compromised learner
+    /// cannot stop one voter after another.
     pub async fn until_over(&self, others_vote: impl Fn() -> bool + Send) {
-        let counts = |over: &Over| over.voter || (over.relay && !others_vote());
+        let counts = |over: &Over| over.voter || (over.learner && !others_vote());
         // `self` holds a sender, so the channel cannot close during the wait.
         let _ = self.inner.over.subscribe().wait_for(counts).await;
     }
@@ -151,6 +153,30 @@ impl Client {
             self.credentials().ok_or_else(|| unreachable("this server has no certificate yet".to_owned()))?;
         let peer = self.inner.addresses.of(to, peer);
         dial::look(&Target { id: to, peer, credentials }, verifier).await.map_err(unreachable)
+    }
+
+    /// Claims the idle tunnel that `node` has offered to another server. The tunnel gets its own
+    /// connection, so that it delays no Raft message.
+    ///
+    /// # Errors
+    /// [`TransportError::Unreachable`], also if that server has no such tunnel.
+    pub async fn claim_tunnel(&self, to: ServerId, peer: &Peer, node: &NodeId) -> Result<Tunnel, TransportError> {
+        let unreachable = TransportError::Unreachable;
+        let credentials =
+            self.credentials().ok_or_else(|| unreachable("this server has no certificate yet".to_owned()))?;
+        let envelope = Envelope { fleet: credentials.fleet.clone(), from: credentials.id, to, ..Envelope::default() };
+        let asked = TunnelRequest { envelope: Some(envelope), node: node.to_string() }.encode_to_vec();
+        let target = Target { id: to, peer: self.inner.addresses.of(to, peer), credentials };
+        let dialled = dial::dial(&target).await.map_err(unreachable)?;
+        let (sender, frames) = tunnel::channel();
+        let mut request = tonic::Request::new(frames);
+        request.metadata_mut().insert_bin(super::TUNNEL_REQUEST, MetadataValue::from_bytes(&asked));
+        let response = PeerServiceClient::new(dialled.channel).tunnel(request).await;
+        let frames = response.map_err(|status| unreachable(status.message().to_owned()))?.into_inner();
+        Ok(Tunnel::new(
+            sender,
+            futures_util::StreamExt::take_until(frames, target.credentials.until_refused(dialled.certificates)),
+        ))
     }
 
     /// Asks one question and waits for its answer.
@@ -246,7 +272,7 @@ impl Client {
                     if status.code() == START_IS_OVER {
                         self.inner
                             .over
-                            .send_modify(|over| *if up.to_voter { &mut over.voter } else { &mut over.relay } = true);
+                            .send_modify(|over| *if up.to_voter { &mut over.voter } else { &mut over.learner } = true);
                     }
                     Err(refusal(&status))
                 }

@@ -228,8 +228,6 @@ fn permit(number: u32) -> Vec<Command> {
             stream: None,
             key: None,
             instance: 0,
-            streams: 0,
-            relayed: false,
         };
         commands.push(hello.into());
         commands.push(JudgePreflight { node: id, revision: 1, problem: String::new() }.into());
@@ -263,7 +261,6 @@ fn cluster(name: &str) -> Command {
     CreateCluster {
         id: name.into(),
         spec: spec(name, 0),
-        custodian_secrets: false,
         tokens: NodeTokens::default(),
         origin: Origin::Created,
         certificates: Vec::new(),
