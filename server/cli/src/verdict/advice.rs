@@ -55,7 +55,7 @@ fn headline(kind: Type, condition: &Condition, name: &str, nodes: &str) -> Strin
         (Type::ApiAccess, _) => format!("the leader can't use the API of {name}"),
         (Type::EndpointReady, "EndpointNotReady") => format!("the endpoint of {name} leads to no ready API server"),
         (Type::EndpointReady, _) => format!("the endpoint of {name} is unreachable"),
-        (Type::ControllerManagerReady | Type::SchedulerReady, "NotRunning") => {
+        (Type::ControllerManagerReady | Type::SchedulerReady, reason) if reason == "NotRunning" || !on.is_empty() => {
             format!("the {component} of {name} is not running{on}")
         }
         (Type::ControllerManagerReady | Type::SchedulerReady, _) => {

@@ -74,7 +74,9 @@ impl Subject<'_> {
 
     /// Returns whether it is only about Nodes of Muster's machines, which are judged one by one.
     fn is_about_machines(&self, (kind, condition): Unhealthy<'_>) -> bool {
-        let is_machine = |name: &String| self.nodes.iter().any(|node| node.name == *name);
+        // A machine keeps its phase if its Node was deleted before the leader first saw it.
+        let is_covered = |node: &Node| condition.reason != "NodeMissing" || node.phase() != Phase::Ready;
+        let is_machine = |name: &String| self.nodes.iter().any(|node| node.name == *name && is_covered(node));
         kind == Type::NodesReady && !condition.nodes.is_empty() && condition.nodes.iter().all(is_machine)
     }
 
@@ -90,8 +92,11 @@ impl Subject<'_> {
             return false;
         }
         let is_api_down = || {
-            let servers = self.cluster.api_server_versions.keys();
-            servers.chain(self.planes.iter().map(|node| &node.name)).all(|name| of_cause.nodes.contains(name))
+            let answering = self.cluster.api_server_versions.iter().filter(|(_, version)| !version.is_empty());
+            answering
+                .map(|(name, _)| name)
+                .chain(self.planes.iter().map(|node| &node.name))
+                .all(|name| of_cause.nodes.contains(name))
         };
         if of_effect.status() == Status::Unknown {
             return match cause {
@@ -118,9 +123,7 @@ impl Subject<'_> {
                 )
             }
             Type::EtcdMembersReady => of_cause.reason == "MemberDown" && is_on_same_nodes,
-            Type::ApiServersReady => {
-                is_on_same_nodes || reason == "EndpointNotReady" || (needs_api && is_api_down())
-            }
+            Type::ApiServersReady => is_on_same_nodes || reason == "EndpointNotReady" || (needs_api && is_api_down()),
             _ => false,
         }
     }

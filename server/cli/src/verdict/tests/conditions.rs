@@ -88,7 +88,7 @@ fn each_false_condition_is_broken_at_once_and_names_its_cause_and_fix() {
         ("APIServersReady", "CrashLoop", "crash loop on w1", "crictl logs"),
         ("APIAccess", "Forbidden", "can't use the API of prod", "cluster rbac prod"),
         ("EndpointReady", "EndpointUnreachable", "endpoint of prod is unreachable", "load balancer"),
-        ("ControllerManagerReady", "LeaseExpired", "controller manager of prod does not renew", "crictl"),
+        ("ControllerManagerReady", "LeaseExpired", "controller manager of prod is not running on w1", "crictl"),
         ("SchedulerReady", "NotRunning", "scheduler of prod is not running on w1", "crictl"),
         ("DNSReady", "NoEndpoints", "no ready endpoints", "k8s-app=kube-dns"),
         ("SnapshotRecent", "Failing", "no snapshot of its etcd", "snapshot take prod"),
@@ -242,6 +242,7 @@ fn dns_gets_time_to_start_and_is_an_effect_without_a_ready_node() {
 #[test]
 fn a_deleted_node_is_named_as_such_and_a_foreign_node_has_its_own_line() {
     let mut fleet = mk_fleet(2, &[failed("NodesReady", "NodeMissing", &["w1"])]);
+    assert_eq!(fleet.headings(), ["Nodes of prod were deleted: w1"]);
     let node = &mut fleet.nodes[1];
     (node.phase, node.trouble) = (Phase::WaitingForNodeReady.into(), Trouble::NotReady.into());
     node.conditions = vec![failed("NodeReady", "NodeMissing", &[])];
