@@ -74,7 +74,9 @@ impl Subject<'_> {
 
     /// Returns whether it is only about Nodes of Muster's machines, which are judged one by one.
     fn is_about_machines(&self, (kind, condition): Unhealthy<'_>) -> bool {
-        let is_machine = |name: &String| self.nodes.iter().any(|node| node.name == *name);
+        // A machine keeps its phase if its Node was deleted before the leader first saw it.
+        let is_covered = |node: &Node| condition.reason != "NodeMissing" || node.phase() != Phase::Ready;
+        let is_machine = |name: &String| self.nodes.iter().any(|node| node.name == *name && is_covered(node));
         kind == Type::NodesReady && !condition.nodes.is_empty() && condition.nodes.iter().all(is_machine)
     }
 
@@ -90,8 +92,11 @@ impl Subject<'_> {
             return false;
         }
         let is_api_down = || {
-            let servers = self.cluster.api_server_versions.keys();
-            servers.chain(self.planes.iter().map(|node| &node.name)).all(|name| of_cause.nodes.contains(name))
+            let answering = self.cluster.api_server_versions.iter().filter(|(_, version)| !version.is_empty());
+            answering
+                .map(|(name, _)| name)
+                .chain(self.planes.iter().map(|node| &node.name))
+                .all(|name| of_cause.nodes.contains(name))
         };
         if of_effect.status() == Status::Unknown {
             return match cause {
@@ -108,6 +113,8 @@ impl Subject<'_> {
         let needs_api = is_no_answer || (effect > Type::ApiAccess && reason != "NotRunning");
         match cause {
             _ if of_cause.status() == Status::Unknown => false,
+            Type::EndpointReady => is_no_answer || matches!(effect, Type::NodesReady | Type::DnsReady),
+            _ if effect < cause => false,
             Type::EtcdQuorum => needs_api || matches!(effect, Type::EtcdMembersReady | Type::ApiServersReady),
             Type::EtcdWritable => {
                 matches!(
@@ -115,11 +122,8 @@ impl Subject<'_> {
                     "NearQuota" | "NotReady" | "Failing" | "EndpointNotReady" | "LeaseExpired" | "NodeNotReady"
                 )
             }
-            Type::EtcdMembersReady => of_cause.reason == "MemberDown" && effect > cause && is_on_same_nodes,
-            Type::ApiServersReady => {
-                (effect > cause && is_on_same_nodes) || reason == "EndpointNotReady" || (needs_api && is_api_down())
-            }
-            Type::EndpointReady => is_no_answer || matches!(effect, Type::NodesReady | Type::DnsReady),
+            Type::EtcdMembersReady => of_cause.reason == "MemberDown" && is_on_same_nodes,
+            Type::ApiServersReady => is_on_same_nodes || reason == "EndpointNotReady" || (needs_api && is_api_down()),
             _ => false,
         }
     }
