@@ -229,14 +229,14 @@ pub(crate) mod tests {
             let span = tracing::info_span!("attempt", attempt = 3_u64, node = "outer");
             let _entered = span.enter();
             let error = io::Error::other("torn");
-            tracing::warn!(target: "join", raft_index = 7_u64, node = "7f3c", linked = true, err = %error, "two\nlines");
+            tracing::warn!(target: "join", raft_index = 7_u64, node = "7f3c", ready = true, err = %error, "two\nlines");
         });
         assert_eq!(text.lines().count(), 1, "{text}");
         let mut line: serde_json::Map<String, serde_json::Value> = serde_json::from_str(&text).unwrap();
         assert!(is_rfc3339_milliseconds(line.remove("timestamp").unwrap().as_str().unwrap()), "{text}");
         let expected = serde_json::json!({
             "level": "WARN", "target": "join", "message": "two\nlines",
-            "raftIndex": 7, "node": "7f3c", "linked": true, "attempt": 3, "err": "torn",
+            "raftIndex": 7, "node": "7f3c", "ready": true, "attempt": 3, "err": "torn",
         });
         assert_eq!(serde_json::Value::Object(line), expected);
     }

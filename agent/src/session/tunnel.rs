@@ -129,7 +129,7 @@ impl Offer {
 
     /// Makes one call on a new connection, and waits until the server names a target.
     async fn wait_for_request(&self) -> Result<(Channel, Tunnel, TunnelTarget), LinkError> {
-        let channel = self.connect().await?;
+        let channel = self.connect_to_attached().await?;
         let (sender, frames) = tunnel::channel();
         let mut tunnel =
             Tunnel::new(sender, JoinServiceClient::new(channel.clone()).tunnel(frames).await?.into_inner());
@@ -139,7 +139,7 @@ impl Offer {
 
     /// Connects to the attached server. Behind a load balancer or a shared DNS name, the same address
     /// may lead to another server, where the leader would not look for the call.
-    async fn connect(&self) -> Result<Channel, LinkError> {
+    async fn connect_to_attached(&self) -> Result<Channel, LinkError> {
         for _ in 0..DIALS_MAX {
             let (channel, certificates) = client::connect_and_identify(&self.server, self.config.clone()).await?;
             if Peer::of_certificates(&certificates).is_ok_and(|peer| peer.spiffe.id() == self.server_id) {

@@ -11,7 +11,7 @@ use zeroize::Zeroizing;
 
 /// All files of a cluster together, in bytes. They must fit one message to a server, of 4 MiB.
 pub const FILES_BYTES_MAX: usize = 3 << 20;
-/// Their objects as JSON, in bytes. In base64 they must fit one message between servers, of 4 MiB.
+/// Their objects as JSON, in bytes. Bounds the memory that unpacking takes.
 const JSON_BYTES_MAX: usize = 2 << 20;
 
 const ADVICE: &str = "keep the network plugin here, and apply the rest with kubectl";
@@ -52,10 +52,8 @@ impl Objects {
             format!("{form} they have {} KiB, and the limit is {} KiB: {ADVICE}", bytes.div_ceil(1024), max / 1024)
         };
         let text = Zeroizing::new(json!(self.0).to_string());
-        // A custodian gets the values of Secrets a second time, to blank them out.
-        let bytes = text.len() + self.secret_values().iter().map(|value| value.len()).sum::<usize>();
-        if bytes > JSON_BYTES_MAX {
-            return Err(too_large("as JSON, with values of Secrets counted twice,", bytes, JSON_BYTES_MAX));
+        if text.len() > JSON_BYTES_MAX {
+            return Err(too_large("as JSON", text.len(), JSON_BYTES_MAX));
         }
         let mut packer = DeflateEncoder::new(Vec::new(), Compression::default());
         let packed = packer.write_all(text.as_bytes()).and_then(|()| packer.finish());
@@ -184,8 +182,8 @@ mod tests {
         }
         assert!(text.len() > 1_400_000 && read(&text).unwrap().pack().is_ok());
         assert!(read(&"#".repeat(FILES_BYTES_MAX + 1)).err().unwrap().contains("more than 3 MiB"));
-        let secret = json!({ "kind": "Secret", "data": { "key": "a".repeat(JSON_BYTES_MAX / 2) } });
-        assert!(Objects(vec![secret]).pack().err().unwrap().contains("Secrets counted twice"));
+        let secret = json!({ "kind": "Secret", "data": { "key": "a".repeat(JSON_BYTES_MAX) } });
+        assert!(Objects(vec![secret]).pack().err().unwrap().contains("as JSON they have"));
         let mut noise = vec![0; SECRET_BYTES_MAX + 1];
         aws_lc_rs::rand::fill(&mut noise).unwrap();
         let refused = Objects(vec![STANDARD.encode(noise).into()]).pack().err().unwrap();

@@ -24,6 +24,7 @@ const TABLE: &[(&str, Listener)] = &[
     ("/muster.join.v1.JoinService/Renew", Listener::Nodes),
     ("/muster.join.v1.JoinService/PutSnapshot", Listener::Nodes),
     ("/muster.join.v1.JoinService/IssueKubeletCertificate", Listener::Nodes),
+    ("/muster.join.v1.JoinService/Tunnel", Listener::Nodes),
     ("/muster.admin.v1.AdminService/GetStatus", Listener::Operators),
     ("/muster.admin.v1.AdminService/Watch", Listener::Operators),
     ("/muster.admin.v1.AdminService/CreateCluster", Listener::Operators),
@@ -85,6 +86,7 @@ const TABLE: &[(&str, Listener)] = &[
     ("/muster.admin.v1.AdminService/CreateDashboardLink", Listener::Operators),
     ("/muster.internal.raft.v1.PeerService/Ask", Listener::Peers),
     ("/muster.internal.raft.v1.PeerService/Converse", Listener::Peers),
+    ("/muster.internal.raft.v1.PeerService/Tunnel", Listener::Peers),
 ];
 
 /// The calls that operators without the administrator role may make. All others need an

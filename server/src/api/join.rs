@@ -129,12 +129,12 @@ impl JoinService for Join {
     }
 }
 
-/// A node that was removed or has another key is told that its certificate is not accepted. Only
-/// then does its agent enrol again.
+/// Tells a node that was removed that its certificate is not accepted, so that its agent enrols
+/// again.
 fn of_identity(error: SignError) -> Status {
     match error {
         SignError::Refused(Refusal::NotFound { .. }) => {
-            Status::permission_denied("this identity is no longer accepted: the node was removed, or has another key")
+            Status::permission_denied("this identity is no longer accepted: the node was removed")
         }
         error => status::of_signing(error),
     }

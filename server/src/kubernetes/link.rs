@@ -74,7 +74,7 @@ pub(super) async fn keep(shared: &Shared) {
             Trouble::Renewal => continue,
             Trouble::Undecided(why) => tracing::info!(cluster = %shared.id, err = %why, "a link waits for the log"),
             _ => {
-                link.needs_rights |= trouble.is_forbidden() && link.may_repair();
+                link.needs_rights |= trouble.is_forbidden() && may_repair(link.repaired);
                 let (condition, message) = trouble.to_link();
                 if record(shared, condition, message.clone()).await {
                     tracing::warn!(cluster = %shared.id, err = %message, "the link to a cluster's API is down: {condition:?}");
@@ -114,11 +114,11 @@ async fn changed<T: PartialEq>(shared: &Shared, known: Option<T>, value: fn(&Sta
     }
 }
 
-impl Link<'_> {
-    fn may_repair(&self) -> bool {
-        self.repaired.is_none_or(|at| at.elapsed() >= REPAIR_INTERVAL)
-    }
+fn may_repair(repaired: Option<Instant>) -> bool {
+    repaired.is_none_or(|at| at.elapsed() >= REPAIR_INTERVAL)
+}
 
+impl Link<'_> {
     async fn session(&mut self) -> Result<Infallible, Trouble> {
         let shared = self.shared;
         let Shared { server, id, .. } = shared;
@@ -130,7 +130,8 @@ impl Link<'_> {
         let client = api.client;
         *shared.client.lock() = Some(client.clone());
         self.nodes.take_if(|_| self.disconnected.elapsed() >= RELIST_AFTER);
-        let may_repair = self.may_repair();
+        let repaired = self.repaired;
+        let repairs = || cluster.credentials.is_none() && may_repair(repaired);
         let watch = self.nodes.get_or_insert_with(|| NodeWatch::new(following_client(shared), &shared.nodes));
         let approves = cluster.spec.csr_approval().is_musters();
         let (nodes_listed, requests_listed) = (CancellationToken::new(), CancellationToken::new());
@@ -145,7 +146,7 @@ impl Link<'_> {
                 Box::pin(manifests::keep(server, id)),
                 Box::pin(settings::keep(&client, server, id)),
                 Box::pin(maintenance::keep(&client, server, id)),
-                Box::pin(heartbeat(shared, &access, &client, may_repair && cluster.credentials.is_none())),
+                Box::pin(heartbeat(shared, &access, &client, repairs)),
                 Box::pin(async {
                     nodes_listed.cancelled().await;
                     if approves {
@@ -203,7 +204,12 @@ async fn only_if(wanted: bool, work: impl Future<Output = Result<Infallible, Tro
 }
 
 /// Ends the link when its API server stops working, or is not ready while another one is.
-async fn heartbeat(shared: &Shared, access: &Access, client: &Client, repairs: bool) -> Result<Infallible, Trouble> {
+async fn heartbeat(
+    shared: &Shared,
+    access: &Access,
+    client: &Client,
+    repairs: impl Fn() -> bool,
+) -> Result<Infallible, Trouble> {
     loop {
         sleep(HEARTBEAT).await;
         if readiness(client).await? != Readiness::Ready {
@@ -213,7 +219,7 @@ async fn heartbeat(shared: &Shared, access: &Access, client: &Client, repairs: b
             }
         }
         rights::check(client).await?;
-        if repairs && shared.lacks_rights.load(Ordering::Relaxed) {
+        if repairs() && shared.lacks_rights.load(Ordering::Relaxed) {
             return Err(Trouble::down(LinkCondition::Forbidden, "a part of Muster's RBAC is missing"));
         }
     }

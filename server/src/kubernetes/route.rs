@@ -252,8 +252,8 @@ pub(super) async fn open_tunnel(
     Ok(near)
 }
 
-/// Claims the node's idle tunnel from whichever voter holds it. That is usually the one that the
-/// agent is attached to, but a TCP proxy may send each connection to another.
+/// Claims the node's idle tunnel from whichever voter holds it. That is the one that the agent is
+/// attached to, which the state may not show yet.
 async fn claim_tunnel(server: &Server, node: &NodeId) -> Option<Tunnel> {
     let attached = server.ledger.read(|state| state.nodes.get(node)?.attached).map(|at| at.server);
     let voters = server.ledger.status().members.into_iter().filter(|(_, member)| member.voter);

@@ -1,5 +1,5 @@
 //! The plan of an upgrade of Kubernetes: its steps with times, what to know before, and all that
-//! speaks against it. A pure function of the state, which has the custodian's survey.
+//! speaks against it. A pure function of the state, which includes the preflight survey.
 
 mod against;
 mod warnings;

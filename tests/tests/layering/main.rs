@@ -112,7 +112,7 @@ const WIRE_TYPES: &[(&str, &str)] = &[
     ("agent/src/host/sockets.rs", "the one call of the container runtime's API"),
     ("agent/src/client", "makes tonic's channel, and sends snapshots over it"),
     ("agent/src/etcd.rs", "the calls of etcd's own API"),
-    ("agent/src/tunnel", "tonic's client of the tunnel call"),
+    ("agent/src/kubeadm/tunnel_targets.rs", "maps the targets of tunnels to local addresses"),
     ("server/src/kubernetes/etcd/", "etcd's own API, and the targets of tunnels to it"),
     ("server/src/kubernetes/route.rs", "opens tunnels"),
     ("server/src/kubernetes/access.rs", "names the tunnel target of an API server"),

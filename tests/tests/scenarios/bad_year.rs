@@ -71,7 +71,11 @@ impl Year {
     /// Lines are printed for machines that have none that is good, and pasted on the next ones,
     /// until there are `count`; the power is cut while they join.
     fn join(&mut self, count: usize) -> Result<()> {
-        let lines = self.cluster.apply(&self.fleet.servers[0])?;
+        // The state's time, by which the earlier tokens expire, follows corrected clocks with a delay.
+        let lines = eventually("new lines", WHILE, || match self.cluster.apply(&self.fleet.servers[0]) {
+            Ok(lines) if !lines.is_empty() => Ok(lines),
+            other => Err(format!("{other:?}")),
+        })?;
         let is_new = |line: &&Enrolment| self.machines.iter().all(|machine| machine.name() != line.node);
         let new: Vec<&Enrolment> = lines.iter().filter(is_new).take(count - self.machines.len()).collect();
         ensure!(self.machines.len() + new.len() == count, "lines were printed for {lines:?}");

@@ -1,5 +1,7 @@
 //! Jobs for joined machines and permits that are stuck, with the real programs.
 
+use std::process::Command;
+
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::raw::{Applicant, Attached};
 use muster_tests::{ClusterFile, SOON, Server, eventually};
@@ -11,6 +13,11 @@ fn shows(server: &Server, command: &[&str], words: &[&str]) -> Result<()> {
         let is_there = printed.lines().any(|line| words.iter().all(|word| line.split(' ').any(|it| it == *word)));
         if is_there { Ok(()) } else { Err(printed) }
     })
+}
+
+/// Checks whether the leader has recorded that it patched Nodes. Only its Raft log shows that.
+fn has_relabelled(server: &Server) -> bool {
+    Command::new("grep").args(["-rqs", "RecordLabels"]).arg(server.data_dir()).status().unwrap().success()
 }
 
 fn settings_of(server: &Server, name: &str, role: &str) -> Result<String> {
@@ -51,9 +58,10 @@ fn a_worker_that_was_away_does_what_was_ordered_and_not_what_was_cancelled() -> 
     assert_eq!(worker.rehearsed(), ["1 join", "1 ready", &format!("1 {first}"), &format!("1 {second}")]);
 
     let labelled = file.text().replace("role: worker", "role: worker\n      labels: { rack: r7 }");
+    ensure!(!has_relabelled(&server));
     let applied = server.muster_with(&["cluster", "apply", "-f", "-"], &labelled)?;
     ensure!(applied.code == 0, "{applied:?}");
-    shows(&server, &["job", "list", "cp1"], &["label-nodes", "Done"])?;
+    eventually("the Nodes have their labels", SOON, || has_relabelled(&server).then_some(()).ok_or("no".to_owned()))?;
 
     for (taints, why) in [
         (r#"["a:NoExecute"]"#, "evicts Pods from w1"),

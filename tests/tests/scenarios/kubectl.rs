@@ -66,12 +66,19 @@ fn manifests_are_applied_when_they_change_outlive_a_new_data_key_and_are_shown_t
         fs::write(&path, format!("{}  manifests: {manifests}\n", file.text()))?;
         server.done(&[&["cluster", "apply", "-f", &path], options].concat())
     };
+    let applied_since = || {
+        let clusters = server.json(&["get", "clusters"])?;
+        let prod = clusters["items"].as_array().into_iter().flatten().find(|it| it["manifests"]["state"] == "Applied");
+        prod.map(|it| it["manifests"]["since"].clone()).context("no manifests are applied")
+    };
+    let first = applied_since()?;
     assert_eq!(apply("[cni.yaml]", &[])?, "cluster/prod unchanged\n");
+    assert_eq!(applied_since()?, first);
     write_plugin(&plugin)?;
     let mut printed = apply("[cni.yaml]", &["--dry-run"])? + &apply("[cni.yaml]", &[])?;
     ensure!(printed.matches("spec.manifests: objects in cni.yaml have changed").count() == 2, "{printed}");
     shows(&server, &describe, "cni.yaml (1 objects): applied")?;
-    assert_eq!(server.done(&["job", "list"])?.matches("apply-manifests").count(), 2);
+    assert_ne!(applied_since()?, first);
 
     for command in [&["get", "clusters", "-o", "yaml"][..], &describe, &["events"], &["audit", "export"]] {
         printed += &server.done(command)?;
@@ -121,7 +128,12 @@ fn kubectl_gets_one_certificate_by_the_role_keeps_it_while_it_lasts_and_none_aft
     let written = server.muster(&["kubeconfig", "--restore-bindings"])?;
     ensure!(written.stdout.contains("(cluster-admin)") && written.stderr.contains("--address"), "{written:?}");
     ensure!(!fs::read_to_string(server.home().join(".kube/config"))?.contains("PRIVATE"));
-    shows(&server, &["job", "list"], "bind-operators")?;
+    let unbound = "could not give its operators rights";
+    ensure!(!written.stderr.contains(unbound), "{written:?}");
+    plane.report_fault(&server, "ApiServerDown")?;
+    let warned = server.muster(&["kubeconfig", "--restore-bindings"])?;
+    ensure!(warned.stderr.contains(unbound) && warned.stderr.contains("kube-apiserver is not running"), "{warned:?}");
+    plane.report_fault(&server, "")?;
     let own = server.json(&["kubeconfig", "--print", "--address=127.0.0.1:1"])?;
     assert_eq!(own["clusters"][0]["cluster"]["tls-server-name"], "prod.example");
     ensure!(certificate(&exec(&server, &own)?)?.contains("muster:operators:admin"));

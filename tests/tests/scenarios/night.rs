@@ -141,8 +141,10 @@ impl Night {
         self.notices("kubelet has no running kubelet", vanished, VANISHED)?;
         self.reads(["kubelet has no running", "its kubelet does not answer", "systemctl restart kubelet"], 9)?;
         self.machine("cp")?.kill()?;
+        self.reads(["cp is away", "it was killed, or crashed", "it is the only control plane"], 9)?;
+        // A join needs the API server, not the control plane's agent.
         self.switch_on("late")?;
-        self.reads(["late can't join", "no agent of a control plane is connected", "--role control-plane"], 9)?;
+        self.fleet.done(&["wait", "node/late", "--for", "phase=Ready", "--timeout", "2m"])?;
 
         for name in ["power", "cut"] {
             self.notices(&format!("{name} is away"), vanished, VANISHED)?;
@@ -158,8 +160,8 @@ impl Night {
     /// Lists, counts and `wait` do not take the dead for Ready.
     fn only_the_living_are_ready(&mut self) -> Result<()> {
         has_all(&self.fleet.done(&["get", "nodes"])?, &["MESSAGE", "power worker Away (was Ready)", "fell silent"])?;
-        has_all(&self.fleet.done(&["get", "clusters"])?, &["0/1 (1 away)", "1/9 (4 away)"])?;
-        for (subject, condition) in [("node/power", "phase=Ready"), ("cluster/prod", "workers=2")] {
+        has_all(&self.fleet.done(&["get", "clusters"])?, &["0/1 (1 away)", "2/9 (4 away)"])?;
+        for (subject, condition) in [("node/power", "phase=Ready"), ("cluster/prod", "workers=3")] {
             let waited = self.fleet.muster(&["wait", subject, "--for", condition, "--timeout", "500ms"])?;
             ensure!(waited.code == 7, "{waited:?}");
         }
@@ -178,8 +180,8 @@ impl Night {
         self.notices(&format!("First: server {id} "), killed, CLOSED)?;
         let fix = format!("muster server remove {id}");
         let sentence = self.reads(["does not answer", "the fleet stops when no majority", &fix], 9)?;
-        // Nine machines and the server. The machines that live have gone to another server.
-        ensure!(sentence.starts_with("10 things need you"), "{sentence}");
+        // Eight machines and the server. The machines that live have gone to another server.
+        ensure!(sentence.starts_with("9 things need you"), "{sentence}");
         ensure!(self.node("power")?["away"] == away, "another leader tells another time than {away}");
 
         let killed = Instant::now();

@@ -49,11 +49,12 @@ fn a_lab_is_torn_down_and_built_again_with_the_same_name_and_machines() -> Resul
 
     let refused = server.muster(&["cluster", "delete", "lab", "--yes"])?;
     ensure!(refused.code == 4 && refused.stderr.contains("is at work"), "{refused:?}");
+    control_plane.report_fault(&server, "ApiServerDown")?;
     control_plane.lose_state()?;
     worker.lose_state()?;
     let deleted =
         eventually("nobody is attached", SOON, || match server.muster(&["cluster", "delete", "lab", "--yes"]) {
-            // No agent is left that could give the cluster its renewals back.
+            // The API server is gone, so the cluster cannot be given its renewals back.
             Ok(deleted) if deleted.code == 1 && deleted.stdout.contains("deleted") => Ok(deleted),
             other => Err(format!("{other:?}")),
         })?;

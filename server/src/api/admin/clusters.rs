@@ -173,24 +173,6 @@ pub(super) fn list_permits(server: &Server, request: Request<ListPermitsRequest>
     Ok(Response::new(PermitList { items }))
 }
 
-#[cfg(test)]
-mod tests {
-    use muster_proto::admin::v1::ManifestFile;
-
-    use super::{ManifestFiles, take_contents};
-
-    #[test]
-    fn what_is_left_of_a_request_for_its_digest_does_not_depend_on_the_content_of_manifests() {
-        let left = |content: &str| {
-            let mut given = ManifestFiles { files: vec![ManifestFile { name: "a".into(), content: content.into() }] };
-            let taken = take_contents(Some(&mut given)).unwrap();
-            assert_eq!((taken[0].0.as_str(), taken[0].1.as_str()), ("a", content));
-            given
-        };
-        assert_eq!(left("hunter2"), left("hunter3"));
-    }
-}
-
 /// Deletes a cluster's record, and leaves the cluster working. If Muster had disabled its automatic
 /// approval of kubelet renewals, that is restored first. Returns whether it was; the record is
 /// deleted either way.
@@ -214,4 +196,22 @@ async fn delete_record(
     }
     server.ledger.propose_for(request, command).await?;
     Ok(is_restored)
+}
+
+#[cfg(test)]
+mod tests {
+    use muster_proto::admin::v1::ManifestFile;
+
+    use super::{ManifestFiles, take_contents};
+
+    #[test]
+    fn what_is_left_of_a_request_for_its_digest_does_not_depend_on_the_content_of_manifests() {
+        let left = |content: &str| {
+            let mut given = ManifestFiles { files: vec![ManifestFile { name: "a".into(), content: content.into() }] };
+            let taken = take_contents(Some(&mut given)).unwrap();
+            assert_eq!((taken[0].0.as_str(), taken[0].1.as_str()), ("a", content));
+            given
+        };
+        assert_eq!(left("hunter2"), left("hunter3"));
+    }
 }

@@ -146,7 +146,7 @@ async fn only_the_nodes_current_key_renews_its_certificate() {
         signing::certify(server, node.clone(), Some(renewal))
     };
     let refused = renew(Digest([9; 32])).await;
-    assert!(matches!(refused, Err(SignError::Refused(Refusal::NotFound { .. }))), "{refused:?}");
+    assert!(matches!(refused, Err(SignError::Refused(Refusal::SeenDiffers { .. }))), "{refused:?}");
     assert_eq!(server.ledger.read(|state| state.nodes[&node].identity.next.clone()), None);
     assert_eq!(renew(server.ledger.read(|state| state.nodes[&node].identity.key)).await.unwrap().0, 2);
     founded.stop().await;

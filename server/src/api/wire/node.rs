@@ -20,9 +20,9 @@ pub use waiting::offer;
 use super::time::timestamp;
 use crate::operations::OperationError;
 
-/// The source of readiness in a detached cluster: the node's own agent.
+/// The source of readiness until the Node has been observed: the node's own agent.
 const AGENT_REPORTED: &str = "agent-reported";
-/// The source of readiness in a linked cluster: its API.
+/// The source of readiness once the Node has been observed: the cluster's API.
 const API_REPORTED: &str = "api-reported";
 /// What every fingerprint begins with.
 const SHA256: &str = "sha256:";

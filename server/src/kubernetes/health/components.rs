@@ -91,6 +91,8 @@ pub(super) struct Components {
     /// As they were last seen.
     pub(super) static_pods: Vec<StaticPod>,
     renewals: BTreeMap<ClusterCondition, Renewal>,
+    /// The last DNS condition that was not `Unknown`.
+    dns: Option<Condition>,
 }
 
 /// The last seen `renewTime` of a Lease. It is timed by this server's monotonic clock, so the
@@ -129,7 +131,7 @@ impl Components {
             let not_watching = || Condition::new(Unknown, "APIUnavailable", "the watch of Nodes is down");
             let mut all = Conditions::from([
                 (NodesReady, cache.current().map_or_else(not_watching, |nodes| of_nodes(state, cluster, nodes))),
-                (DnsReady, dns.as_ref().map_or_else(unreadable, |slices| of_dns(cluster, slices))),
+                (DnsReady, dns.as_ref().map_or_else(unreadable, |slices| self.judge_dns(cluster, slices))),
             ]);
             outage.iter().for_each(|trouble| all.values_mut().for_each(|condition| *condition = unreadable(trouble)));
             for (elected, lease) in ELECTED.into_iter().zip(&leases) {
@@ -159,6 +161,12 @@ impl Components {
             *shared.etcd_quotas.lock() = self.static_pods.iter().filter_map(quota).collect();
         }
         ([manager, scheduler], dns)
+    }
+
+    fn judge_dns(&mut self, cluster: &Cluster, slices: &[Value]) -> Condition {
+        let known = self.dns.as_ref().or_else(|| cluster.health.conditions.get(&DnsReady));
+        let condition = of_dns(cluster, known, slices);
+        self.dns.insert(condition).clone()
     }
 
     fn of_lease(
@@ -245,12 +253,11 @@ fn of_nodes(state: &State, cluster: &Cluster, nodes: &Nodes) -> Condition {
     }
 }
 
-fn of_dns(cluster: &Cluster, slices: &[Value]) -> Condition {
+fn of_dns(cluster: &Cluster, known: Option<&Condition>, slices: &[Value]) -> Condition {
     let endpoints = || slices.iter().flat_map(|slice| items(&slice["endpoints"]));
     if endpoints().any(|endpoint| endpoint["conditions"]["ready"] != false) {
         return Condition::new(True, "Ready", "Service kube-dns has a ready endpoint");
     }
-    let known = cluster.health.conditions.get(&DnsReady);
     let was_present = known.is_some_and(|it| matches!(it.status, True | False));
     let is_optional = cluster.spec.left_out().contains(&Addon::Dns) || cluster.origin == Origin::Imported;
     if slices.is_empty() && is_optional && !was_present {

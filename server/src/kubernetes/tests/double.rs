@@ -249,6 +249,22 @@ pub(super) fn status(code: u16, message: &str) -> Response {
     (StatusCode::from_u16(code).unwrap(), body.to_string()).into_response()
 }
 
+/// Returns the response of a server with this fault; `None` if it serves the request.
+async fn fail(fault: Fault, uri: &Uri) -> Option<Response> {
+    match fault {
+        Fault::Silent => std::future::pending().await,
+        Fault::Status(code) => Some(status(code, "a fault was asked for")),
+        Fault::EtcdDown if uri.path() == "/readyz" => {
+            Some((StatusCode::INTERNAL_SERVER_ERROR, "[+]ping ok\n[-]etcd failed: reason withheld\n").into_response())
+        }
+        Fault::EtcdDown => {
+            let is_watch = uri.query().is_some_and(|query| query.contains("watch=true"));
+            (!is_watch).then(|| status(500, "etcdserver: request timed out"))
+        }
+        Fault::None | Fault::WatchesEnd | Fault::WatchesExpire | Fault::ConflictOnce | Fault::PatchAnswerLost => None,
+    }
+}
+
 async fn answer(
     State(double): State<Double>,
     Extension(Groups(groups)): Extension<Groups>,
@@ -262,22 +278,8 @@ async fn answer(
     let by = if groups.is_none() { " by anybody" } else { "" };
     double.objects().calls.push(format!("{dry}{method} {path}{by}"));
     let fault = *double.fault.borrow();
-    match fault {
-        Fault::Silent => std::future::pending().await,
-        Fault::Status(code) => return status(code, "a fault was asked for"),
-        Fault::EtcdDown if path == "/readyz" => {
-            return (StatusCode::INTERNAL_SERVER_ERROR, "[+]ping ok\n[-]etcd failed: reason withheld\n")
-                .into_response();
-        }
-        Fault::EtcdDown if !uri.query().is_some_and(|query| query.contains("watch=true")) => {
-            return status(500, "etcdserver: request timed out");
-        }
-        Fault::EtcdDown
-        | Fault::None
-        | Fault::WatchesEnd
-        | Fault::WatchesExpire
-        | Fault::ConflictOnce
-        | Fault::PatchAnswerLost => {}
+    if let Some(failure) = fail(fault, &uri).await {
+        return failure;
     }
     if groups.is_none() && (&method, path.as_str()) == (&Method::GET, CLUSTER_INFO) {
         // An API server hears of a binding's end by a watch.

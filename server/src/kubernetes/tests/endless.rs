@@ -120,6 +120,9 @@ async fn a_cluster_that_answers_without_end_or_sense_is_cut_off_and_writes_nothi
         world.until_condition(LinkCondition::Failing).await;
         let link = world.state(|state| state.clusters[&ClusterId::from(CLUSTER)].link.clone()).unwrap();
         assert!(link.message.contains(why), "{link:?}");
+        // The line is written after the condition is committed.
+        let is_logged = || log.text().lines().any(|line| line.contains(CLUSTER) && line.contains(why));
+        until("the log line", async || if is_logged() { Ok(()) } else { Err(log.text()) }).await;
         world.stop().await;
         // kube itself logs a response that it cannot parse.
         Api::<Node>::all(client(&pki, port)).get("w1").await.unwrap_err();
@@ -127,7 +130,6 @@ async fn a_cluster_that_answers_without_end_or_sense_is_cut_off_and_writes_nothi
         drop(guard);
         let log = log.text();
         assert!(!log.contains(CANARY), "{} bytes of log", log.len());
-        assert!(log.lines().any(|line| line.contains(CLUSTER) && line.contains(why)), "{log}");
     }
 }
 

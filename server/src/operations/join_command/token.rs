@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use super::cluster as cluster_of;
 use crate::operations::{OperationError, Server, mint_token};
 
-/// How long a custodian or link may take to create the token in the cluster. It normally takes a
+/// How long the leader may take to create the token in the cluster. It normally takes a
 /// second, including the signature; a busy API server takes longer.
 const KNOWN_WITHIN: Duration = Duration::from_secs(25);
 
@@ -28,7 +28,7 @@ pub(super) fn lines_for(server: &Server, cluster: &ClusterId, purpose: &Purpose)
 }
 
 /// Reuses a live, unused token of that purpose, or mints one. Waits until it exists in the cluster
-/// and, for token discovery in a linked cluster, is signed. A new token that is not ready in time
+/// and, for token discovery, is signed. A new token that is not ready in time
 /// is revoked.
 pub(super) async fn known_token(
     server: &Server,

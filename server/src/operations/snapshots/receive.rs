@@ -9,10 +9,10 @@ use crate::{
     peers::backend::SignError,
 };
 
-/// A piece of an encrypted snapshot, as its custodian has sent it.
+/// A piece of an encrypted snapshot, as an agent has sent it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotPiece {
-    /// The custodian.
+    /// The control plane that took the snapshot.
     pub node: NodeId,
     /// Fingerprint of the identity key that it showed.
     pub key: Digest,

@@ -21,8 +21,10 @@ fn a_deleted_cluster_approves_renewals_itself_again_and_its_machines_prove_no_ro
 
 #[test]
 #[ignore = "e2e: slow"]
-fn where_no_agent_can_give_renewals_back_the_command_is_printed_and_the_exit_code_says_so() -> Result<()> {
+fn where_the_api_is_down_and_renewals_are_not_restored_the_command_is_printed_and_the_exit_code_says_so() -> Result<()>
+{
     let mut site = Site::new()?;
+    site.control_plane.report_fault(&site.server, "ApiServerDown")?;
     site.control_plane.kill()?;
     site.node("its agent is away", |node| node["connected"] != true)?;
     site.refused("cluster delete prod --yes", "kubectl create clusterrolebinding")?;

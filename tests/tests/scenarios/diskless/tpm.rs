@@ -80,6 +80,8 @@ fn twenty_workers_and_their_control_plane_lose_power_and_are_ready_again_with_no
     server.done(&all_ready)?;
     let before = places(server)?;
 
+    // The simulated API server outlives its agent, as a real one does.
+    control_plane.report_fault(server, "ApiServerDown")?;
     control_plane.kill()?;
     rack.iter_mut().try_for_each(Worker::lose_power)?;
     let mut stranger = Worker::new(server, "stranger")?;
@@ -93,6 +95,7 @@ fn twenty_workers_and_their_control_plane_lose_power_and_are_ready_again_with_no
     ensure!(status.matches("20 machines are coming back by themselves").count() == 1, "{status}");
     ensure!(rack.iter().all(|worker| worker.machine.rehearsed().is_empty()), "they wait for their control plane");
 
+    control_plane.set_fault("")?;
     control_plane.run_as_told_before()?;
     server.done(&all_ready)?;
     ensure!(places(server)? == before, "{before:?} {:?}", places(server)?);

@@ -82,14 +82,18 @@ fn a_joined_machine_needs_a_node_and_every_node_must_be_ready() {
 #[test]
 fn dns_needs_a_ready_endpoint_unless_the_cluster_never_had_the_add_on() {
     let slices = |ready| [json!({ "endpoints": [{ "nodeName": "w1", "conditions": { "ready": ready } }] })];
-    let mut cluster = mk_cluster().1;
-    assert_eq!(summary(&of_dns(&cluster, &[])), "False Starting");
-    assert_eq!(summary(&of_dns(&cluster, &slices(false))), "False Starting w1");
+    let (mut cluster, mut components) = (mk_cluster().1, Components::default());
+    assert_eq!(summary(&components.judge_dns(&cluster, &[])), "False Starting");
+    // An outage of the API changes neither what is starting nor what has been present.
+    cluster.health.conditions.insert(DnsReady, Condition::new(Unknown, "APIUnavailable", "timeout"));
+    assert_eq!(summary(&components.judge_dns(&cluster, &slices(false))), "False Starting w1");
     cluster.spec.kubeadm.init = json!({ "skipPhases": ["addon/coredns"] });
-    assert_eq!(summary(&of_dns(&cluster, &[])), "NotApplicable Disabled");
-    let ready = of_dns(&cluster, &slices(true));
+    assert_eq!(summary(&components.judge_dns(&cluster, &[])), "NotApplicable Disabled");
+    let ready = components.judge_dns(&cluster, &slices(true));
     assert_eq!(summary(&ready), "True Ready");
+    assert_eq!(summary(&components.judge_dns(&cluster, &slices(false))), "False NoEndpoints w1");
+    assert_eq!(summary(&components.judge_dns(&cluster, &[])), "False NoEndpoints");
+    // A new leader continues from the recorded condition.
     cluster.health.conditions.insert(DnsReady, ready);
-    assert_eq!(summary(&of_dns(&cluster, &slices(false))), "False NoEndpoints w1");
-    assert_eq!(summary(&of_dns(&cluster, &[])), "False NoEndpoints");
+    assert_eq!(summary(&Components::default().judge_dns(&cluster, &[])), "False NoEndpoints");
 }

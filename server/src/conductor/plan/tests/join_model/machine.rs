@@ -3,9 +3,11 @@
 use std::io;
 use std::time::Duration;
 
+use muster_agent::Cause;
+use muster_agent::api::{Request, Response};
 use muster_agent::etcd::EtcdError;
 use muster_agent::host::{Call, Entry, EntryKind, Exit, Host, OnLine, Output};
-use muster_agent::report::EtcdMembers;
+use muster_agent::report::{EtcdMembers, Failure};
 use tokio::time::sleep;
 
 use super::cluster::{
@@ -175,15 +177,6 @@ impl Machine {
         )
     }
 
-    fn kubectl(&self) -> (i32, String) {
-        let model = self.model.lock();
-        match (model.reaches_quorum(self.at), model.node_is_ready(self.at)) {
-            (true, true) => (0, READY_NODE.to_owned()),
-            (true, false) => (1, "Error from server (NotFound): not found".to_owned()),
-            (false, _) => (1, "Unable to connect to the server: i/o timeout".to_owned()),
-        }
-    }
-
     /// Returns the ID of the voter at `endpoint`, if this machine can make a request there.
     fn connect(&self, model: &Model, endpoint: &str) -> Result<usize, EtcdError> {
         let mut voters = model.members.iter().filter(|member| !member.learner && model.is_active(member));
@@ -258,10 +251,18 @@ impl Host for Machine {
     async fn run(&self, call: Call, _: OnLine<'_>) -> io::Result<Output> {
         let (code, line) = match call.program {
             "kubeadm" => self.kubeadm(call.arguments.join(" ")).await,
-            "kubectl" => self.kubectl(),
             _ => return Err(io::ErrorKind::NotFound.into()),
         };
         Ok(Output { exit: Exit::Code(Some(code)), stdout: vec![line.clone()], lines: vec![line] })
+    }
+    async fn api_request(&self, kubeconfig: &str, request: &Request) -> Result<Response, Failure> {
+        let model = self.model.lock();
+        if !model.reaches_quorum(self.at) || !model.machines[&self.at].has(kubeconfig) {
+            return Err(Failure::untouched(Cause::ApiServerUnreachable, "i/o timeout"));
+        }
+        let is_found = request.path == "/readyz" || model.node_is_ready(self.at);
+        let (status, body) = if is_found { (200, READY_NODE) } else { (404, r#"{"reason":"NotFound"}"#) };
+        Ok(Response { status, body: body.into() })
     }
     async fn end_orphans(&self) {
         self.model.lock().machine(self.at).kubeadm.take().iter().for_each(tokio::task::AbortHandle::abort);
