@@ -13,14 +13,14 @@ fi
 cd "$(dirname "$0")/.."
 . deploy/packages/static.sh
 
-# Agents of the benchmark. Each is an open file of the load.
+# Number of benchmark agents. Each uses a file descriptor in the load generator.
 AGENTS=4000
 
 make_profile() {
   local llvm
   PATH=$(rustc --print target-libdir)/../bin:$PATH
   llvm=$(rustc -vV | sed -n 's/^LLVM version: \([0-9]*\).*/\1/p')
-  # The format of the counts changes with the version.
+  # The profile format depends on the LLVM version.
   if ! [[ $(llvm-profdata --version 2>&1) == *"version $llvm."* ]]; then
     echo "error: there is no llvm-profdata $llvm. Next: rustup component add llvm-tools, or package without --pgo" >&2; exit 1
   fi
@@ -28,12 +28,12 @@ make_profile() {
   if [ "$(ulimit -n)" -lt $((2 * AGENTS)) ]; then
     echo "error: $((2 * AGENTS)) open files are needed. Next: raise \`ulimit -Hn\`, or package without --pgo" >&2; exit 1
   fi
-  # Always the same folder: its name is a flag, and cargo builds again for other flags.
+  # Use a fixed directory: its path is in the compiler flags, and changing them triggers a rebuild.
   local work=$out/training
   rm -rf "$work"; mkdir -p "$work/counts"
   build_static muster release "$work" "-Cprofile-generate=$work/counts"
   "$work/muster" demo --nodes 1000 --fault none </dev/null
-  # The benchmark wants both programs to be there, and starts no agent. A server that is killed writes no counts.
+  # The benchmark requires both binaries but starts no agent. A killed server writes no profile data.
   : >"$work/muster-agent"
   MUSTER_PROGRAMS=$work cargo bench --locked --profile dev -p muster-tests --bench fleet -- \
     --without-etcd --without-fail-over --rounds 1 --seconds 10 --watchers $AGENTS

@@ -1,7 +1,7 @@
 #!/bin/sh
-# build.sh OUT AGENT…: the files that a server hands out to machines that boot over the network. Each AGENT is a static muster-agent; for each
-# architecture OUT gets the agent itself and ARCHITECTURE.cpio.gz, an initramfs with the agent, its units, and what hands both over to the
-# system that an initramfs of dracut or of initramfs-tools starts. Equal agents give equal bytes. Needs cpio and gzip.
+# build.sh OUT AGENT…: builds the network boot files. Each AGENT is a static muster-agent. For each architecture, OUT receives the agent
+# and ARCHITECTURE.cpio.gz, an initramfs with the agent, its units, and dracut and initramfs-tools hooks that copy both into the
+# root file system. The output is reproducible. Requires cpio and gzip.
 set -eu
 [ $# -ge 2 ] || { sed -n '2,4s/^# //p' "$0" >&2; exit 2; }
 here=$(cd "$(dirname "$0")" && pwd)
@@ -18,7 +18,7 @@ for agent; do
     *) echo "$agent: no program for x86_64 or aarch64" >&2; exit 1 ;;
   esac
   rm -rf "${root:?}"/*
-  # No folder here may be a link in some image: usr/lib, never lib.
+  # Avoid directories that are symlinks in some images: use usr/lib, never lib.
   mkdir -p "$root/usr/bin" "$root/$units" "$root/etc/systemd/system/multi-user.target.wants" "$root/etc/systemd/system/muster-agent.service.d"
   install -m 755 "$agent" "$root/usr/bin/muster-agent"
   install -m 644 "$here"/../systemd/muster-agent.service "$here"/../systemd/muster-agent-console.service "$root/$units/"
@@ -26,7 +26,7 @@ for agent; do
   for unit in muster-agent muster-agent-console; do
     ln -s "/$units/$unit.service" "$root/etc/systemd/system/multi-user.target.wants/"
   done
-  # dracut has moved its hooks; an initramfs looks in one of the two places.
+  # The hook directory depends on the dracut version, so install to both.
   for hooks in usr/lib/dracut/hooks var/lib/dracut/hooks; do
     install -D -m 755 "$here/dracut-hook.sh" "$root/$hooks/pre-pivot/90-muster.sh"
   done

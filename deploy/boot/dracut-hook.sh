@@ -1,6 +1,6 @@
 #!/bin/sh
-# Hands the agent over to the system that dracut is about to start. Without it that system starts all the same. dracut reads this file into a
-# shell of its own, where getarg also knows the arguments that were built into the initramfs. The next system's kernel does not: it gets a file.
+# Copies the agent into the root file system that dracut starts. A failure does not stop the boot. dracut sources this file, so getarg
+# also sees arguments built into the initramfs. Those are not on the kernel command line, so they are passed on in a file.
 if /usr/bin/muster-agent install --next-root; then
   (
     umask 077

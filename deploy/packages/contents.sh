@@ -1,6 +1,6 @@
-# contents.sh: what is in each package, and how each form is made; read by deploy/package.sh, which sets the variables.
+# contents.sh: defines the contents of each package and builds each format. Sourced by deploy/package.sh, which sets the variables.
 
-put() { # MODE FILE PATH: into the package in $root
+put() { # MODE FILE PATH: installs a file under $root
   install -D -m "$1" "$2" "$root/$3"
 }
 unit() { put 644 "deploy/systemd/$1" "usr/lib/systemd/system/$1"; }
@@ -10,7 +10,7 @@ completions() { # PROGRAM
   "$BIN/$1" completion zsh >"$root/usr/share/zsh/site-functions/_$1"
   "$BIN/$1" completion fish >"$root/usr/share/fish/vendor_completions.d/$1.fish"
 }
-documents() { # PROGRAM: what every package says of itself
+documents() { # PROGRAM: installs the documentation that every package includes
   local folder=$root/usr/share/doc/$1
   mkdir -p "$folder"
   sed "s/@YEAR@/$(date -d "@$SOURCE_DATE_EPOCH" +%Y)/" deploy/packages/copyright >"$folder/copyright"
@@ -18,7 +18,7 @@ documents() { # PROGRAM: what every package says of itself
   gzip -9n <CHANGELOG.md >"$folder/changelog.gz"
 }
 
-lay_out() { # FOLDER: the files of both packages as they will lie on a machine
+lay_out() { # FOLDER: stages the file trees of both packages
   local root=$1/muster manual=$work/manual
   "$BIN/muster" manual "$manual"
   put 755 "$BIN/muster" usr/bin/muster
@@ -50,7 +50,7 @@ lay_out() { # FOLDER: the files of both packages as they will lie on a machine
   for page in "$manual"/muster-agent*; do gzip -9n <"$page" >"$root/usr/share/man/man1/${page##*/}.gz"; done
 }
 
-inside() { # what was linked into the programs: as CycloneDX in $sbom, and with the words of each licence in $work/licences.txt
+inside() { # lists linked dependencies: CycloneDX in $sbom, licence texts in $work/licences.txt
   sbom=$work/muster-$version.cdx.json
   local used=$work/used metadata=$work/metadata
   cargo tree --locked --target "$target" -p muster-server -p muster-agent -e normal,no-proc-macro --prefix none --format '{p}' |
@@ -88,7 +88,7 @@ rpms() {
   for package in muster muster-agent; do
     # Only here: a deb refers to the copy in /usr/share/common-licenses.
     install -D -m 644 LICENSE "$work/laid-out/$package/usr/share/licenses/$package/LICENSE"
-    # Folders of its own, too: rpm removes no others.
+    # List the package's own directories too, because rpm removes only those that it owns.
     (cd "$work/laid-out/$package" && find . -type d -path '*/muster*' -printf '%%dir /%P\n' -o -type f -printf '/%P\n' | sort |
       sed 's|^/etc/|%config(noreplace) &|; s|^/usr/share/doc/|%doc &|; s|^/usr/share/licenses/|%license &|') >"$work/laid-out/$package.files"
   done
@@ -97,11 +97,11 @@ rpms() {
     --define "commit $revision" --define "day_of_commit $(date -d "@$SOURCE_DATE_EPOCH" '+%a %b %d %Y')" deploy/packages/muster.spec
 }
 
-packed() { # FOLDER: as a tar whose bytes depend on nothing but the files
+packed() { # FOLDER: writes a reproducible tar archive
   tar -C "$1" --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" --format=gnu -c .
 }
 
-archive() { # the static programs, with what is inside them
+archive() { # packs the static binaries with their dependency information
   local name=muster-$version-$machine
   mkdir -p "$work/archive/$name"
   cp "$BIN/muster" "$BIN/muster-agent" "$sbom" "$work/licences.txt" LICENSE README.md CHANGELOG.md "$work/archive/$name/"
@@ -109,21 +109,21 @@ archive() { # the static programs, with what is inside them
   cp "$sbom" "$out/"
 }
 
-image() { # what `podman load`, `docker load`, `ctr images import` and `skopeo` read: an OCI layout with Docker's own manifest beside it
+image() { # builds an OCI layout with a Docker manifest, for `podman load`, `docker load`, `ctr images import` and `skopeo`
   local root=$work/image layout=$work/oci layer config manifest
   local own=(run/muster-operator var/lib/muster var/lib/muster-seal)
   mkdir -p "$root"/{etc,tmp,usr} "${own[@]/#/$root/}" "$layout/blobs/sha256"
   (cd "$work/laid-out/muster" && cp -a --parents usr/bin/muster usr/lib/muster "$root/")
   install -D -m 644 -t "$root/usr/share/doc/muster" LICENSE "$work/licences.txt"
   echo 'muster:x:65532:65532:Muster server:/run/muster-operator:/' >"$root/etc/passwd"
-  blob() { # prints the descriptor of standard input, which it keeps
+  blob() { # stores standard input as a blob and prints its descriptor
     local file; file=$(mktemp "$work/blob-XXXXXX"); cat >"$file"
     local digest size; digest=$(sha256sum "$file" | cut -d' ' -f1); size=$(stat -c %s "$file")
     mv "$file" "$layout/blobs/sha256/$digest"; chmod 644 "$layout/blobs/sha256/$digest"
     jq -cn --arg type "$1" --arg digest "sha256:$digest" --argjson size "$size" '{mediaType: $type, digest: $digest, size: $size}'
   }
   chmod 1777 "$root/tmp"
-  # 65532 is nobody in particular; what the server writes belongs to it.
+  # 65532 is an unprivileged user that owns the server's writable directories.
   tar -C "$root" --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" --format=gnu "${own[@]/#/--exclude=./}" \
     -cf "$work/layer.tar" .
   tar -C "$root" --sort=name --owner=65532 --group=65532 --numeric-owner --mode=0700 --mtime="@$SOURCE_DATE_EPOCH" --format=gnu -rf "$work/layer.tar" \
@@ -133,7 +133,7 @@ image() { # what `podman load`, `docker load`, `ctr images import` and `skopeo` 
     --arg layer "sha256:$(sha256sum "$work/layer.tar" | cut -d' ' -f1)" -f deploy/packages/image.jq | blob application/vnd.oci.image.config.v1+json)
   manifest=$(jq -cn --argjson config "$config" --argjson layer "$layer" \
     '{schemaVersion: 2, mediaType: "application/vnd.oci.image.manifest.v1+json", config: $config, layers: [$layer]}' | blob application/vnd.oci.image.manifest.v1+json)
-  # A tag has no ~.
+  # Image tags cannot contain ~.
   jq -cn --argjson manifest "$manifest" --arg tag "${version//\~/-}" '{schemaVersion: 2, manifests: [$manifest + {annotations:
     {"org.opencontainers.image.ref.name": $tag, "io.containerd.image.name": "localhost/muster:\($tag)"}}]}' >"$layout/index.json"
   echo '{"imageLayoutVersion":"1.0.0"}' >"$layout/oci-layout"

@@ -1,4 +1,4 @@
-# A CycloneDX list of what the programs are made of, out of `cargo metadata`.
+# Converts `cargo metadata` output to a CycloneDX bill of materials.
 def crate: {
   type: "library", "bom-ref": "pkg:cargo/\(.name)@\(.version)", name, version, purl: "pkg:cargo/\(.name)@\(.version)",
   licenses: [{expression: (.license // "NOASSERTION" | gsub(" */ *"; " OR ") | gsub(" +"; " "))}]

@@ -1,8 +1,8 @@
-# Packs what deploy/package.sh has laid out; run by that script.
+# Packages the files that deploy/package.sh has staged. Run by that script.
 Name: muster
 Version: %{muster_version}
 Release: 1
-Summary: Server and command line that bring bare machines into Kubernetes
+Summary: Server and CLI for provisioning kubeadm clusters on bare metal
 License: Apache-2.0
 Packager: %{packager_of_muster}
 Group: System Environment/Daemons
@@ -17,25 +17,25 @@ Requires: systemd
 %global _binary_payload w9.gzdio
 
 %description
-A server makes a cluster's certificate authority, tokens and certificate key
-before any machine exists, and tells each machine what to do once it has
-booted. Stock kubeadm joins.
+A server creates a cluster's certificate authority, tokens and certificate key
+before any machine exists, and instructs each machine once it has
+booted. Machines join with unmodified kubeadm.
 
-This package brings the server, the operator's command line, and the agents
-that machines get which boot over the network. It starts nothing: the first
-start of a server makes a fleet.
+This package contains the server, the CLI, and the agents for machines
+that boot over the network. It does not start the server, because the first
+start creates a fleet.
 
 %package -n muster-agent
-Summary: Agent that brings this machine into a Kubernetes cluster
+Summary: Agent that joins this machine to a Kubernetes cluster
 Group: System Environment/Daemons
 Requires: systemd
 
 %description -n muster-agent
-The agent shows its key to the servers of a Muster fleet, waits until it is
-let in, and runs kubeadm as they say. It needs kubeadm, a kubelet and a
-container runtime beside it.
+The agent enrols with the servers of a Muster fleet, waits for approval and
+runs kubeadm as instructed. It requires kubeadm, a kubelet and a
+container runtime.
 
-Its service starts only where the machine was told of its fleet: by the kernel
+Its service starts only if a fleet is configured: by the kernel
 command line, a credential, or /etc/muster/agent.toml.
 
 %install
@@ -66,7 +66,7 @@ fi
 %post -n muster-agent
 systemd-tmpfiles --create muster-agent.conf || :
 if [ $1 -eq 1 ]; then
-  # By the distribution's presets, as for every service.
+  # Follow the distribution's presets.
   systemctl --no-reload preset muster-agent.service || :
 fi
 [ ! -d /run/systemd/system ] || systemctl daemon-reload || :

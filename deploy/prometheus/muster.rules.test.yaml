@@ -19,7 +19,7 @@ tests:
           - exp_labels: {job: muster, cluster: prod, type: EtcdQuorum, severity: critical}
             exp_annotations:
               summary: "EtcdQuorum is False in cluster prod of muster"
-              action: "muster status names the cause and the fix."
+              action: "Run muster status to see the cause and the fix."
               runbook: "docs/operations.md#musterclusterdown"
       - eval_time: 20m
         alertname: MusterClusterDegraded
@@ -27,7 +27,7 @@ tests:
           - exp_labels: {job: muster, cluster: prod, type: APIServersReady, severity: warning}
             exp_annotations:
               summary: "APIServersReady is False in cluster prod of muster"
-              action: "muster status names the cause and the fix."
+              action: "Run muster status to see the cause and the fix."
               runbook: "docs/operations.md#musterclusterdegraded"
       - eval_time: 20m
         alertname: MusterClusterUnknown
@@ -44,7 +44,7 @@ tests:
       - {eval_time: 30m, alertname: MusterClusterDegraded}
       - {eval_time: 30m, alertname: MusterClusterUnknown}
 
-  - name: snapshots of etcd stop, and the last one stays on one server
+  - name: etcd snapshots stop, and the last one is on only 1 server
     interval: 1m
     input_series:
       - {series: 'muster_cluster_condition{job="muster", instance="a", cluster="prod", type="SnapshotRecent", status="false"}', values: '0x239 1x60'}
@@ -58,16 +58,16 @@ tests:
         exp_alerts:
           - exp_labels: {job: muster, cluster: prod, severity: warning}
             exp_annotations:
-              summary: "Cluster prod of muster has had no snapshot of its etcd for hours"
-              action: "muster status says why."
+              summary: "Cluster prod of muster has no recent etcd snapshot"
+              action: "Run muster status to see the cause."
               runbook: "docs/operations.md#musteretcdsnapshotold"
       - eval_time: 2h
         alertname: MusterEtcdSnapshotLacksCopies
         exp_alerts:
           - exp_labels: {job: muster, severity: warning}
             exp_annotations:
-              summary: "The newest snapshot of 1 clusters of muster is on too few servers"
-              action: "muster cluster snapshot list names the servers that have it. Make room on the disks of the others."
+              summary: "The newest etcd snapshot of 1 clusters in muster is on too few servers"
+              action: "Run muster cluster snapshot list to see which servers have it. Free disk space on the others."
               runbook: "docs/operations.md#musteretcdsnapshotlackscopies"
 
   - name: an upgrade waits for a Pod, and later stops at a machine
@@ -85,7 +85,7 @@ tests:
           - exp_labels: {job: muster, severity: warning}
             exp_annotations:
               summary: "An upgrade, a reboot or a drain in muster has made no progress for 50m 0s"
-              action: "muster status says what it waits for."
+              action: "Run muster status to see what is blocking it."
               runbook: "docs/operations.md#mustermaintenanceslow"
       - eval_time: 2h
         alertname: MusterMaintenanceStopped
@@ -93,10 +93,10 @@ tests:
           - exp_labels: {job: muster, severity: warning}
             exp_annotations:
               summary: "An upgrade or a reboot has stopped in 1 clusters of muster"
-              action: "muster status names the machine, and says why."
+              action: "Run muster status to see the machine and the cause."
               runbook: "docs/operations.md#mustermaintenancestopped"
 
-  - name: a fleet of three that is well alerts nobody
+  - name: a healthy fleet of 3 fires no alerts
     interval: 1m
     input_series:
       - {series: 'up{job="muster", instance="a"}', values: '1x120'}
@@ -125,7 +125,7 @@ tests:
       - {eval_time: 2h, alertname: MusterCertificateEnds}
       - {eval_time: 2h, alertname: MusterStrangers}
 
-  - name: one server of three is down, and the next one would be too many
+  - name: 1 of 3 servers is down, and another failure would lose quorum
     interval: 1m
     input_series:
       - {series: 'up{job="muster", instance="a"}', values: '1x30'}
@@ -138,19 +138,19 @@ tests:
         exp_alerts:
           - exp_labels: {job: muster, severity: critical}
             exp_annotations:
-              summary: "The next server that muster loses stops it"
-              action: "Bring back a server that is down, or replace it: muster server list."
+              summary: "muster will lose quorum if another server fails"
+              action: "Find the failed server with muster server list. Start or replace it."
               runbook: "docs/operations.md#musternoservertospare"
       - eval_time: 20m
         alertname: MusterServerDown
         exp_alerts:
           - exp_labels: {job: muster, instance: c, severity: warning}
             exp_annotations:
-              summary: "c does not answer"
-              action: 'Look at its log: journalctl -u muster. If the host is lost, give its place to a new server: docs/servers.md.'
+              summary: "Server c is unreachable"
+              action: "Check journalctl -u muster. If the host is lost, replace the server."
               runbook: "docs/operations.md#musterserverdown"
 
-  - name: one server of five is down, and another one may go
+  - name: 1 of 5 servers is down, and another failure is tolerated
     interval: 1m
     input_series:
       - {series: 'up{job="muster", instance="a"}', values: '1x30'}
@@ -172,11 +172,11 @@ tests:
         exp_alerts:
           - exp_labels: {job: muster, severity: critical}
             exp_annotations:
-              summary: "muster has no leader: nothing changes, and no machine joins"
-              action: 'Bring back servers until more than half of them run. If they are lost for good: docs/servers.md, "Lose the majority".'
+              summary: "muster has no leader; changes and joins are blocked"
+              action: "Start servers until quorum is restored. If they are permanently lost, follow the runbook."
               runbook: "docs/operations.md#musternoleader"
 
-  - name: leaders change again and again, a server is sealed, another one falls behind, its disk is slow
+  - name: frequent leader changes, a sealed server, and a lagging server with a slow disk
     interval: 1m
     input_series:
       - {series: 'muster_raft_leader_changes_total{job="muster", instance="a"}', values: '0+1x60'}
@@ -192,16 +192,16 @@ tests:
         exp_alerts:
           - exp_labels: {job: muster, severity: warning}
             exp_annotations:
-              summary: "muster had 15 changes of leader in 15 minutes"
-              action: 'Look for a slow disk or network between the servers: muster_storage_flush_duration_seconds, muster_peer_round_trip_seconds.'
+              summary: "muster had 15 leader changes in 15 minutes"
+              action: "Check disk and network latency: muster_storage_flush_duration_seconds, muster_peer_round_trip_seconds."
               runbook: "docs/operations.md#musterleaderchangesoften"
       - eval_time: 30m
         alertname: MusterSealed
         exp_alerts:
           - exp_labels: {job: muster, instance: b, severity: critical}
             exp_annotations:
-              summary: "b waits for its seal key and serves nobody"
-              action: "Its log says where it looks for the key: deploy/README.md."
+              summary: "b is sealed and cannot serve requests"
+              action: "Restore the seal key. The server log shows the expected location. See deploy/README.md."
               runbook: "docs/operations.md#mustersealed"
       - eval_time: 30m
         alertname: MusterServerBehind
@@ -209,26 +209,26 @@ tests:
           - exp_labels: {job: muster, peer: "3", severity: warning}
             exp_annotations:
               summary: "Server 3 of muster is 5000 entries behind"
-              action: "Look at its disk, its network and its log."
+              action: "Check the disk, network and log of that server."
               runbook: "docs/operations.md#musterserverbehind"
       - eval_time: 30m
         alertname: MusterDiskSlow
         exp_alerts:
           - exp_labels: {job: muster, instance: c, severity: warning}
             exp_annotations:
-              summary: "One durable write in a hundred takes 495ms on c"
-              action: "Give /var/lib/muster a disk of its own, or a faster one."
+              summary: "99th percentile write latency is 495ms on c"
+              action: "Move /var/lib/muster to a dedicated or faster disk."
               runbook: "docs/operations.md#musterdiskslow"
       - eval_time: 30m
         alertname: MusterCommandsFail
         exp_alerts:
           - exp_labels: {job: muster, severity: warning}
             exp_annotations:
-              summary: "Commands of muster are not committed"
-              action: "muster server list shows which server does not answer."
+              summary: "Commands in muster are failing to commit"
+              action: "Find the unreachable server with muster server list."
               runbook: "docs/operations.md#mustercommandsfail"
 
-  - name: machines fail, hang and wait for a person, and each counts once although all servers know it
+  - name: failed, stuck and pending machines are counted once across servers
     interval: 1m
     input_series:
       - {series: 'muster_nodes{job="muster", instance="a", role="worker", phase="Failed"}', values: '2x60'}
@@ -242,8 +242,8 @@ tests:
         exp_alerts:
           - exp_labels: {job: muster, severity: warning}
             exp_annotations:
-              summary: "3 machines of muster have failed and do not get on by themselves"
-              action: "muster get nodes shows why. Then muster node retry."
+              summary: "3 machines in muster failed to join and need intervention"
+              action: "Find the cause with muster get nodes. Fix it and run muster node retry."
               runbook: "docs/operations.md#mustermachinefailed"
       - {eval_time: 15m, alertname: MusterMachineStuck}
       - eval_time: 20m
@@ -252,7 +252,7 @@ tests:
           - exp_labels: {job: muster, phase: Joining, severity: warning}
             exp_annotations:
               summary: "A machine of muster has been in Joining for 20m 0s"
-              action: "muster get nodes names it and what it waits for."
+              action: "Run muster get nodes to see the machine and what is blocking it."
               runbook: "docs/operations.md#mustermachinestuck"
       - {eval_time: 30m, alertname: MusterMachineWaitsForApproval}
       - eval_time: 40m
@@ -260,11 +260,11 @@ tests:
         exp_alerts:
           - exp_labels: {job: muster, severity: info}
             exp_annotations:
-              summary: "A machine waits for a person since 40m 0s"
-              action: "muster get nodes, then muster node approve or muster node deny."
+              summary: "A machine has been waiting for approval for 40m 0s"
+              action: "Run muster get nodes, then muster node approve or muster node deny."
               runbook: "docs/operations.md#mustermachinewaitsforapproval"
 
-  - name: certificates of control planes are due and stay so; in another fleet they are renewed within minutes
+  - name: certificate renewal is overdue in one fleet and completes in another
     interval: 1m
     input_series:
       - {series: 'muster_control_planes_due_for_renewal{job="muster", instance="a"}', values: '2x120'}
@@ -277,19 +277,19 @@ tests:
         exp_alerts:
           - exp_labels: {job: muster, severity: warning}
             exp_annotations:
-              summary: "The certificates of 2 control planes are due, and are not renewed"
-              action: "muster status says why. muster cluster renew --force renews beside a control plane that is down."
+              summary: "Certificate renewal is overdue on 2 control planes"
+              action: "Run muster status to see the cause. If another control plane is down, muster cluster renew --force renews anyway."
               runbook: "docs/operations.md#mustercertificatesnotrenewed"
       - eval_time: 2h
         alertname: MusterCertificatesRunOut
         exp_alerts:
           - exp_labels: {job: muster, severity: critical}
             exp_annotations:
-              summary: "A certificate of a control plane ends in 2d 0h 0m 0s, and is not renewed"
-              action: "muster status says why. muster cluster renew --force renews beside a control plane that is down."
+              summary: "A control plane certificate expires in 2d 0h 0m 0s and has not been renewed"
+              action: "Run muster status to see the cause. If another control plane is down, muster cluster renew --force renews anyway."
               runbook: "docs/operations.md#mustercertificatesrunout"
 
-  - name: a certificate ends, somebody guesses tokens, files run out
+  - name: an expiring certificate, token guessing and file descriptor exhaustion
     interval: 1m
     input_series:
       - {series: 'muster_certificate_expiry_timestamp_seconds{job="muster", instance="a", name="front-proxy-ca.crt"}', values: '871200x120'}
@@ -302,24 +302,24 @@ tests:
         exp_alerts:
           - exp_labels: {job: muster, name: front-proxy-ca.crt, severity: warning}
             exp_annotations:
-              summary: "The certificate front-proxy-ca.crt of muster ends in 10d 0h 0m 0s"
-              action: "muster cluster describe names the cluster. Authorities of clusters are renewed in Kubernetes' own way."
+              summary: "Certificate front-proxy-ca.crt of muster expires in 10d 0h 0m 0s"
+              action: "Find the cluster with muster cluster describe. Rotate cluster CAs with the Kubernetes procedure."
               runbook: "docs/operations.md#mustercertificateends"
       - eval_time: 2h
         alertname: MusterStrangers
         exp_alerts:
           - exp_labels: {job: muster, reason: token, severity: warning}
             exp_annotations:
-              summary: "30 identities were refused in 15 minutes: token"
-              action: "muster get events names them. Somebody guesses, or an image holds an old token."
+              summary: "30 identities were rejected in 15 minutes: token"
+              action: "Check muster get events. Someone is guessing tokens, or an image contains an old token."
               runbook: "docs/operations.md#musterstrangers"
       - eval_time: 2h
         alertname: MusterFewFilesLeft
         exp_alerts:
           - exp_labels: {job: muster, instance: a, severity: warning}
             exp_annotations:
-              summary: "a has used 90% of the files that it may open"
-              action: "Raise LimitNOFILE in its unit: each agent takes one."
+              summary: "a has used 90% of its file descriptor limit"
+              action: "Raise LimitNOFILE in the unit. Each agent uses 1 descriptor."
               runbook: "docs/operations.md#musterfewfilesleft"
 
   - name: all servers are down
@@ -333,11 +333,11 @@ tests:
         exp_alerts:
           - exp_labels: {job: muster, severity: critical}
             exp_annotations:
-              summary: "No server of muster answers"
-              action: "On each server's host: systemctl start muster."
+              summary: "All servers of muster are unreachable"
+              action: "Run systemctl start muster on each server."
               runbook: "docs/operations.md#musterallserversdown"
 
-  - name: a leader is left alone, and still calls itself the leader
+  - name: an isolated leader still reports itself as the leader
     interval: 1m
     input_series:
       - {series: 'muster_raft_has_leader{job="muster", instance="a"}', values: '1x30'}
@@ -348,11 +348,11 @@ tests:
         exp_alerts:
           - exp_labels: {job: muster, severity: critical}
             exp_annotations:
-              summary: "No majority of the servers of muster answers: nothing changes, and no machine joins"
-              action: "muster server list --stale names the servers. Start those that are down."
+              summary: "muster has lost quorum; changes and joins are blocked"
+              action: "List the servers with muster server list --stale. Start those that are down."
               runbook: "docs/operations.md#musternomajority"
 
-  - name: a rack is dark, and other machines are in trouble
+  - name: a rack is disconnected, and other machines are unhealthy
     interval: 1m
     input_series:
       - {series: 'muster_pool_away_ratio{job="muster", instance="a"}', values: '0.25x30'}
@@ -368,40 +368,40 @@ tests:
         exp_alerts:
           - exp_labels: {job: muster, severity: critical}
             exp_annotations:
-              summary: "25% of a pool of muster is away"
-              action: "muster status names the pool. Look at what its machines share: a switch, a power supply."
+              summary: "25% of a pool in muster is disconnected"
+              action: "Find the pool with muster status. Check shared switches and power supplies."
               runbook: "docs/operations.md#mustermanymachinesaway"
       - eval_time: 20m
         alertname: MusterMachineAway
         exp_alerts:
           - exp_labels: {job: muster, severity: warning}
             exp_annotations:
-              summary: "A machine of muster has been away for 19m 0s"
-              action: "muster status names it, and says whether it fell silent or its agent ended."
+              summary: "A machine in muster has been disconnected for 19m 0s"
+              action: "Run muster status to see the machine, and whether it is unresponsive or its agent exited."
               runbook: "docs/operations.md#mustermachineaway"
       - eval_time: 20m
         alertname: MusterKubeletDown
         exp_alerts:
           - exp_labels: {job: muster, severity: warning}
             exp_annotations:
-              summary: "The kubelet does not run on 2 machines of muster"
-              action: "muster status names them. On each: systemctl restart kubelet."
+              summary: "The kubelet is down on 2 machines in muster"
+              action: "Find the machines with muster status. Run systemctl restart kubelet on each."
               runbook: "docs/operations.md#musterkubeletdown"
       - eval_time: 20m
         alertname: MusterMachineNotReady
         exp_alerts:
           - exp_labels: {job: muster, severity: warning}
             exp_annotations:
-              summary: "3 machines of muster are not Ready any more"
-              action: "muster status names them and says why."
+              summary: "3 machines in muster are no longer Ready"
+              action: "Run muster status to see the machines and the cause."
               runbook: "docs/operations.md#mustermachinenotready"
       - eval_time: 20m
         alertname: MusterMachineUnfit
         exp_alerts:
           - exp_labels: {job: muster, severity: warning}
             exp_annotations:
-              summary: "4 machines of muster are not fit to join"
-              action: "muster status says what they lack. On each: muster-agent preflight."
+              summary: "4 machines in muster fail preflight checks"
+              action: "Run muster status, or muster-agent preflight on each machine."
               runbook: "docs/operations.md#mustermachineunfit"
       - eval_time: 20m
         alertname: MusterMachineLocked
@@ -409,10 +409,10 @@ tests:
           - exp_labels: {job: muster, severity: warning}
             exp_annotations:
               summary: "6 machines of muster are locked"
-              action: "muster status says why. If all is right: muster node unlock."
+              action: "Run muster status to see the cause. If it is expected, run muster node unlock."
               runbook: "docs/operations.md#mustermachinelocked"
 
-  - name: one server is cut off, and all machines are away for the minute after a restart
+  - name: 1 server is partitioned, and all machines are disconnected for 1 minute after a restart
     interval: 1m
     input_series:
       - {series: 'up{job="muster", instance="a"}', values: '1x30'}

@@ -1,5 +1,5 @@
 # Alerts for Muster. Prometheus scrapes each server's port 9080 as one job for each fleet: see docs/monitoring.md.
-# Every server knows the state of the whole fleet, so what is said of machines is the maximum over the servers, not their sum.
+# Every server reports the whole fleet, so machine metrics are aggregated with max, not sum.
 groups:
   - name: muster
     rules:
@@ -8,8 +8,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          action: "Look at its log: journalctl -u muster. If the host is lost, give its place to a new server: docs/servers.md."
+          summary: "Server {{ $labels.instance }} is unreachable"
+          action: "Check journalctl -u muster. If the host is lost, replace the server."
           runbook: "docs/operations.md#musterserverdown"
 
       - alert: MusterNoLeader
@@ -17,8 +17,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }} has no leader: nothing changes, and no machine joins"
-          action: "Bring back servers until more than half of them run. If they are lost for good: docs/servers.md, \"Lose the majority\"."
+          summary: "{{ $labels.job }} has no leader; changes and joins are blocked"
+          action: "Start servers until quorum is restored. If they are permanently lost, follow the runbook."
           runbook: "docs/operations.md#musternoleader"
 
       - alert: MusterAllServersDown
@@ -26,8 +26,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No server of {{ $labels.job }} answers"
-          action: "On each server's host: systemctl start muster."
+          summary: "All servers of {{ $labels.job }} are unreachable"
+          action: "Run systemctl start muster on each server."
           runbook: "docs/operations.md#musterallserversdown"
 
       - alert: MusterNoMajority
@@ -35,8 +35,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No majority of the servers of {{ $labels.job }} answers: nothing changes, and no machine joins"
-          action: "muster server list --stale names the servers. Start those that are down."
+          summary: "{{ $labels.job }} has lost quorum; changes and joins are blocked"
+          action: "List the servers with muster server list --stale. Start those that are down."
           runbook: "docs/operations.md#musternomajority"
 
       - alert: MusterNoServerToSpare
@@ -46,16 +46,16 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "The next server that {{ $labels.job }} loses stops it"
-          action: "Bring back a server that is down, or replace it: muster server list."
+          summary: "{{ $labels.job }} will lose quorum if another server fails"
+          action: "Find the failed server with muster server list. Start or replace it."
           runbook: "docs/operations.md#musternoservertospare"
 
       - alert: MusterLeaderChangesOften
         expr: max by (job) (increase(muster_raft_leader_changes_total[15m])) > 3
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }} had {{ $value | printf \"%.0f\" }} changes of leader in 15 minutes"
-          action: "Look for a slow disk or network between the servers: muster_storage_flush_duration_seconds, muster_peer_round_trip_seconds."
+          summary: "{{ $labels.job }} had {{ $value | printf \"%.0f\" }} leader changes in 15 minutes"
+          action: "Check disk and network latency: muster_storage_flush_duration_seconds, muster_peer_round_trip_seconds."
           runbook: "docs/operations.md#musterleaderchangesoften"
 
       - alert: MusterSealed
@@ -63,8 +63,8 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} waits for its seal key and serves nobody"
-          action: "Its log says where it looks for the key: deploy/README.md."
+          summary: "{{ $labels.instance }} is sealed and cannot serve requests"
+          action: "Restore the seal key. The server log shows the expected location. See deploy/README.md."
           runbook: "docs/operations.md#mustersealed"
 
       - alert: MusterServerBehind
@@ -73,7 +73,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Server {{ $labels.peer }} of {{ $labels.job }} is {{ $value }} entries behind"
-          action: "Look at its disk, its network and its log."
+          action: "Check the disk, network and log of that server."
           runbook: "docs/operations.md#musterserverbehind"
 
       - alert: MusterDiskSlow
@@ -82,8 +82,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "One durable write in a hundred takes {{ $value | humanizeDuration }} on {{ $labels.instance }}"
-          action: "Give /var/lib/muster a disk of its own, or a faster one."
+          summary: "99th percentile write latency is {{ $value | humanizeDuration }} on {{ $labels.instance }}"
+          action: "Move /var/lib/muster to a dedicated or faster disk."
           runbook: "docs/operations.md#musterdiskslow"
 
       - alert: MusterCommandsFail
@@ -91,18 +91,18 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Commands of {{ $labels.job }} are not committed"
-          action: "muster server list shows which server does not answer."
+          summary: "Commands in {{ $labels.job }} are failing to commit"
+          action: "Find the unreachable server with muster server list."
           runbook: "docs/operations.md#mustercommandsfail"
 
-      # Two minutes are longer than agents need to come back after a restart of all servers.
+      # Agents reconnect within 2 minutes after all servers restart.
       - alert: MusterManyMachinesAway
         expr: max by (job) (muster_pool_away_ratio) >= 0.1
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of a pool of {{ $labels.job }} is away"
-          action: "muster status names the pool. Look at what its machines share: a switch, a power supply."
+          summary: "{{ $value | humanizePercentage }} of a pool in {{ $labels.job }} is disconnected"
+          action: "Find the pool with muster status. Check shared switches and power supplies."
           runbook: "docs/operations.md#mustermanymachinesaway"
 
       - alert: MusterMachineAway
@@ -110,8 +110,8 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "A machine of {{ $labels.job }} has been away for {{ $value | humanizeDuration }}"
-          action: "muster status names it, and says whether it fell silent or its agent ended."
+          summary: "A machine in {{ $labels.job }} has been disconnected for {{ $value | humanizeDuration }}"
+          action: "Run muster status to see the machine, and whether it is unresponsive or its agent exited."
           runbook: "docs/operations.md#mustermachineaway"
 
       - alert: MusterKubeletDown
@@ -119,8 +119,8 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "The kubelet does not run on {{ $value }} machines of {{ $labels.job }}"
-          action: "muster status names them. On each: systemctl restart kubelet."
+          summary: "The kubelet is down on {{ $value }} machines in {{ $labels.job }}"
+          action: "Find the machines with muster status. Run systemctl restart kubelet on each."
           runbook: "docs/operations.md#musterkubeletdown"
 
       - alert: MusterMachineNotReady
@@ -128,8 +128,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} machines of {{ $labels.job }} are not Ready any more"
-          action: "muster status names them and says why."
+          summary: "{{ $value }} machines in {{ $labels.job }} are no longer Ready"
+          action: "Run muster status to see the machines and the cause."
           runbook: "docs/operations.md#mustermachinenotready"
 
       - alert: MusterMachineUnfit
@@ -137,8 +137,8 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} machines of {{ $labels.job }} are not fit to join"
-          action: "muster status says what they lack. On each: muster-agent preflight."
+          summary: "{{ $value }} machines in {{ $labels.job }} fail preflight checks"
+          action: "Run muster status, or muster-agent preflight on each machine."
           runbook: "docs/operations.md#mustermachineunfit"
 
       - alert: MusterClusterDown
@@ -147,7 +147,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.type }} is False in cluster {{ $labels.cluster }} of {{ $labels.job }}"
-          action: "muster status names the cause and the fix."
+          action: "Run muster status to see the cause and the fix."
           runbook: "docs/operations.md#musterclusterdown"
 
       - alert: MusterClusterDegraded
@@ -157,7 +157,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.type }} is False in cluster {{ $labels.cluster }} of {{ $labels.job }}"
-          action: "muster status names the cause and the fix."
+          action: "Run muster status to see the cause and the fix."
           runbook: "docs/operations.md#musterclusterdegraded"
 
       - alert: MusterClusterUnknown
@@ -175,7 +175,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "An upgrade or a reboot has stopped in {{ $value }} clusters of {{ $labels.job }}"
-          action: "muster status names the machine, and says why."
+          action: "Run muster status to see the machine and the cause."
           runbook: "docs/operations.md#mustermaintenancestopped"
 
       - alert: MusterMaintenanceSlow
@@ -184,7 +184,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "An upgrade, a reboot or a drain in {{ $labels.job }} has made no progress for {{ $value | humanizeDuration }}"
-          action: "muster status says what it waits for."
+          action: "Run muster status to see what is blocking it."
           runbook: "docs/operations.md#mustermaintenanceslow"
 
       - alert: MusterEtcdSnapshotOld
@@ -192,8 +192,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Cluster {{ $labels.cluster }} of {{ $labels.job }} has had no snapshot of its etcd for hours"
-          action: "muster status says why."
+          summary: "Cluster {{ $labels.cluster }} of {{ $labels.job }} has no recent etcd snapshot"
+          action: "Run muster status to see the cause."
           runbook: "docs/operations.md#musteretcdsnapshotold"
 
       - alert: MusterEtcdSnapshotLacksCopies
@@ -201,8 +201,8 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "The newest snapshot of {{ $value }} clusters of {{ $labels.job }} is on too few servers"
-          action: "muster cluster snapshot list names the servers that have it. Make room on the disks of the others."
+          summary: "The newest etcd snapshot of {{ $value }} clusters in {{ $labels.job }} is on too few servers"
+          action: "Run muster cluster snapshot list to see which servers have it. Free disk space on the others."
           runbook: "docs/operations.md#musteretcdsnapshotlackscopies"
 
       - alert: MusterMachineLocked
@@ -211,7 +211,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} machines of {{ $labels.job }} are locked"
-          action: "muster status says why. If all is right: muster node unlock."
+          action: "Run muster status to see the cause. If it is expected, run muster node unlock."
           runbook: "docs/operations.md#mustermachinelocked"
 
       - alert: MusterMachineFailed
@@ -219,8 +219,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} machines of {{ $labels.job }} have failed and do not get on by themselves"
-          action: "muster get nodes shows why. Then muster node retry."
+          summary: "{{ $value }} machines in {{ $labels.job }} failed to join and need intervention"
+          action: "Find the cause with muster get nodes. Fix it and run muster node retry."
           runbook: "docs/operations.md#mustermachinefailed"
 
       - alert: MusterMachineStuck
@@ -229,18 +229,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A machine of {{ $labels.job }} has been in {{ $labels.phase }} for {{ $value | humanizeDuration }}"
-          action: "muster get nodes names it and what it waits for."
+          action: "Run muster get nodes to see the machine and what is blocking it."
           runbook: "docs/operations.md#mustermachinestuck"
 
       - alert: MusterMachineWaitsForApproval
         expr: max by (job) (muster_node_phase_age_seconds{phase="PendingApproval"}) > 1800
         labels: {severity: info}
         annotations:
-          summary: "A machine waits for a person since {{ $value | humanizeDuration }}"
-          action: "muster get nodes, then muster node approve or muster node deny."
+          summary: "A machine has been waiting for approval for {{ $value | humanizeDuration }}"
+          action: "Run muster get nodes, then muster node approve or muster node deny."
           runbook: "docs/operations.md#mustermachinewaitsforapproval"
 
-      # Web certificates are renewed by others, often 30 days before their end; the rest is changed by people.
+      # External tools often renew web certificates 30 days before expiry. The other certificates are rotated manually.
       - alert: MusterCertificateEnds
         expr: >-
           min by (job, name) (muster_certificate_expiry_timestamp_seconds{name!~"discovery|dashboard"}) - time() < 30 * 86400
@@ -248,8 +248,8 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "The certificate {{ $labels.name }} of {{ $labels.job }} ends in {{ $value | humanizeDuration }}"
-          action: "muster cluster describe names the cluster. Authorities of clusters are renewed in Kubernetes' own way."
+          summary: "Certificate {{ $labels.name }} of {{ $labels.job }} expires in {{ $value | humanizeDuration }}"
+          action: "Find the cluster with muster cluster describe. Rotate cluster CAs with the Kubernetes procedure."
           runbook: "docs/operations.md#mustercertificateends"
 
       - alert: MusterCertificatesNotRenewed
@@ -257,8 +257,8 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "The certificates of {{ $value }} control planes are due, and are not renewed"
-          action: "muster status says why. muster cluster renew --force renews beside a control plane that is down."
+          summary: "Certificate renewal is overdue on {{ $value }} control planes"
+          action: "Run muster status to see the cause. If another control plane is down, muster cluster renew --force renews anyway."
           runbook: "docs/operations.md#mustercertificatesnotrenewed"
 
       - alert: MusterCertificatesRunOut
@@ -268,16 +268,16 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "A certificate of a control plane ends in {{ $value | humanizeDuration }}, and is not renewed"
-          action: "muster status says why. muster cluster renew --force renews beside a control plane that is down."
+          summary: "A control plane certificate expires in {{ $value | humanizeDuration }} and has not been renewed"
+          action: "Run muster status to see the cause. If another control plane is down, muster cluster renew --force renews anyway."
           runbook: "docs/operations.md#mustercertificatesrunout"
 
       - alert: MusterStrangers
         expr: sum by (job, reason) (increase(muster_authentication_failures_total{reason!="handshake"}[15m])) > 20
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | printf \"%.0f\" }} identities were refused in 15 minutes: {{ $labels.reason }}"
-          action: "muster get events names them. Somebody guesses, or an image holds an old token."
+          summary: "{{ $value | printf \"%.0f\" }} identities were rejected in 15 minutes: {{ $labels.reason }}"
+          action: "Check muster get events. Someone is guessing tokens, or an image contains an old token."
           runbook: "docs/operations.md#musterstrangers"
 
       - alert: MusterFewFilesLeft
@@ -285,6 +285,6 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of the files that it may open"
-          action: "Raise LimitNOFILE in its unit: each agent takes one."
+          summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its file descriptor limit"
+          action: "Raise LimitNOFILE in the unit. Each agent uses 1 descriptor."
           runbook: "docs/operations.md#musterfewfilesleft"

@@ -1,4 +1,4 @@
-# For the first time only: one server, which founds the fleet. Applied to a fleet of three it would take two of them away.
+# Initial installation only: 1 server, which creates the fleet. Applying this to a fleet of 3 would scale it down to 1.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [../fleet]

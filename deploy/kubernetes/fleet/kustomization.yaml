@@ -1,4 +1,4 @@
-# Three servers of one fleet. The first one must have founded it: see ../first, and deploy/README.md for the order.
+# A fleet of 3 servers. Create the fleet with ../first before you apply this. See deploy/README.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: muster
@@ -7,7 +7,7 @@ configMapGenerator:
   - name: muster-settings
     files: [server.toml]
 images:
-  # What deploy/package.sh makes, in a registry of yours.
+  # The image from deploy/package.sh, pushed to your registry.
   - name: muster
     newName: registry.example.org/muster
     newTag: latest

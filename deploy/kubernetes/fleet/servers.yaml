@@ -5,9 +5,9 @@ metadata:
 spec:
   serviceName: muster-servers
   replicas: 3
-  # After a power cut a server waits for the word of another one, so they must start together.
+  # On startup, a voter waits for confirmation from another voter, so the Pods must start in parallel.
   podManagementPolicy: Parallel
-  # A new program: one server after the other, each when the one before has caught up.
+  # Update one server at a time, after the previous one has caught up.
   minReadySeconds: 15
   selector:
     matchLabels: {app.kubernetes.io/name: muster}
@@ -31,7 +31,7 @@ spec:
           labelSelector:
             matchLabels: {app.kubernetes.io/name: muster}
       initContainers:
-        # A server with an empty volume asks the fleet to be let in, and waits for an operator. It never founds another one.
+        # A server with an empty volume requests to join and waits for approval. It never creates a new fleet.
         - name: join
           image: muster
           args:
@@ -60,7 +60,7 @@ spec:
           volumeMounts:
             - &settings {name: settings, mountPath: /etc/muster}
             - &data {name: data, mountPath: /var/lib/muster}
-            # Each server sees its own key alone.
+            # Each server mounts only its own key.
             - &seal {name: seal, mountPath: /run/credentials/seal-key, subPathExpr: $(POD_NAME), readOnly: true}
             - {name: join, mountPath: /run/join, readOnly: true}
       containers:
@@ -80,7 +80,7 @@ spec:
             periodSeconds: 10
             failureThreshold: 6
           readinessProbe:
-            # Without a majority all would fail at once, and machines that are attached would be cut off for nothing.
+            # Exclude the quorum check. Otherwise, quorum loss would fail all Pods at once and disconnect the agents.
             httpGet: {path: "/readyz?exclude=majority", port: http}
             periodSeconds: 5
           resources:
@@ -91,7 +91,7 @@ spec:
             - *settings
             - *data
             - *seal
-            # `kubectl exec muster-0 -- muster status`: the key of this server's own operator is in memory alone.
+            # For `kubectl exec muster-0 -- muster status`. The local user's key is kept only in memory.
             - {name: operator, mountPath: /run/muster-operator}
             - {name: tmp, mountPath: /tmp}
       volumes:

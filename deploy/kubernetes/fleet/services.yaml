@@ -1,12 +1,12 @@
-# Machines and operators.
+# For machines and users.
 apiVersion: v1
 kind: Service
 metadata:
   name: muster
 spec:
   type: LoadBalancer
-  # Servers see who calls. By default a call may come from a node's address, and what Muster allows to one address would then be
-  # shared by all machines and operators: one of them could keep the others out.
+  # Preserve client addresses. By default, traffic may come from a node's address. All clients would then share the
+  # per-address limits, and one client could lock out the others.
   externalTrafficPolicy: Local
   selector: {app.kubernetes.io/name: muster}
   ports:
@@ -15,14 +15,14 @@ spec:
     - {name: operators, port: 9445}
     - {name: http, port: 9080}
 ---
-# The servers among themselves, by names that stay.
+# Stable DNS names for traffic between the servers.
 apiVersion: v1
 kind: Service
 metadata:
   name: muster-servers
 spec:
   clusterIP: None
-  # They elect a leader before any of them is ready.
+  # The servers must elect a leader before any of them is ready.
   publishNotReadyAddresses: true
   selector: {app.kubernetes.io/name: muster}
   ports:
@@ -33,7 +33,7 @@ kind: PodDisruptionBudget
 metadata:
   name: muster
 spec:
-  # Two of three are a majority.
+  # Quorum is 2 of 3.
   maxUnavailable: 1
   selector:
     matchLabels: {app.kubernetes.io/name: muster}
